@@ -4,6 +4,7 @@ import http.client
 import json
 import subprocess
 import sys
+import time
 from typing import Any, Iterator
 
 from program import SECONDS, Answer, Request, serve
@@ -31,10 +32,7 @@ const image = new Image(), done = arguments[arguments.length - 1];
 image.onload = image.onerror = event => done(event.type);
 image.src = arguments[0];
 """
-HAS_TEXT = """
-const [text, done] = arguments, look = () => document.body.innerText == text ? done(true) : setTimeout(look, 10);
-look();
-"""
+TEXT = "arguments[0](document.body.innerText);"
 
 
 class Browser:
@@ -84,6 +82,20 @@ class Browser:
             return False
         self.tell(f"element/{next(iter(found.values()))}/click", {})
         return True
+
+    def wait_for_text(self, text: str) -> None:
+        """Looks from outside the page: a click may return before the next page has come, and a script ends with its page."""
+        end = time.monotonic() + SECONDS
+        while True:
+            try:
+                found = self.run(TEXT)
+            except OSError as problem:
+                found = problem
+            if found == text:
+                return
+            if time.monotonic() > end:
+                raise AssertionError(f"the page does not say {text!r}: {found!r}")
+            time.sleep(0.02)
 
 
 def main() -> None:

@@ -24,7 +24,7 @@ from urllib.parse import quote
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "bench"))
 
-from browser import FETCH, HAS_TEXT, IMAGE, Browser  # noqa: E402
+from browser import FETCH, IMAGE, Browser  # noqa: E402
 from cluster import RING, Cluster  # noqa: E402
 from servers import Server  # noqa: E402
 
@@ -105,13 +105,15 @@ class Client:
 
     def events(self, url: str) -> Iterator[tuple[str, dict[str, Any]]]:
         self.tell(watch=url)
-        name = ""
-        while True:
+        name, since = "", time.monotonic()
+        while time.monotonic() - since < SILENCE_SECONDS:  # a stream without events has lines too, which keep it open
             line = self.next()["line"]
             if line.startswith("event: "):
                 name = line[7:]
             elif line.startswith("data: "):
                 yield name, json.loads(line[6:])
+                since = time.monotonic()
+        raise AssertionError(f"no event for {SILENCE_SECONDS} s")
 
 
 class Proxy(Server):
@@ -153,8 +155,10 @@ def page_at(address: str) -> Iterator[None]:
     host, port = address.split(":")
     with http.server.ThreadingHTTPServer((host, int(port)), Page) as server:
         threading.Thread(target=server.serve_forever).start()
-        yield
-        server.shutdown()
+        try:
+            yield
+        finally:
+            server.shutdown()
 
 
 class OnACluster(unittest.TestCase):
@@ -306,7 +310,7 @@ class OnACluster(unittest.TestCase):
             for door in (f"{node.host}:8080" for node in self.cluster.nodes.values()):
                 browser.open(f"http://{door}/set?key={path.removeprefix('/v1/kv/')}&value=mine")
                 self.assertEqual(browser.click("button"), self.network == LAN)
-                browser.run(HAS_TEXT, "OK")
+                browser.wait_for_text("OK")
                 browser.open(f"http://{page}/")
                 query = f"?key={path.removeprefix('/v1/kv/')}&value=theirs&forward=true"
                 for url in (f"http://{door}/set{query}", f"http://{door}/delete{query}"):
