@@ -7,6 +7,7 @@
 #include <cstring>
 #include <lmdb.h>
 #include <mutex>
+#include <sys/mman.h>
 #include <sys/statvfs.h>
 
 #include "actors/runtime/posix_disk.hpp"
@@ -80,6 +81,23 @@ class Cursor {
   int code_;
 };
 
+/// While it lives, the kernel reads a page of the map together with its neighbours. Advice only: nothing but
+/// speed depends on it. Does nothing without a map.
+class ReadAhead {
+ public:
+  explicit ReadAhead(void* map) : map_(map) { advise(MADV_NORMAL); }
+  ~ReadAhead() { advise(MADV_RANDOM); }  // which is MDB_NORDAHEAD
+  ReadAhead(const ReadAhead&) = delete;
+  ReadAhead& operator=(const ReadAhead&) = delete;
+
+ private:
+  void advise(int advice) const {
+    if (map_ != nullptr) static_cast<void>(::madvise(map_, kMapBytes, advice));
+  }
+
+  void* map_;
+};
+
 struct DiskRoom {
   std::uint64_t free = UINT64_MAX;  // where nobody says
   std::uint64_t reserved = 0;
@@ -147,7 +165,9 @@ struct LmdbStore::Environment {
   void end_reading();
 
   Error write_failure(const std::string& what, int code) const;
+  std::uint64_t offset_of(std::string_view stored) const;
   Error misread(std::string_view stored, const Error& error) const;
+  ReadAhead read_ahead_for(const Memtable& memtable) const;
   Result<void> open_databases();
   Result<void> check_meta(MDB_txn* txn);
   Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes) const;
@@ -313,17 +333,34 @@ Error LmdbStore::Environment::write_failure(const std::string& what, int code) c
   return failure(what, code == EIO && is_full ? ENOSPC : code);
 }
 
-/// Says where in the file it is. LMDB does not tell where it has mapped that (me_mapaddr is null), but a page
+/// Where in the file a value is. LMDB does not tell where it has mapped that (me_mapaddr is null), but a page
 /// begins with its number, and a value, or its beginning, is in one page.
-Error LmdbStore::Environment::misread(std::string_view stored, const Error& error) const {
+std::uint64_t LmdbStore::Environment::offset_of(std::string_view stored) const {
   MDB_stat about{};
   mdb_env_stat(env, &about);
   const auto address = reinterpret_cast<std::uintptr_t>(stored.data());
   const std::uintptr_t in_page = address % about.ms_psize;
   std::uint64_t page = 0;
   std::memcpy(&page, reinterpret_cast<const void*>(address - in_page), sizeof page);
-  return {error.code, "store: data.mdb at offset " + std::to_string(page * about.ms_psize + in_page) + ": " +
-                          error.message};
+  return page * about.ms_psize + in_page;
+}
+
+Error LmdbStore::Environment::misread(std::string_view stored, const Error& error) const {
+  return {error.code,
+          "store: data.mdb at offset " + std::to_string(offset_of(stored)) + ": " + error.message};
+}
+
+/// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
+/// cache. A smaller one has no use for their neighbours.
+ReadAhead LmdbStore::Environment::read_ahead_for(const Memtable& memtable) const {
+  const Transaction txn(env, MDB_RDONLY);
+  MDB_stat about{};
+  if (txn.code() != 0 || mdb_stat(txn.get(), records, &about) != 0) return ReadAhead(nullptr);
+  if (memtable.size() < about.ms_leaf_pages + about.ms_overflow_pages) return ReadAhead(nullptr);
+  MDB_val name = to_val("format");  // any value tells where the map begins
+  MDB_val value;
+  if (mdb_get(txn.get(), meta, &name, &value) != 0) return ReadAhead(nullptr);
+  return ReadAhead(static_cast<char*>(value.mv_data) - offset_of(to_view(value)));
 }
 
 Result<void> LmdbStore::Environment::check_meta(MDB_txn* txn) {
@@ -538,6 +575,7 @@ Result<void> LmdbStore::Environment::write_all(MDB_txn* txn, const std::vector<R
 }
 
 Result<void> LmdbStore::Environment::write(const Memtable& memtable, Position upto, std::size_t bytes) {
+  const ReadAhead ahead = read_ahead_for(memtable);
   auto at = memtable.seek();
   do {
     Transaction txn(env, 0);

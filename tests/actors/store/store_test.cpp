@@ -1,7 +1,10 @@
 // What every store must do, and what LMDB alone must.
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "actors/store/lmdb_store.hpp"
 #include "actors/store/memory_store.hpp"
@@ -346,6 +349,67 @@ TEST(LmdbStore, NeverServesARecordWhoseChecksumFails) {
 
 TEST(LmdbStore, AFolderThatIsNotThereIsAnError) {
   EXPECT_EQ(LmdbStore::open("/proc/no-such-folder", ShardId{1}).error().code, Errc::io_error);
+}
+
+/// A store of which the page cache has nothing, as after the machine's start.
+class ColdStore : public testing::Test {
+ protected:
+  static constexpr int kRecords = 40'000;
+  // Far from both ends of the file: some disks read megabytes ahead.
+  static constexpr int kMiddle = 15'000;
+  static constexpr int kMiddleEnd = 25'000;
+
+  void SetUp() override {
+    ASSERT_TRUE(kind_.make()->write(records(0, kRecords, 1), at(1)).has_value());
+    const int file = ::open((kind_.folder.path() + "/data.mdb").c_str(), O_RDONLY);
+    ASSERT_EQ(::posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED), 0);
+    ::close(file);
+    store_ = kind_.make();
+    if (waits_to_read(kMiddle + 50, kMiddleEnd, 1000) == 0) GTEST_SKIP() << "the folder is on no disk";
+  }
+
+  static std::string key(int number) { return std::to_string(100'000 + number); }
+  static Memtable records(int from, int to, int step) {
+    std::vector<std::pair<std::string, std::string>> puts;
+    for (int number = from; number < to; number += step)
+      puts.emplace_back(key(number), std::string(400, 'v'));
+    return memtable_of(std::move(puts));
+  }
+  /// How often this thread has waited for a page from the disk.
+  static long waits() {
+    rusage used{};
+    ::getrusage(RUSAGE_THREAD, &used);
+    return used.ru_majflt;
+  }
+  long waits_to_write(int from, int to, int step) {
+    const Memtable memtable = records(from, to, step);
+    const long before = waits();
+    EXPECT_TRUE(store_->write(memtable, at(2)).has_value());
+    return waits() - before;
+  }
+  long waits_to_read(int from, int to, int step) {
+    const long before = waits();
+    for (int number = from; number < to; number += step) EXPECT_TRUE(store_->get(key(number))->has_value());
+    store_->end_batch();
+    return waits() - before;
+  }
+
+  LmdbKind kind_;
+  std::unique_ptr<Store> store_;
+};
+
+TEST_F(ColdStore, ACheckpointOfManyRecordsDoesNotWaitForEachPage) {
+  const auto pages = static_cast<long>(store_->shared_pages()) / ::sysconf(_SC_PAGESIZE);
+  EXPECT_LT(waits_to_write(0, kRecords, 2), pages / 2);
+}
+
+TEST_F(ColdStore, ACheckpointOfFewRecordsReadsOnlyTheirPages) {
+  EXPECT_GE(waits_to_write(kMiddle, kMiddleEnd, 100), 90);  // of 100
+}
+
+TEST_F(ColdStore, ReadsAfterACheckpointTakeOnlyTheirPages) {
+  waits_to_write(kRecords, kRecords * 2, 2);
+  EXPECT_GE(waits_to_read(kMiddle, kMiddleEnd, 100), 90);  // of 100
 }
 
 }  // namespace
