@@ -55,21 +55,38 @@ def compile_flags(build: pathlib.Path) -> list[str]:
     return list(flags)
 
 
-def tidy(files: list[str], flags: list[str]) -> bool:
-    """As one source: what they include takes longer to parse than they do. Those that do not compile beside the others, since
-    names in their anonymous namespaces are the same, are another one."""
+def clang_tidy(files: list[str], flags: list[str], *options: str) -> subprocess.CompletedProcess[str]:
+    """As one source: what they include takes longer to parse than they do."""
     with tempfile.NamedTemporaryFile("w", suffix=".cpp") as joined:
         joined.writelines(f'#include "{ROOT / file}"\n' for file in files)
         joined.flush()
         lines = json.dumps([{"name": str(ROOT / file)} for file in files])
-        done = subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={lines}", joined.name,
-                               "--", *flags, "-ferror-limit=0"], stdout=subprocess.PIPE, text=True, check=False)
-    wrong = set(re.findall(r"^(.+?):\d+:\d+: error: .*\[clang-diagnostic-error", done.stdout, re.MULTILINE))
-    if wrong and len(files) > 1:
-        apart = [file for file in files if str(ROOT / file) in wrong]
-        if len(apart) in (0, len(files)):
-            apart = files[len(files) // 2:]
+        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={lines}", *options,
+                               joined.name, "--", *flags, "-ferror-limit=0"], stdout=subprocess.PIPE, text=True, check=False)
+
+
+def not_compiled(files: list[str], report: str) -> list[str]:
+    """Those that have an error, or include a header that has one. Half of them where that does not part them."""
+    wrong = set(re.findall(r"^(.+?):\d+:\d+: error: .*\[clang-diagnostic-error", report, re.MULTILINE))
+    if not wrong or len(files) == 1:
+        return []
+
+    def has_error(file: str) -> bool:
+        headers = re.findall(r'^#include "(.+?)"', (ROOT / file).read_text(encoding="utf-8"), re.MULTILINE)
+        return any(str(ROOT / path) in wrong for path in (file, *headers))
+
+    found = list(filter(has_error, files))
+    return found if 0 < len(found) < len(files) else files[len(files) // 2:]
+
+
+def tidy(files: list[str], flags: list[str], expects_clashes: bool = False) -> bool:
+    """Those that do not compile beside the others, since names in their anonymous namespaces are the same, are another source.
+    A run with one cheap check finds them sooner."""
+    done = clang_tidy(files, flags, *(["--checks=-*,modernize-use-override"] if expects_clashes else []))
+    if apart := not_compiled(files, done.stdout):
         return all([tidy([file for file in files if file not in apart], flags), tidy(apart, flags)])
+    if expects_clashes:
+        return tidy(files, flags)
     print(done.stdout, end="")
     return done.returncode == 0
 
@@ -82,7 +99,7 @@ def main() -> bool:
     if not files:
         return True
     if sys.argv[1] == "cpp":
-        return tidy(files, compile_flags(pathlib.Path(sys.argv[2])))
+        return tidy(files, compile_flags(pathlib.Path(sys.argv[2])), expects_clashes=True)
     if sys.argv[1] == "shell":
         return passes("shellcheck", *files)
     typed = [file for file in files if not file.startswith("tests/")]
