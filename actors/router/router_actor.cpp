@@ -47,13 +47,11 @@ void RouterActor::learn_places() {
     if (place.local != Place::Local::none) local_shards_.push_back(shard.id);
     place.moved = std::make_shared<const Moved>(to_primary(*topology_, shard));
   }
-  place_of_slot_.resize(kSlotCount);
-  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
-    place_of_slot_[slot] = &places_.at(topology_->slots[slot]);
+  place_of_slot_.fill(*topology_, [&](ShardId shard) { return &places_.at(shard); });
 }
 
 const RouterActor::Place& RouterActor::place_of(const Operation& operation) const {
-  return *place_of_slot_[slot_of(operation.key).value];
+  return *place_of_slot_[slot_of(operation.key)];
 }
 
 bool RouterActor::serves(const Place& place, const Operation& operation, ReadMode read) {

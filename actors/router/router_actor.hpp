@@ -12,6 +12,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "messages/limits.hpp"
+#include "topology/slot_table.hpp"
 
 namespace dkv {
 
@@ -84,7 +85,7 @@ class RouterActor : public Actor {
   TopologyPtr topology_;
   std::string encoded_topology_;
   std::map<ShardId, Place> places_;
-  std::vector<const Place*> place_of_slot_;
+  SlotTable<const Place*> place_of_slot_;
   std::vector<ShardId> local_shards_;
   std::set<ShardId> members_;  // that are here: a new copy is in the topology before it is
   std::map<std::uint64_t, Gathering> gatherings_;

@@ -21,8 +21,7 @@ Result<RouteTable> RouteTable::make(TopologyPtr topology, Transport& transport) 
     table.routes_.push_back(std::move(route));
   }
   // Both look-ups hold for every topology that decode_topology() accepts.
-  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
-    table.by_slot_[slot] = places.at(topology->slots[slot]);
+  table.by_slot_.fill(*topology, [&](ShardId shard) { return places.at(shard); });
   table.topology_ = std::move(topology);
   return table;
 }

@@ -2,13 +2,13 @@
 // request costs one hash and one look-up.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
 
 #include "gateway/client/transport.hpp"
+#include "topology/slot_table.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::client {
@@ -24,7 +24,7 @@ class RouteTable {
   /// Errors: overloaded when the topology names more endpoints than the transport takes.
   static Result<RouteTable> make(TopologyPtr topology, Transport& transport);
 
-  const Route& route_of(std::string_view key) const { return routes_[by_slot_[slot_of(key).value]]; }
+  const Route& route_of(std::string_view key) const { return routes_[by_slot_[slot_of(key)]]; }
   const TopologyPtr& topology() const { return topology_; }
   /// Every node of the topology.
   const std::vector<Peer>& nodes() const { return nodes_; }
@@ -35,7 +35,7 @@ class RouteTable {
   TopologyPtr topology_;
   std::vector<Peer> nodes_;
   std::vector<Route> routes_;
-  std::array<std::uint32_t, kSlotCount> by_slot_{};
+  SlotTable<std::uint32_t> by_slot_;
 };
 
 }  // namespace dkv::client
