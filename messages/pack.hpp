@@ -12,7 +12,11 @@ namespace dkv {
 /// Appends what the packer writes to a string that somebody else owns.
 struct StringSink {
   std::string& out;
-  void write(const char* data, std::size_t size) { out.append(data, size); }
+  void write(const char* data, std::size_t size) {
+    // Most fields are one byte, and push_back is inline.
+    if (size == 1) return out.push_back(*data);
+    if (size != 0) out.append(data, size);
+  }
 };
 
 class Packer {

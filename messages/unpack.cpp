@@ -47,7 +47,7 @@ class Unpacker::Visitor : public msgpack::null_visitor {
   }
   bool add(Type type, const char* data, std::uint64_t number) {
     if (tokens_.size() >= max_tokens_) return false;
-    tokens_.push_back({type, data, number});
+    tokens_.emplace_back() = {type, data, number};  // in place: a copy would wait for these stores
     return true;
   }
 
@@ -57,7 +57,8 @@ class Unpacker::Visitor : public msgpack::null_visitor {
   bool has_refused_ = false;
 };
 
-bool Unpacker::parse(std::string_view bytes, std::size_t max_tokens) {
+// flatten: else the parser makes several calls for each token.
+[[gnu::flatten]] bool Unpacker::parse(std::string_view bytes, std::size_t max_tokens) {
   tokens_.clear();
   next_ = 0;
   Visitor visitor(tokens_, max_tokens);
@@ -78,50 +79,6 @@ std::optional<std::uint64_t> Unpacker::uint_at(std::size_t element) const {
   }
   if (at == tokens_.size() || tokens_[at].type != Type::uint) return std::nullopt;
   return tokens_[at].number;
-}
-
-const Unpacker::Token* Unpacker::take(Type type) {
-  if (!ok_ || next_ == tokens_.size() || tokens_[next_].type != type) {
-    ok_ = false;
-    return nullptr;
-  }
-  return &tokens_[next_++];
-}
-
-std::size_t Unpacker::array() {
-  const Token* token = take(Type::array);
-  return token ? static_cast<std::size_t>(token->number) : 0;
-}
-
-void Unpacker::array(std::size_t count) {
-  if (array() != count) ok_ = false;
-}
-
-std::uint64_t Unpacker::uint() {
-  const Token* token = take(Type::uint);
-  return token ? token->number : 0;
-}
-
-std::uint64_t Unpacker::uint(std::uint64_t max) {
-  const std::uint64_t value = uint();
-  if (value <= max) return value;
-  ok_ = false;
-  return 0;
-}
-
-bool Unpacker::boolean() {
-  const Token* token = take(Type::boolean);
-  return token != nullptr && token->number != 0;
-}
-
-std::string_view Unpacker::bytes(std::size_t max_size) {
-  const Token* token = take(Type::bytes);
-  if (token == nullptr) return {};
-  if (token->number > max_size) {
-    ok_ = false;
-    return {};
-  }
-  return {token->data, static_cast<std::size_t>(token->number)};
 }
 
 }  // namespace dkv

@@ -56,4 +56,50 @@ class Unpacker {
   bool ok_ = false;
 };
 
+// Inline: a call for each field takes longer than reading it.
+
+inline const Unpacker::Token* Unpacker::take(Type type) {
+  if (!ok_ || next_ == tokens_.size() || tokens_[next_].type != type) {
+    ok_ = false;
+    return nullptr;
+  }
+  return &tokens_[next_++];
+}
+
+inline std::size_t Unpacker::array() {
+  const Token* token = take(Type::array);
+  return token ? static_cast<std::size_t>(token->number) : 0;
+}
+
+inline void Unpacker::array(std::size_t count) {
+  if (array() != count) ok_ = false;
+}
+
+inline std::uint64_t Unpacker::uint() {
+  const Token* token = take(Type::uint);
+  return token ? token->number : 0;
+}
+
+inline std::uint64_t Unpacker::uint(std::uint64_t max) {
+  const std::uint64_t value = uint();
+  if (value <= max) return value;
+  ok_ = false;
+  return 0;
+}
+
+inline bool Unpacker::boolean() {
+  const Token* token = take(Type::boolean);
+  return token != nullptr && token->number != 0;
+}
+
+inline std::string_view Unpacker::bytes(std::size_t max_size) {
+  const Token* token = take(Type::bytes);
+  if (token == nullptr) return {};
+  if (token->number > max_size) {
+    ok_ = false;
+    return {};
+  }
+  return {token->data, static_cast<std::size_t>(token->number)};
+}
+
 }  // namespace dkv
