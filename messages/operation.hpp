@@ -106,6 +106,12 @@ std::optional<Position> parse_position(std::string_view text);
 
 inline bool writes(const Operation& operation) { return kind_of(operation.code).writes; }
 
+/// It replaces the key's record without a look at it.
+inline bool is_blind_put(const Operation& operation) {
+  return operation.code == OpCode::put && !operation.report_created &&
+         operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
+}
+
 /// Where a key that is not ours lives.
 struct Moved {
   ShardId shard;

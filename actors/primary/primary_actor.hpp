@@ -170,7 +170,6 @@ class PrimaryActor : public Actor {
   bool leads() const { return state_ == State::serving || state_ == State::beginning; }
   void answer(Asker asker, rpc::Request& request, TimePoint now, Effects& out);
   void answer_scan(Waiting waiting, const rpc::Request& request, Effects& out);
-  void prefetch(const std::vector<Operation>& operations);
   std::vector<OperationResult> execute(const rpc::Request& request, Seq& depends_on, Effects& out);
   std::vector<OperationResult> execute_atomically(std::span<const Operation> operations, OnceId id,
                                                   Seq& depends_on, Effects& out);
@@ -274,7 +273,6 @@ class PrimaryActor : public Actor {
   TimePoint now_{};  // of the request that is being executed
   bool handing_over_ = false;
   TimePoint sweeps_at_{};          // not before
-  std::vector<HashedKey> hashed_;  // of one request; kept for its memory
   Plan* plan_ = nullptr;           // of the atomic batch that is being executed
   FramePacker packer_;
   std::vector<Waiting> turn_for_durable_;  // wait for the frame that this turn is packing

@@ -100,7 +100,7 @@ void PrimaryActor::answer(Asker asker, rpc::Request& request, TimePoint now, Eff
       return reply(std::move(waiting), out);
     }
   }
-  prefetch(request.operations);
+  copy_.prefetch(request.operations);
   const Seq before = head_.seq;
   Seq depends_on;
   const OnceId batch{request.client_id, request.number};
@@ -152,14 +152,6 @@ void PrimaryActor::answer_scan(Waiting waiting, const rpc::Request& request, Eff
   }
   owed_bytes_ += waiting.bytes;
   wait_for(options_.scans_wait ? head_.seq : Seq{}, AckMode::committed, std::move(waiting));
-}
-
-/// Keys are all over the memory: looked up one after the other, each would wait for it.
-void PrimaryActor::prefetch(const std::vector<Operation>& operations) {
-  if (operations.size() < 2) return;
-  hashed_.clear();
-  for (const Operation& operation : operations) hashed_.emplace_back(operation.key);
-  copy_.prefetch(hashed_);
 }
 
 std::vector<OperationResult> PrimaryActor::execute(const rpc::Request& request, Seq& depends_on,
@@ -322,7 +314,7 @@ OperationResult PrimaryActor::put_or_remove(const Operation& operation, Seq& dep
   OperationResult result;
   Event event{is_put ? EventType::put : EventType::remove, operation.key, operation.value,
               expiry_of(operation.ttl)};
-  if (!is_put || operation.report_created || is_conditional || keeps_ttl) {
+  if (!is_blind_put(operation)) {
     // A damaged record may be replaced and removed, but nothing else is decided by it.
     const auto before = look_up(
         operation.key, is_conditional || keeps_ttl ? Store::Check::record : Store::Check::header, out);

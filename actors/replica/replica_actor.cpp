@@ -617,6 +617,7 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
     page ? reply.body = std::move(*page) : reply.body = page.error();
     return reply;
   }
+  copy_.prefetch(request.operations);
   std::vector<OperationResult> results;
   results.reserve(request.operations.size());
   std::size_t room = kMaxReplyValueBytes;

@@ -3,34 +3,25 @@
 #include <algorithm>
 #include <bit>
 
+#include "actors/store/lmdb_layout.hpp"
 #include "messages/little_endian.hpp"
 
 namespace dkv {
 
 namespace {
 
+using namespace lmdb_layout;
+
 constexpr std::uint32_t kMagic = 0xBEEFC0DE;
 constexpr std::uint32_t kVersion = 1;
 constexpr std::uint64_t kNoPage = UINT64_MAX;
 constexpr std::uint64_t kMinPageBytes = 512;
 constexpr std::uint64_t kMaxPageBytes = 32768;
-constexpr std::uint16_t kMaxDepth = 32;  // LMDB's
 
-constexpr std::uint16_t kBranchPage = 1;
-constexpr std::uint16_t kLeafPage = 2;
-constexpr std::uint16_t kOverflowPage = 4;
-constexpr std::uint16_t kMetaPage = 8;
 constexpr std::uint16_t kValueInOverflowPages = 1;
 constexpr std::uint16_t kValueIsTree = 2;
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
-// In a page.
-constexpr std::size_t kFlagsAt = 10;
-constexpr std::size_t kLowerAt = 12;
-constexpr std::size_t kUpperAt = 14;
-constexpr std::size_t kPageHeaderBytes = 16;
-constexpr std::size_t kNodeHeaderBytes = 8;
-constexpr std::size_t kTreeBytes = 48;
 // In a meta page.
 constexpr std::size_t kMagicAt = 16;
 constexpr std::size_t kVersionAt = 20;
@@ -41,10 +32,6 @@ constexpr std::size_t kLastPageAt = 136;
 constexpr std::size_t kTransactionAt = 144;
 constexpr std::size_t kMetaEnd = 152;
 
-std::uint16_t u16(std::string_view bytes, std::size_t at) {
-  return static_cast<std::uint16_t>(static_cast<unsigned char>(bytes[at]) |
-                                    static_cast<unsigned char>(bytes[at + 1]) << 8);
-}
 std::uint64_t u64(std::string_view bytes, std::size_t at) {
   return get_little_endian<std::uint64_t>(bytes, at);
 }
@@ -58,7 +45,7 @@ LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
   tree.leaf_pages = u64(bytes, 16);
   tree.overflow_pages = u64(bytes, 24);
   tree.entries = u64(bytes, 32);
-  tree.root = u64(bytes, 40);
+  tree.root = u64(bytes, kRootAt);
   return tree;
 }
 

@@ -11,8 +11,11 @@
 #include <sys/statvfs.h>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb_layout.hpp"
+#include "actors/store/lmdb_prefetch.hpp"
 #include "actors/store/store_format.hpp"
 #include "messages/limits.hpp"
+#include "messages/little_endian.hpp"
 
 namespace dkv {
 
@@ -128,6 +131,8 @@ struct LmdbStore::Environment {
   const std::string path;
   const ShardId shard;
   MDB_env* env = nullptr;  // null when it could not be opened again
+  char* map = nullptr;     // of its file; null where that is not known
+  MDB_dbi names = 0;       // describes the others
   MDB_dbi records = 0;
   MDB_dbi expiry = 0;
   MDB_dbi meta = 0;
@@ -167,6 +172,8 @@ struct LmdbStore::Environment {
   Error write_failure(const std::string& what, int code) const;
   std::uint64_t offset_of(std::string_view stored) const;
   Error misread(std::string_view stored, const Error& error) const;
+  std::optional<MappedTree> records_in(MDB_txn* txn) const;
+  char* find_map() const;
   ReadAhead read_ahead_for(const Memtable& memtable) const;
   Result<void> open_databases();
   Result<void> check_meta(MDB_txn* txn);
@@ -350,17 +357,40 @@ Error LmdbStore::Environment::misread(std::string_view stored, const Error& erro
           "store: data.mdb at offset " + std::to_string(offset_of(stored)) + ": " + error.message};
 }
 
+std::optional<MappedTree> LmdbStore::Environment::records_in(MDB_txn* txn) const {
+  MDB_val name = to_val("records");
+  MDB_val value;
+  if (mdb_get(txn, names, &name, &value) != 0 || value.mv_size != lmdb_layout::kTreeBytes)
+    return std::nullopt;
+  MDB_stat about{};
+  MDB_envinfo info{};
+  if (map == nullptr || mdb_env_stat(env, &about) != 0 || mdb_env_info(env, &info) != 0) return std::nullopt;
+  return MappedTree{{map, (info.me_last_pgno + 1) * about.ms_psize},
+                    about.ms_psize,
+                    get_little_endian<std::uint32_t>(to_view(value), lmdb_layout::kRootAt)};
+}
+
+/// Any value tells where the map begins, unless its page has a damaged number. So two pages must agree.
+char* LmdbStore::Environment::find_map() const {
+  const Transaction txn(env, MDB_RDONLY);
+  const auto by = [&](MDB_dbi database, std::string_view key) -> char* {
+    MDB_val name = to_val(key);
+    MDB_val value;
+    if (txn.code() != 0 || mdb_get(txn.get(), database, &name, &value) != 0) return nullptr;
+    const std::uint64_t offset = offset_of(to_view(value));
+    return offset < kMapBytes ? static_cast<char*>(value.mv_data) - offset : nullptr;
+  };
+  char* const begin = by(meta, "format");
+  return begin == by(names, "records") ? begin : nullptr;
+}
+
 /// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
 /// cache. A smaller one has no use for their neighbours.
 ReadAhead LmdbStore::Environment::read_ahead_for(const Memtable& memtable) const {
   const Transaction txn(env, MDB_RDONLY);
   MDB_stat about{};
   if (txn.code() != 0 || mdb_stat(txn.get(), records, &about) != 0) return ReadAhead(nullptr);
-  if (memtable.size() < about.ms_leaf_pages + about.ms_overflow_pages) return ReadAhead(nullptr);
-  MDB_val name = to_val("format");  // any value tells where the map begins
-  MDB_val value;
-  if (mdb_get(txn.get(), meta, &name, &value) != 0) return ReadAhead(nullptr);
-  return ReadAhead(static_cast<char*>(value.mv_data) - offset_of(to_view(value)));
+  return ReadAhead(memtable.size() < about.ms_leaf_pages + about.ms_overflow_pages ? nullptr : map);
 }
 
 Result<void> LmdbStore::Environment::check_meta(MDB_txn* txn) {
@@ -419,10 +449,12 @@ Result<void> LmdbStore::Environment::open_databases() {
   int code = mdb_dbi_open(txn.get(), "records", MDB_CREATE, &records);
   if (code == 0) code = mdb_dbi_open(txn.get(), "expiry", MDB_CREATE, &expiry);
   if (code == 0) code = mdb_dbi_open(txn.get(), "meta", MDB_CREATE, &meta);
+  if (code == 0) code = mdb_dbi_open(txn.get(), nullptr, 0, &names);
   if (code != 0) return failure("cannot open its databases", code);
   if (auto checked = check_meta(txn.get()); !checked) return checked;
   code = txn.commit();
   if (code != 0) return failure("cannot commit", code);
+  map = find_map();
   return {};
 }
 
@@ -467,6 +499,12 @@ Result<std::string_view> LmdbStore::find(std::string_view key) {
   if (code == MDB_NOTFOUND) return std::string_view{};
   if (code != 0) return failure("cannot read a record", code);
   return to_view(found);
+}
+
+std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys) {
+  const auto txn = environment_->read();
+  const auto tree = txn ? environment_->records_in(*txn) : std::nullopt;
+  return tree ? prefetch_records(*tree, keys) : 0;
 }
 
 void LmdbStore::end_batch() { environment_->end_reading(); }

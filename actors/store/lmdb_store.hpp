@@ -32,6 +32,7 @@ class LmdbStore : public Store {
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
+  std::size_t prefetch(std::span<const std::string_view> keys) override;
   void end_batch() override;
   using Store::scan;
   Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override;

@@ -134,6 +134,7 @@ void Memtable::prefetch(const Entry* entry) {
   __builtin_prefetch(entry);
   __builtin_prefetch(entry + 1);
   __builtin_prefetch(entry + 2);
+  asm volatile("");  // else GCC sees no effect, and drops a prefetch_entry() whose result is not used
 }
 
 void Memtable::grow() {

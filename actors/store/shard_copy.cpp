@@ -17,13 +17,16 @@ constexpr Duration kLookInterval = 100ms;
 constexpr std::uint64_t kLookShare = 16;
 // Of the room beside a frozen memtable: up to this share, writers may take as much as time has passed.
 constexpr double kInStep = 3.0 / 4;
-// So much of the pages that a checkpoint writes may stand against a byte of memtable: then a page brings some
-// ten small records.
-constexpr std::uint64_t kPagesShare = 2;
 // A larger value takes longer to copy than to find in the store.
 constexpr std::size_t kMostRememberedBytes = 4096;
 // A frame's share of one event: lengths, types, numbers.
 constexpr std::uint64_t kEventOverheadBytes = 16;
+// To prefetch from the store is to search it twice. That pays only when several waits overlap, and
+// when the store does not fit into the processor's cache.
+constexpr std::uint64_t kLeastPrefetchedStoreBytes = std::uint64_t{32} << 20;
+constexpr std::size_t kFewestPrefetched = 4;
+// Events whose memory is fetched together: it must still be in the cache when their turn comes.
+constexpr std::size_t kEventsPrefetched = 64;
 }  // namespace
 
 ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options)
@@ -39,10 +42,11 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
   grow();
 }
 
-/// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So memtables grow with the store.
+/// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So a memtable grows until it is
+/// larger than the pages that its checkpoint may write.
 void ShardCopy::grow() {
-  const std::uint64_t wanted =
-      store_->shared_pages() / kPagesShare / std::max<std::size_t>(1, options_.freeze_bytes);
+  store_pages_ = store_->shared_pages();
+  const std::uint64_t wanted = 1 + store_pages_ / std::max<std::size_t>(1, options_.freeze_bytes);
   growth_ = std::clamp<std::uint64_t>(wanted, 1, options_.most_growth);
 }
 
@@ -68,6 +72,23 @@ bool ShardCopy::store_has_types() {
   return found;
 }
 
+/// Keys are all over the memory: looked up one after the other, each would wait for it.
+void ShardCopy::prefetch(std::span<const Operation> operations) {
+  if (operations.size() < 2) return;
+  to_read_.clear();
+  for (const Operation& operation : operations)
+    (is_blind_put(operation) ? to_write_ : to_read_).emplace_back(operation.key);
+  prefetch(to_read_);
+  prefetch_writes();
+}
+
+/// Of to_write_, which it empties.
+void ShardCopy::prefetch_writes() {
+  for (const HashedKey& key : to_write_) active_->prefetch_slot(key);
+  for (const HashedKey& key : to_write_) active_->prefetch_entry(key);
+  to_write_.clear();
+}
+
 void ShardCopy::prefetch(std::span<const HashedKey> keys) {
   sought_.clear();
   for (const HashedKey& key : keys) sought_.push_back(&key);
@@ -76,6 +97,10 @@ void ShardCopy::prefetch(std::span<const HashedKey> keys) {
     for (const HashedKey* key : sought_) table->prefetch_slot(*key);
     std::erase_if(sought_, [&](const HashedKey* key) { return table->prefetch_entry(*key); });
   }
+  if (sought_.size() < kFewestPrefetched || store_pages_ < kLeastPrefetchedStoreBytes) return;
+  sought_in_store_.clear();
+  for (const HashedKey* key : sought_) sought_in_store_.push_back(key->key);
+  store_->prefetch(sought_in_store_);
 }
 
 const Record* ShardCopy::find(const HashedKey& key) const {
@@ -183,9 +208,15 @@ void ShardCopy::apply(const Event& event, Position position) {
 
 void ShardCopy::apply(const FrameView& frame) {
   Seq seq = frame.prev.seq;
-  for (const Event& event : frame.events) {
-    ++seq.value;
-    apply(event, {frame.epoch, seq});
+  for (std::span<const Event> left = frame.events; !left.empty();) {
+    const auto events = left.first(std::min(left.size(), kEventsPrefetched));
+    left = left.subspan(events.size());
+    for (const Event& event : events) to_write_.emplace_back(event.key);
+    prefetch_writes();
+    for (const Event& event : events) {
+      ++seq.value;
+      apply(event, {frame.epoch, seq});
+    }
   }
 }
 

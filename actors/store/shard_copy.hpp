@@ -39,7 +39,9 @@ class ShardCopy {
  public:
   ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options);
 
-  /// Fetches the memory that look-ups of these keys will need, all at once. Changes nothing else.
+  /// Fetches the memory that these operations will need, all at once. Changes nothing else.
+  void prefetch(std::span<const Operation> operations);
+  /// The same for look-ups of these keys.
   void prefetch(std::span<const HashedKey> keys);
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
@@ -164,6 +166,7 @@ class ShardCopy {
   std::size_t freeze_bytes() const { return options_.freeze_bytes * growth_; }
   std::size_t max_bytes() const { return options_.max_bytes * growth_; }
 
+  void prefetch_writes();
   bool store_has_types();
   void grow();
   void look_for_room(TimePoint now);
@@ -183,7 +186,12 @@ class ShardCopy {
   // The last one that went to the store, with what has been read from there since. It holds nothing that the
   // store has not, and answers faster.
   std::shared_ptr<Memtable> written_;
-  std::vector<const HashedKey*> sought_;  // by prefetch()
+  std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last checkpoint
+  // Of prefetch(); kept for their memory.
+  std::vector<HashedKey> to_read_;
+  std::vector<HashedKey> to_write_;
+  std::vector<const HashedKey*> sought_;
+  std::vector<std::string_view> sought_in_store_;
   Queue active_due_;
   Queue frozen_due_;
   Expiry swept_;                  // of the store's expiries, those up to here have been seen to

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -58,6 +59,9 @@ class Store {
   enum class Check : std::uint8_t { record, header };
   /// Of the key's record, or nothing. Errors as get().
   virtual Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) = 0;
+  /// These keys will be read next: a store may fetch their memory all at once. Nothing but speed depends on
+  /// it. Returns how many records it has fetched.
+  virtual std::size_t prefetch(std::span<const std::string_view> /*keys*/) { return 0; }
   /// The reader has finished a batch: give up the snapshot that its reads shared, so that its pages can
   /// be used again. Until then the writer cannot open the store anew, which an error may take.
   virtual void end_batch() {}

@@ -36,8 +36,35 @@ std::size_t gathered(std::uint64_t pages_of_store) {
 
 TEST(ShardCopy, GathersMoreAboveALargeStore) {
   EXPECT_EQ(gathered(0), 1U);
-  EXPECT_EQ(gathered(2 * kFreezeBytes * 2), 2U);
+  EXPECT_EQ(gathered(kFreezeBytes - 1), 1U);
+  EXPECT_EQ(gathered(kFreezeBytes), 2U);
+  EXPECT_EQ(gathered(kFreezeBytes * 5 / 2), 3U);
   EXPECT_EQ(gathered(2 * kFreezeBytes * 100), 4U);
+}
+
+struct ForewarnedStore : LargeStore {
+  std::size_t prefetch(std::span<const std::string_view> keys) override {
+    for (const std::string_view key : keys) told += key;
+    return 0;
+  }
+  std::string told;
+};
+
+TEST(ShardCopy, PrefetchesFromTheStoreOnlyWhatWillBeReadThere) {
+  const auto store = std::make_shared<ForewarnedStore>();
+  ShardCopy above_small({NodeId{1}, Role::member, ShardId{1}}, store, {});
+  store->pages = std::uint64_t{1} << 30;
+  ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, {});
+  copy.apply({EventType::put, "in memory", "value"}, {Epoch{1}, Seq{1}});
+  const std::vector<Operation> operations = {
+      {OpCode::get, "a", {}},    {OpCode::put, "blind", "value"},   {OpCode::get, "in memory", {}},
+      {OpCode::remove, "b", {}}, {OpCode::put, "c", "value", true}, {OpCode::increment, "d", {}}};
+  above_small.prefetch(operations);
+  EXPECT_EQ(store->told, "");
+  copy.prefetch(std::span(operations).first(3));
+  EXPECT_EQ(store->told, "");  // one is too few
+  copy.prefetch(operations);
+  EXPECT_EQ(store->told, "abcd");
 }
 
 struct CountedStore : MemoryStore {

@@ -3,9 +3,11 @@
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
+#include <random>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "actors/store/lmdb_prefetch.hpp"
 #include "actors/store/lmdb_store.hpp"
 #include "actors/store/memory_store.hpp"
 
@@ -349,6 +351,80 @@ TEST(LmdbStore, NeverServesARecordWhoseChecksumFails) {
 
 TEST(LmdbStore, AFolderThatIsNotThereIsAnError) {
   EXPECT_EQ(LmdbStore::open("/proc/no-such-folder", ShardId{1}).error().code, Errc::io_error);
+}
+
+class Prefetch : public testing::Test {
+ protected:
+  /// Keys of any bytes and length; some values have pages of their own.
+  void add(std::size_t count) {
+    std::vector<std::pair<std::string, std::string>> puts;
+    while (puts.size() < count) {
+      std::string key(random_() % 400, static_cast<char>(random_()));
+      keys_.push_back(key + "/" + std::to_string(keys_.size()));
+      puts.emplace_back(keys_.back(), std::string(random_() % 50 == 0 ? 9000 : random_() % 200, 'v'));
+    }
+    store_->end_batch();
+    ASSERT_TRUE(store_->write(memtable_of(std::move(puts)), at(keys_.size())).has_value());
+  }
+  std::vector<std::string_view> keys() const { return {keys_.begin(), keys_.end()}; }
+
+  std::mt19937 random_{1};
+  LmdbKind kind_;
+  std::unique_ptr<Store> store_ = kind_.make();
+  std::vector<std::string> keys_;
+};
+
+TEST_F(Prefetch, ReachesEveryRecordAndNoOtherInTreesOfAnyDepth) {
+  const std::vector<std::string_view> missing = {"", "a", "zz", "\xff\xff"};
+  for (const std::size_t more : {0U, 1U, 5U, 100U, 5000U}) {
+    add(more);
+    EXPECT_EQ(store_->prefetch(keys()), keys_.size());
+    EXPECT_EQ(store_->prefetch(missing), 0U);
+  }
+  store_.reset();
+  EXPECT_EQ(kind_.make()->prefetch(keys()), keys_.size());
+}
+
+TEST_F(Prefetch, StaysInTheSnapshotOfItsBatch) {
+  add(500);
+  ASSERT_EQ(store_->prefetch(keys()), 500U);
+  ASSERT_TRUE(store_->write(memtable_of({}, {keys_.begin(), keys_.begin() + 400}), at(900)).has_value());
+  EXPECT_EQ(store_->prefetch(keys()), 500U);
+  store_->end_batch();
+  EXPECT_EQ(store_->prefetch(keys()), 100U);
+}
+
+// AddressSanitizer sees a read outside the file.
+TEST_F(Prefetch, GivesUpOnDamagedPages) {
+  add(300);
+  std::ifstream in(kind_.folder.path() + "/data.mdb", std::ios::binary);
+  std::vector<char> file(std::istreambuf_iterator<char>(in), {});
+  file.shrink_to_fit();
+  const auto page_bytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  const auto all = keys();
+  const auto most_found = [&] {  // with any page as the root, and with one that is not there
+    std::size_t most = 0;
+    for (std::uint32_t root = 0; root <= file.size() / page_bytes; ++root)
+      most = std::max(most, prefetch_records({{file.data(), file.size()}, page_bytes, root}, all));
+    return most;
+  };
+  ASSERT_EQ(most_found(), all.size());
+  std::size_t found = 0;
+  for (int round = 0; round < 60; ++round) {
+    for (std::size_t i = 0; i < file.size() / 100; ++i)
+      file[random_() % file.size()] = static_cast<char>(random_());
+    found = most_found();
+  }
+  EXPECT_LT(found, all.size());
+}
+
+TEST_F(Prefetch, EndsOnAPageThatLeadsToItself) {
+  std::string page(4096, '\0');
+  page[10] = 1;    // a branch
+  page[12] = 18;   // with one node,
+  page[16] = 100;  // which is all zeros: page 0
+  add(1);
+  EXPECT_EQ(prefetch_records({page, page.size(), 0}, keys()), 0U);
 }
 
 /// A store of which the page cache has nothing, as after the machine's start.
