@@ -39,7 +39,6 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       store_reached_(store_->reached()),
       last_(store_applied_) {
   read_note();
-  grow();
 }
 
 /// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So a memtable grows until it is
@@ -54,6 +53,7 @@ void ShardCopy::read_note() {
   if (const auto note = store_->get(kSlotsKey); note && *note)
     moved_by(SlotsNote::of((*note)->value).moved_by);
   has_types_ = has_types_ || store_has_types();
+  grow();
 }
 
 /// A slot's types stand before its outcomes. So one look is enough for each slot that has any of the two.

@@ -115,7 +115,7 @@ class ShardCopy {
   Position last() const { return last_; }
   /// As SlotsNote has it.
   std::uint64_t moved_by() const { return moved_by_; }
-  /// The store is a state of the shard, opened or copied: its note is read, and whether it has types.
+  /// The store is a state of the shard, opened or copied: reads its note, its size, and whether it has types.
   void read_note();
   /// Why nothing but removals may be added: with more, the checkpoint that makes room of them would find
   /// none.
@@ -186,7 +186,7 @@ class ShardCopy {
   // The last one that went to the store, with what has been read from there since. It holds nothing that the
   // store has not, and answers faster.
   std::shared_ptr<Memtable> written_;
-  std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last checkpoint
+  std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last grow()
   // Of prefetch(); kept for their memory.
   std::vector<HashedKey> to_read_;
   std::vector<HashedKey> to_write_;

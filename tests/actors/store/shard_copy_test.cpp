@@ -67,6 +67,15 @@ TEST(ShardCopy, PrefetchesFromTheStoreOnlyWhatWillBeReadThere) {
   EXPECT_EQ(store->told, "abcd");
 }
 
+TEST(ShardCopy, PrefetchesFromAStoreThatHasJustBeenCopied) {
+  const auto store = std::make_shared<ForewarnedStore>();
+  ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, {});
+  store->pages = std::uint64_t{1} << 30;
+  copy.read_note();
+  copy.prefetch(std::vector<Operation>(4, {OpCode::get, "a", {}}));
+  EXPECT_EQ(store->told, "aaaa");
+}
+
 struct CountedStore : MemoryStore {
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes) override {
     ++reads;
