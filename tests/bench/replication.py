@@ -23,6 +23,7 @@ MODES = {"committed": ("--ack", "committed"), "local": ("--ack", "local"),
 THROUGHPUT_GOAL, LATENCY_GOAL = 0.9, 1.15  # committed, in times of local
 LAG_GOAL_SECONDS, DRAIN_GOAL_SECONDS = 2.0, 1.0
 SAMPLE_SECONDS = 0.1
+MOST_ONCE_ROUNDS = 5
 DRAIN_SECONDS = 60  # then the replica does not follow at all
 
 
@@ -72,16 +73,24 @@ def drained_after(cluster: Cluster, end: float) -> float:
 
 
 def measure_all(cluster: Cluster, options) -> dict:
-    found: dict[tuple[str, str], list[dict]] = {(row.name, mode): [] for row in ROWS for mode in MODES}
-    for number in range(1, options.rounds + 1):
-        for row in ROWS:
-            for mode in MODES if number % 2 else reversed(MODES):
+    """Named writes come last. Their outcomes make the store many times as large, and its checkpoints would fall into
+    the turns of the others."""
+    copies = take_turns(cluster, options, ("committed", "local"), options.rounds)
+    names = take_turns(cluster, options, ("committed", "once"), min(options.rounds, MOST_ONCE_ROUNDS))
+    return {row: {**copies[row], "once": names[row]["once"], "beside_once": names[row]["committed"]} for row in copies}
+
+
+def take_turns(cluster: Cluster, options, modes: tuple[str, ...], rounds: int) -> dict:
+    found: dict[tuple[str, str], list[dict]] = {(row.name, mode): [] for row in ROWS for mode in modes}
+    for row in ROWS:
+        for number in range(1, rounds + 1):
+            for mode in modes if number % 2 else reversed(modes):
                 one = measure_one(cluster, row, mode, options.keys, options.seconds)
                 found[row.name, mode].append(one)
-                say(f"[round {number} of {options.rounds}] {row.name}, {mode}: {one['ops_per_second']:,.0f}/s, p50 "
+                say(f"[round {number} of {rounds}] {row.name}, {mode}: {one['ops_per_second']:,.0f}/s, p50 "
                     f"{one['p50_ms']:.2f} ms, lag at most {one['lag_seconds']:.2f} s, drained in "
                     f"{one['drain_seconds']:.2f} s")
-    return {row.name: {mode: summary_of(found[row.name, mode]) for mode in MODES} for row in ROWS}
+    return {row.name: {mode: summary_of(found[row.name, mode]) for mode in modes} for row in ROWS}
 
 
 def summary_of(rounds: list[dict]) -> dict:
@@ -92,14 +101,14 @@ def summary_of(rounds: list[dict]) -> dict:
 
 
 def judge(row: Row, modes: dict) -> dict:
-    committed, local = modes["committed"], modes["local"]
+    committed, local, beside_once = modes["committed"], modes["local"], modes["beside_once"]
     throughput = committed["ops_per_second"] / local["ops_per_second"]
     latency = committed["p50_ms"] / local["p50_ms"]
-    once = modes["once"]["ops_per_second"] / committed["ops_per_second"]
+    once = modes["once"]["ops_per_second"] / beside_once["ops_per_second"]
     lag = max(mode["lag_seconds"] for mode in modes.values())
     drain = max(mode["drain_seconds"] for mode in modes.values())
     return {"name": row.name, "title": row.title, **modes, "throughput_ratio": throughput, "latency_ratio": latency,
-            "once_ratio": once, "once_latency_ratio": modes["once"]["p50_ms"] / committed["p50_ms"],
+            "once_ratio": once, "once_latency_ratio": modes["once"]["p50_ms"] / beside_once["p50_ms"],
             "lag_seconds": lag, "drain_seconds": drain,
             "met": {"throughput": throughput >= THROUGHPUT_GOAL, "latency": latency <= LATENCY_GOAL,
                     "lag": lag < LAG_GOAL_SECONDS, "drain": drain < DRAIN_GOAL_SECONDS}}
@@ -132,7 +141,8 @@ def table(report: dict) -> str:
 NOTES = """\
 Medians over the rounds; of lag and drain the longest. lag: events that the primary has numbered and the replica has
 not yet told it that it has on disk, over the events of a second. drain: from the client's end until there are none.
-others: how much of the machine's processors everything else used, the replica's node among it."""
+others: how much of the machine's processors everything else used, the replica's node among it.
+once: measured afterwards, beside committed writes of its own rounds."""
 
 
 def measure(options, run_dir: Path) -> dict:
@@ -146,7 +156,7 @@ def measure(options, run_dir: Path) -> dict:
 
 
 def main(arguments) -> int:
-    options = parse_rounds("scripts/bench replication", arguments)
+    options = parse_rounds("scripts/bench replication", arguments, rounds=25, seconds=2)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

@@ -25,15 +25,15 @@ def add_common_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--json", help="also write everything to this file")
 
 
-def parse_rounds(program: str, arguments):
+def parse_rounds(program: str, arguments, rounds: int = 5, seconds: float = 10):
     """The options of a bench that measures in turns over many keys."""
     parser = argparse.ArgumentParser(prog=program, allow_abbrev=False)
     add_common_options(parser)
-    parser.add_argument("--rounds", type=int, help="turns of each mode (default: 5; 1 with --quick)")
-    parser.add_argument("--seconds", type=float, help="of each measurement (default: 10; 1 with --quick)")
+    parser.add_argument("--rounds", type=int, help=f"turns of each mode (default: {rounds}; 1 with --quick)")
+    parser.add_argument("--seconds", type=float, help=f"of each measurement (default: {seconds}; 1 with --quick)")
     options = parser.parse_args(arguments)
-    options.rounds = options.rounds if options.rounds is not None else 1 if options.quick else 5
-    options.seconds = options.seconds if options.seconds is not None else 1 if options.quick else 10
+    options.rounds = options.rounds if options.rounds is not None else 1 if options.quick else rounds
+    options.seconds = options.seconds if options.seconds is not None else 1 if options.quick else seconds
     options.keys = 20_000 if options.quick else 1_000_000
     if options.rounds < 1 or options.seconds <= 0:
         parser.error("--rounds and --seconds take numbers above 0")
