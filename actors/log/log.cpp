@@ -142,7 +142,7 @@ Result<void> Log::open(Position applied) {
   segments_.clear();
   spares_.clear();
   if (auto opened = open_segments(); !opened) return opened;
-  replaying_.emplace().applied = applied;
+  replaying_.emplace(Replaying{}).applied = applied;
   head_ = {};
   epochs_ = EpochHistory();
   if (segments_.empty()) return {};
