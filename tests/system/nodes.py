@@ -1,0 +1,187 @@
+"""A cluster of real nodes on a loopback network of its own, for the system tests and the chaos test.
+
+DKV_PROGRAMS names the folder of the programs under test.
+"""
+
+import dataclasses
+import http.client
+import json
+import os
+import pathlib
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import time
+import urllib.parse
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeVar
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAMS = pathlib.Path(os.environ.get("DKV_PROGRAMS", ROOT / "build/release/bin")).resolve()
+PATIENCE_S = 60.0  # far more than any step needs
+MAX_REDIRECTS = 8
+NO_ANSWER = (OSError, http.client.HTTPException)
+T = TypeVar("T")
+
+
+def eventually(condition: Callable[[], T], what: str, timeout_s: float = PATIENCE_S) -> T:
+    """Returns the first true result of `condition`. A node that does not answer counts as false."""
+    deadline = time.monotonic() + timeout_s
+    while time.monotonic() < deadline:
+        try:
+            if result := condition():
+                return result
+        except NO_ANSWER:
+            pass
+        time.sleep(0.05)
+    raise AssertionError(f"timed out waiting until {what}")
+
+
+@dataclasses.dataclass
+class Response:
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+
+def request(endpoint: str, method: str, target: str, body: bytes | None = None,
+            headers: Mapping[str, str] | None = None, timeout_s: float = PATIENCE_S) -> Response:
+    """Sends one HTTP request and follows redirects, as `curl -L` does."""
+    for _ in range(MAX_REDIRECTS):
+        connection = http.client.HTTPConnection(endpoint, timeout=timeout_s)
+        try:
+            connection.request(method, target, body, dict(headers or {}))
+            reply = connection.getresponse()
+            response = Response(reply.status, reply.headers, reply.read())
+        finally:
+            connection.close()
+        if response.status != 307:
+            break
+        location = urllib.parse.urlsplit(response.headers["Location"])
+        endpoint, target = location.netloc, location._replace(scheme="", netloc="").geturl()
+    return response
+
+
+def reserve_network() -> tuple[str, socket.socket]:
+    """Returns "127.x.y." and a socket. No other Cluster gets that network while the socket is open."""
+    choice = random.SystemRandom()
+    for _ in range(100):
+        network = f"127.{choice.randint(1, 254)}.{choice.randint(0, 255)}."
+        try:
+            return network, socket.create_server((network + "254", 7000))
+        except OSError:
+            continue
+    raise RuntimeError("no loopback network is free")
+
+
+class Cluster:
+    """Writes a topology file into `folder` and starts nothing. `shards` gives each shard's nodes, primary first."""
+
+    def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
+                 name: str = "test") -> None:
+        self.folder = folder
+        self.programs = PROGRAMS
+        self.options: list[str] = []  # for every node that starts from now on
+        self.hosts: dict[str, str] = {}
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.network, self._reservation = reserve_network()
+        self._hosts_used = 1
+        self._sources: dict[str, Sequence[str]] = {}
+        self.first_nodes = sorted({*keepers, *(node for nodes in shards.values() for node in nodes)})
+        text = f'[cluster]\nname = "{name}"\nkeepers = {json.dumps(list(keepers))}\n'
+        for node in self.first_nodes:
+            text += f'[[node]]\nname = "{node}"\nhost = "{self.new_host(node)}"\n'
+        for shard, (primary, *replicas) in shards.items():
+            text += f'[[shard]]\nname = "{shard}"\nprimary = "{primary}"\nreplicas = {json.dumps(replicas)}\n'
+        self.topology_file = folder / "topology.toml"
+        self.topology_file.write_text(text, encoding="utf-8")
+
+    def close(self) -> None:
+        self.kill(*self.processes)
+        self._reservation.close()
+
+    def new_host(self, node: str) -> str:
+        """Gives the node an address that no node has had."""
+        self._hosts_used += 1
+        self.hosts[node] = f"{self.network}{self._hosts_used}"
+        return self.hosts[node]
+
+    def rpc(self, node: str) -> str:
+        return f"{self.hosts[node]}:7001"
+
+    def data(self, node: str) -> pathlib.Path:
+        return self.folder / node / "data"
+
+    def log(self, node: str) -> str:
+        return (self.folder / f"{node}.log").read_text(encoding="utf-8", errors="replace")
+
+    def running(self) -> list[str]:
+        return [node for node, process in list(self.processes.items()) if process.poll() is None]
+
+    def launcher(self, node: str) -> list[str]:
+        """The words before `distrikvd` on the node's command line."""
+        return []
+
+    def start(self, *nodes: str, source: Sequence[str] | None = None) -> None:
+        """Does not wait. `source` replaces `--topology FILE`, at later starts too."""
+        for node in nodes:
+            if source is not None:
+                self._sources[node] = source
+            self.data(node).parent.mkdir(exist_ok=True)
+            with open(self.folder / f"{node}.log", "ab") as log:
+                self.processes[node] = subprocess.Popen(
+                    [*self.launcher(node), str(self.programs / "distrikvd"),
+                     *self._sources.get(node, ["--topology", str(self.topology_file)]),
+                     "--node", node, "--data", str(self.data(node)), *self.options],
+                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def join(self, node: str, *through: str) -> None:
+        """Starts a new node that adds itself. Does not wait. Later starts leave `--host` out."""
+        source = ["--join", ",".join(map(self.rpc, through))]
+        self.start(node, source=[*source, "--host", self.hosts.get(node) or self.new_host(node)])
+        self._sources[node] = source
+
+    def wait_ready(self, *nodes: str) -> None:
+        for node in nodes:
+            eventually(lambda: self.http(node, "GET", "/readyz").status == 200, f"{node} is ready")
+
+    def wait_healthy(self) -> None:
+        eventually(lambda: "All is well" in self.cli("status").stdout, "status reports no problem")
+
+    def kill(self, *nodes: str) -> None:
+        for node in nodes:
+            self.processes[node].kill()
+        for node in nodes:
+            self.processes[node].wait()
+
+    def stop(self, node: str) -> int:
+        """Sends SIGTERM and returns the exit code."""
+        self.processes[node].terminate()
+        return self.processes[node].wait(PATIENCE_S)
+
+    def freeze(self, node: str) -> None:
+        self.processes[node].send_signal(signal.SIGSTOP)
+
+    def thaw(self, node: str) -> None:
+        self.processes[node].send_signal(signal.SIGCONT)
+
+    def wipe(self, node: str) -> None:
+        shutil.rmtree(self.data(node), ignore_errors=True)
+
+    def http(self, node: str, method: str, target: str, body: bytes | None = None,
+             headers: Mapping[str, str] | None = None) -> Response:
+        return request(f"{self.hosts[node]}:8080", method, target, body, headers)
+
+    def command(self, *arguments: str, through: Sequence[str] = ()) -> list[str]:
+        """A command line of `distrikv` that asks `through`, or else all running nodes."""
+        nodes = through or self.running() or list(self.hosts)
+        return [str(self.programs / "distrikv"), *(f"--node={self.rpc(node)}" for node in nodes), *arguments]
+
+    def cli(self, *arguments: str, through: Sequence[str] = (), text: str = "") -> subprocess.CompletedProcess[str]:
+        return subprocess.run(self.command(*arguments, through=through), input=text, capture_output=True,
+                              encoding="utf-8", errors="replace", timeout=2 * PATIENCE_S, check=False)
