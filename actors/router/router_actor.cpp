@@ -26,6 +26,7 @@ void RouterActor::handle(TopologyChanged message, Effects&) {
   if (topology_ && message.topology->version < topology_->version) return;
   const bool is_first = !topology_;
   topology_ = std::move(message.topology);
+  if (const NodeInfo* node = topology_->find_node(self_.node)) name_ = node->name;
   for (const ShardInfo& shard : topology_->shards) {
     if (!is_member(shard, self_.node)) {
       members_.erase(shard.id);
@@ -201,11 +202,11 @@ void RouterActor::handle(PartReply message, Effects& out) {
 void RouterActor::query_status(ClientRequest message, Effects& out) {
   const std::size_t parts = local_shards_.size() + 1;  // and the registrar's
   StatusGathering gathering{std::move(message.origin), message.request.request_id, {}, parts};
-  gathering.status.node = topology_->find_node(self_.node)->name;
+  gathering.status.node = name_;
   gathering.status.version = DKV_VERSION;
   gathering.status.topology_version = topology_->version;
   gathering.status.topology_change = topology_->change;
-  gathering.status.ready = true;
+  gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_) out.send(member(shard), StatusQuery{token});

@@ -81,6 +81,7 @@ class RouterActor : public Actor {
   void reply(Origin origin, rpc::Reply reply, Effects& out);
 
   Address self_;
+  std::string name_;  // of this node; the topology no longer has it once the node is removed
   std::size_t max_value_bytes_;
   TopologyPtr topology_;
   std::string encoded_topology_;
