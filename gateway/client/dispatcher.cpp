@@ -506,7 +506,8 @@ Time Dispatcher::next_wake(Time until) const {
 void Dispatcher::finish(Batch& batch, std::uint32_t place, OperationResult&& result) {
   if (batch.finished[place]) return;
   batch.finished[place] = true;
-  if (!writes(batch.operations[place])) {
+  const bool is_write = writes(batch.operations[place]);
+  if (!is_write) {
     if (result.value.size() > batch.value_room) {
       result = too_large_for_one_reply();
       batch.value_room = 0;  // no other round brings more
@@ -514,7 +515,7 @@ void Dispatcher::finish(Batch& batch, std::uint32_t place, OperationResult&& res
     batch.value_room -= result.value.size();
   }
   OperationResult& kept = batch.results[place];
-  if (result.code == Errc::ok && kept.code == Errc::ok && result.value.empty()) {
+  if (is_write && result.code == Errc::ok && kept.code == Errc::ok && result.value.empty()) {
     // Most writes, whose texts are empty and stay so.
     kept.created = result.created;
     kept.version = result.version;
