@@ -1,0 +1,33 @@
+// Tells a cluster from other clusters, including those that were started from the same topology file.
+//
+// Such clusters have the same id. They differ in their keepers' folders, each of which has a random number.
+// Limit: a later topology cannot be told from a foreign one if every keeper was replaced in between.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+/// The part of a topology that identifies its cluster.
+struct Lineage {
+  std::uint64_t id = 0;
+  std::uint64_t version = 0;
+  std::vector<Keeper> keepers{};  // only those whose folder is known
+};
+
+Lineage lineage_of(const Topology& topology);
+
+/// Ordered by how far a node can be trusted.
+enum class Membership : std::uint8_t {
+  foreign,      ///< it belongs to another cluster
+  unconfirmed,  ///< it is starting or far behind, in this cluster or in another
+  confirmed,    ///< it belongs to this cluster, as far as that can be told
+};
+
+/// Whether a node that reports `other` belongs to the cluster of `known`.
+Membership membership_of(const Lineage& other, const Lineage& known);
+
+}  // namespace dkv
