@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/content_type.hpp"
 #include "messages/limits.hpp"
 #include "messages/pack.hpp"
 #include "messages/pack_operation.hpp"
@@ -36,7 +37,8 @@ std::size_t most_bytes(const std::vector<OperationResult>& results) {
 }
 std::size_t most_bytes(const ScanReply& page) {
   std::size_t most = kMostEnvelopeBytes + kMaxKeyBytes;
-  for (const ScanItem& item : page.items) most += kMostNumbersBytes + item.key.size() + item.value.size();
+  for (const ScanItem& item : page.items)
+    most += kMostNumbersBytes + item.key.size() + item.value.size() + item.content_type.size();
   return most;
 }
 std::size_t most_bytes(const auto&) { return kMostEnvelopeBytes; }
@@ -133,21 +135,24 @@ void pack_body(Packer& out, const ScanReply& page) {
   out.array(4).uint(static_cast<std::uint64_t>(Errc::ok)).boolean(page.ended).bytes(page.next);
   out.array(page.items.size());
   for (const ScanItem& item : page.items) {
-    out.array(item.ttl_ms != 0 ? 5 : 4).bytes(item.key);
+    const bool has_type = !item.content_type.empty();
+    out.array(has_type ? 6 : item.ttl_ms != 0 ? 5 : 4).bytes(item.key);
     pack_position(out, item.version);
     out.bytes(item.value);
-    if (item.ttl_ms != 0) out.uint(item.ttl_ms);
+    if (has_type || item.ttl_ms != 0) out.uint(item.ttl_ms);
+    if (has_type) out.text(item.content_type);
   }
 }
 
 ScanItem read_item(Unpacker& in) {
   ScanItem item;
   const std::size_t fields = in.array();
-  if (fields != 4 && fields != 5) in.fail();
+  if (fields < 4 || fields > 6) in.fail();
   item.key = std::string(in.bytes(kMaxKeyBytes));
   item.version = read_position(in);
   item.value = std::string(in.bytes(kMaxValueBytes));
-  if (fields == 5) item.ttl_ms = in.uint();
+  if (fields >= 5) item.ttl_ms = in.uint();
+  if (fields == 6) item.content_type = std::string(in.bytes(kMaxContentTypeBytes));
   return item;
 }
 
@@ -368,7 +373,8 @@ void read_control(Unpacker& in, Request& request) {
 void read_scan(Unpacker& in, Request& request) {
   auto scan = std::make_shared<Scan>();
   const std::size_t fields = in.array();
-  if (fields != 7 && fields != 9) in.fail();
+  scan->checks_coverage = fields == 10;
+  if (fields != 7 && fields != 9 && !scan->checks_coverage) in.fail();
   request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
   scan->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
   // One byte more than a key: the next one of the longest.
@@ -378,11 +384,12 @@ void read_scan(Unpacker& in, Request& request) {
   scan->keys_only = in.boolean();
   scan->limit = in.uint(kMaxScanItems);
   if (scan->limit == 0) in.fail();
-  if (fields == 9) {
+  if (fields >= 9) {
     scan->grouping.from = in.uint(kMaxKeyBytes);
     scan->grouping.delimiter = std::string(in.bytes(kMaxKeyBytes));
-    if (scan->grouping.delimiter.empty()) in.fail();
+    if (scan->grouping.delimiter.empty() && !scan->checks_coverage) in.fail();
   }
+  if (scan->checks_coverage) scan->with_types = in.boolean();
   request.scan = std::move(scan);
 }
 
@@ -390,9 +397,11 @@ void pack_scan(Packer& out, const Request& request) {
   DKV_ASSERT(request.scan != nullptr);
   const Scan& scan = *request.scan;
   const bool has_groups = !scan.grouping.delimiter.empty();
-  out.array(has_groups ? 9 : 7).uint(static_cast<std::uint64_t>(request.read)).uint(scan.shard.value);
+  out.array(scan.checks_coverage ? 10 : has_groups ? 9 : 7);
+  out.uint(static_cast<std::uint64_t>(request.read)).uint(scan.shard.value);
   out.bytes(scan.from).bytes(scan.to).boolean(scan.down).boolean(scan.keys_only).uint(scan.limit);
-  if (has_groups) out.uint(scan.grouping.from).bytes(scan.grouping.delimiter);
+  if (has_groups || scan.checks_coverage) out.uint(scan.grouping.from).bytes(scan.grouping.delimiter);
+  if (scan.checks_coverage) out.boolean(scan.with_types);
 }
 
 void pack_control(Packer& out, const Request& request) {

@@ -44,6 +44,9 @@ struct Scan {
   bool keys_only = false;
   std::uint64_t limit = kMaxScanItems;  // of records, and of groups
   Grouping grouping{};                  // a group is one item, and its other keys are passed over
+  /// The client verifies that its pages cover every slot once. Older releases refuse such a request.
+  bool checks_coverage = false;
+  bool with_types = false;  // items carry their content types; requires checks_coverage
   bool operator==(const Scan&) const = default;
 };
 
@@ -134,6 +137,7 @@ struct ScanItem {
   Position version;
   std::string value;         // empty where only keys were asked for
   std::uint64_t ttl_ms = 0;  // what is left of its time to live; 0: for ever
+  std::string content_type{};  // only with Scan::with_types; empty: none
   /// `key` is no record's: it is what the keys of a group share.
   bool is_group() const { return version == Position{}; }
   bool operator==(const ScanItem&) const = default;

@@ -47,6 +47,7 @@ struct WatchedEvent {
   EventType type = EventType::put;
   std::string_view key;
   std::string_view value;
+  std::string_view content_type{};  // empty: none
 };
 
 /// What a door tells the watcher.
