@@ -77,7 +77,8 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address router{node, Role::router, {}};
   actors.push_back({"main", router, std::make_unique<RouterActor>(router, options.primary.max_value_bytes)});
   const Address watcher{node, Role::watcher, {}};
-  actors.push_back({"watch", watcher, std::make_unique<WatchActor>(watcher, options.process)});
+  actors.push_back(
+      {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
   const Address steward{node, Role::steward, {}};
   actors.push_back({"main", steward, std::make_unique<StewardActor>(steward, options.process)});
   for (const ShardInfo& shard : topology.shards) {

@@ -48,7 +48,8 @@ enum class Type : std::uint8_t {
   node_query = 26,
   node_state = 27,
   slots_request = 28,
-  slots_reply = 29
+  slots_reply = 29,  // the last one of feature 2
+  replica_room = 30
 };
 
 ShardId read_shard(Unpacker& in) { return ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))}; }
@@ -234,6 +235,8 @@ void pack(Packer& out, const SlotsReply& body) {
   out.uint(body.records).bytes(body.events);
 }
 
+void pack(Packer& out, const ReplicaRoom& body) { out.array(2).uint(body.shard.value).uint(body.bytes); }
+
 void pack(Packer& out, const Hello& body) { out.array(2).uint(body.feature).boolean(body.asks); }
 
 void pack(Packer& out, const Piece& body) {
@@ -271,6 +274,7 @@ Type type_of(const NodeQuery&) { return Type::node_query; }
 Type type_of(const NodeState&) { return Type::node_state; }
 Type type_of(const SlotsRequest&) { return Type::slots_request; }
 Type type_of(const SlotsReply&) { return Type::slots_reply; }
+Type type_of(const ReplicaRoom&) { return Type::replica_room; }
 
 ReplicaAck read_replica_ack(Unpacker& in) {
   ReplicaAck body;
@@ -545,6 +549,14 @@ SlotsReply read_slots_reply(Unpacker& in) {
   return body;
 }
 
+ReplicaRoom read_replica_room(Unpacker& in) {
+  ReplicaRoom body;
+  in.array(2);
+  body.shard = read_shard(in);
+  body.bytes = in.uint();
+  return body;
+}
+
 Hello read_hello(Unpacker& in) {
   Hello body;
   in.array(2);
@@ -632,6 +644,8 @@ Body read_body(Type type, Unpacker& in) {
       return read_slots_request(in);
     case Type::slots_reply:
       return read_slots_reply(in);
+    case Type::replica_room:
+      return read_replica_room(in);
   }
   in.fail();
   return {};
@@ -642,7 +656,8 @@ Body read_body(Type type, Unpacker& in) {
 std::uint64_t feature_of(const Body& body) {
   const Type type = std::visit([](const auto& one) { return type_of(one); }, body);
   if (type <= Type::hello) return 0;
-  return type <= Type::time_reply ? 1 : 2;
+  if (type <= Type::time_reply) return 1;
+  return type <= Type::slots_reply ? 2 : 3;
 }
 
 std::string encode(const Message& message) {

@@ -17,7 +17,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 2;
+inline constexpr std::uint64_t kNewestFeature = 3;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -237,6 +237,13 @@ struct SlotsReply {
   bool operator==(const SlotsReply&) const = default;
 };
 
+/// Replica to primary, repeated while the replica's disk is nearly full.
+struct ReplicaRoom {
+  ShardId shard;
+  std::uint64_t bytes = 0;  // of moved records that it can still store
+  bool operator==(const ReplicaRoom&) const = default;
+};
+
 // The register: see actors/keeper/README.md. A topology is its encoding.
 
 /// A keeper, as it says of itself: which of its node's folders it is, and since which topology version it
@@ -363,7 +370,7 @@ using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, S
                           RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
                           RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
                           Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
-                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply>;
+                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

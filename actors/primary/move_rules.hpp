@@ -1,5 +1,5 @@
 // What a test may break of how slots move from one shard to another, to see that it is noticed. By the names
-// of the rules M1 to M12 (actors/guarantees.md).
+// of the rules M1 to M16 (actors/guarantees.md).
 #pragma once
 
 namespace dkv {
@@ -16,6 +16,10 @@ struct MoveRules {
   bool from_the_oldest = true;  // M8: what has happened is followed from the first copied record on
   bool empty_first = true;      // M9: what the taker still has of these slots is removed before
   bool committed_only = true;   // M11: the giver tells only what is committed
+  bool same_placement = true;   // M13: a request is answered only under the placement that it names
+  bool owner_expires = true;    // M14: only the shard that owns a record expires it
+  bool same_expiry = true;      // M15: a late reply does not extend a time to live
+  bool unseen_is_gap = true;    // M16: a watch that never saw a removed shard gets a gap
 };
 
 }  // namespace dkv

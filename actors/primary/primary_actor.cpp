@@ -537,6 +537,8 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
       if (status.problem.empty()) status.problem = refusal->message;
     }
   }
+  if (const std::string paused = move_problem(now); !paused.empty())
+    status.problem += (status.problem.empty() ? "" : "; ") + paused;
   if (status.leased && lease_until_ != kNever) status.lease_ms = in_ms(lease_until_ - now);
   status.is_volatile = shard_->store == StoreKind::memory;
   status.epoch = epoch_;

@@ -132,6 +132,10 @@ class PrimaryActor : public Actor {
     std::uint64_t ended = 0;    // the one before: what it said may come late
     Seq had;                    // what that one had acknowledged
   };
+  struct RoomReport {
+    std::uint64_t bytes = 0;
+    TimePoint heard;
+  };
   struct Pull {
     Address asker;
     peer::PullRequest request;
@@ -160,6 +164,7 @@ class PrimaryActor : public Actor {
   void handle(peer::ChangesRequest message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsRequest message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsReply message, const Address& from, TimePoint now, Effects& out);
+  void handle(peer::ReplicaRoom message, const Address& from, TimePoint now, Effects& out);
   /// A message for another role of this member: of no concern to a primary.
   template <class Other>
   void handle(Other, const Address&, TimePoint, Effects&) {}
@@ -191,7 +196,7 @@ class PrimaryActor : public Actor {
                                            Effects& out);
   Position write_typed(const Event& value, std::string_view type, Effects& out);
   void forget_type(std::string_view key, Effects& out);
-  std::shared_ptr<const std::string> type_of(std::string_view key, Position version);
+  Result<std::shared_ptr<const std::string>> type_of(std::string_view key, Position version);
   std::uint64_t expiry_of(const Ttl& ttl) const;
   bool is_really_over(std::string_view key);
   Position expire(std::string_view key, Effects& out);
@@ -224,7 +229,10 @@ class PrimaryActor : public Actor {
   bool owns(std::string_view key) const;
   Seq event_of(Position version) const;
   void learn_slots(const Topology& before, TimePoint now, Effects& out);
+  bool may_keep_copy(const Topology& before) const;
   ShardId find_next_giver() const;
+  NodeId node_without_room() const;
+  std::string move_problem(TimePoint now) const;
   TimePoint slots_due_at() const;
   void tend_slots(TimePoint now, Effects& out);
   std::string own_slots() const;
@@ -297,6 +305,9 @@ class PrimaryActor : public Actor {
   std::optional<bool> noted_;   // whether a record says so, once this primary has seen to it
   std::string remove_from_;     // else: up to there it has none
   TimePoint removes_at_{};
+  std::map<NodeId, RoomReport> rooms_;  // of replicas whose disks are nearly full
+  std::uint64_t needed_room_ = 0;       // by the last reply of the source, if it did not fit
+  TimePoint had_room_at_{};             // for the move, last
 
   std::uint64_t next_token_ = 1;
 };

@@ -370,9 +370,11 @@ OperationResult PrimaryActor::touch(const Operation& operation, Seq& depends_on,
   }
   OperationResult result;
   Event event{EventType::put, operation.key, (*before)->value, expiry_of(operation.ttl)};
-  if (const auto type = type_of(operation.key, (*before)->version)) {
+  const auto type = type_of(operation.key, (*before)->version);
+  if (!type) return failed(type.error());
+  if (*type) {
     if (plan_ != nullptr) event.value = plan_->keep(std::move((*before)->value));
-    result.version = write_typed(event, *type, out);
+    result.version = write_typed(event, **type, out);
   } else {
     result.version = write_down(event, out);
     forget_type(operation.key, out);
@@ -401,8 +403,12 @@ void PrimaryActor::sweep(TimePoint now, Effects& out) {
   if (handing_over_ || now < sweeps_at_ || now < copy_.next_expiry()) return;
   sweeps_at_ = now + kSweepInterval;
   if (now >= lease_until_ || no_room() || hold_) return;
-  const auto all = copy_.take_expired(
-      now, kMostSwept, [&](std::string_view key) { owns(key) ? void(expire(key, out)) : leave(key, out); });
+  const auto all = copy_.take_expired(now, kMostSwept, [&](std::string_view key) {
+    const bool is_own = owns(key);
+    if (!is_own && options_.moves.owner_expires) return false;  // M14
+    is_own ? void(expire(key, out)) : leave(key, out);
+    return true;
+  });
   if (!all)
     out.log(LogLevel::error,
             "shard " + shard_->name + ": expired records cannot be found: " + all.error().message);
@@ -437,7 +443,7 @@ void PrimaryActor::forget_type(std::string_view key, Effects& out) {
   if (found && found->version) write_down({EventType::remove, kept, {}}, out);
 }
 
-std::shared_ptr<const std::string> PrimaryActor::type_of(std::string_view key, Position version) {
+Result<std::shared_ptr<const std::string>> PrimaryActor::type_of(std::string_view key, Position version) {
   if (plan_ != nullptr && copy_.has_types()) {
     const Plan::Write* write = plan_->find(type_key(slot_of(key).value, key));
     const bool is_planned = write != nullptr && write->event.type == EventType::put;
@@ -475,7 +481,11 @@ OperationResult PrimaryActor::read(const Operation& operation, std::size_t& room
     room -= write->event.value.size();
     result.value = write->event.value;
     result.ttl_ms = copy_.ttl_ms(write->event.expires_ms, now_);
-    if (operation.tells_type) result.content_type = type_of(operation.key, write->version);
+    if (operation.tells_type) {
+      auto type = type_of(operation.key, write->version);
+      if (!type) return failed(type.error());
+      result.content_type = std::move(*type);
+    }
   }
   result.version = write->version;
   return result;

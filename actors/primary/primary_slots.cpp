@@ -5,7 +5,6 @@
 #include <xxhash.h>
 
 #include "actors/primary/primary_actor.hpp"
-#include "messages/limits.hpp"
 #include "messages/no_reply.hpp"
 
 namespace dkv {
@@ -22,6 +21,10 @@ constexpr std::size_t kMostRemoved = 128;
 constexpr Duration kRemoveInterval = 15ms;
 // Nothing can be written just now.
 constexpr Duration kNoRoomPause = 100ms;
+// A shorter lack of room is not reported: a checkpoint may be about to end it.
+constexpr Duration kReportsPauseAfter = 1s;
+// A replica that is heard for this long without a report of its room has enough.
+constexpr Duration kRoomReportLasts = 2s;
 }  // namespace
 
 bool PrimaryActor::owns(std::string_view key) const {
@@ -65,22 +68,32 @@ void PrimaryActor::learn_slots(const Topology& before, TimePoint now, Effects& o
   if (shard_->gained != was->gained) {
     taker_.end();
     noted_.reset();
+    copy_.review_expiries();  // M14
   } else if (taker_.is_taking() && taker_.placement() != topology_->placement) {
-    const auto is_on_its_way = [&](const Topology& topology, std::size_t slot) {
-      return topology.slots[slot] == taker_.from() && topology.goal[slot] == self_.shard;
-    };
-    bool are_the_same = true;
-    for (std::size_t slot = 0; slot < kSlotCount; ++slot)
-      are_the_same &= is_on_its_way(before, slot) == is_on_its_way(*topology_, slot);
-    if (are_the_same) {
+    if (may_keep_copy(before)) {
       taker_.go_on_by(topology_->placement);
     } else {
       taker_.end();
       remove_foreign();
     }
   }
+  // M13: an answer would cover other slots than the destination has asked for.
+  if (before.placement != topology_->placement && options_.moves.same_placement) giver_.refuse_all(out);
   // M3: whatever the taker has asked the register for, it is made by now, or never will be.
   if (hold_ && (hold_->change != shard_->change || hold_->placement != topology_->placement)) go_on(now, out);
+}
+
+/// Whether what has been copied is still valid under a new placement.
+bool PrimaryActor::may_keep_copy(const Topology& before) const {
+  // A source of an earlier release does not keep M13, and may have answered under a placement in between.
+  if (topology_->version != before.version + 1 && options_.moves.same_placement) return false;
+  const auto is_on_its_way = [&](const Topology& topology, std::size_t slot) {
+    return topology.slots[slot] == taker_.from() && topology.goal[slot] == self_.shard;
+  };
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
+    if (is_on_its_way(before, slot) != is_on_its_way(*topology_, slot)) return false;
+  }
+  return true;
 }
 
 ShardId PrimaryActor::find_next_giver() const {
@@ -108,8 +121,14 @@ void PrimaryActor::tend_slots(TimePoint now, Effects& out) {
   if (!taker_.is_taking() && is_clean_) {  // M9
     const bool has_all = next_giver_ == ShardId{};
     if (!has_all) taker_.begin(next_giver_, topology_->placement, epoch_.value, now);
+    needed_room_ = 0;
     note_slots(has_all, out);
   }
+  if (taker_.is_taking() && node_without_room() != NodeId{}) {
+    tends_slots_at_ = now + kNoRoomPause;
+    return;
+  }
+  had_room_at_ = now;
   taker_.ask(*topology_, now, out);
 }
 
@@ -237,13 +256,43 @@ void PrimaryActor::give_up_held(const std::string& why, Effects& out) {
 
 // ---- taking
 
+void PrimaryActor::handle(peer::ReplicaRoom message, const Address& from, TimePoint now, Effects&) {
+  rooms_[from.node] = {message.bytes, now};
+}
+
+/// A member whose disk cannot take more records of the move, or zero.
+NodeId PrimaryActor::node_without_room() const {
+  if (!blocked_.empty() || copy_.room_for_moves() <= needed_room_) return self_.node;
+  for (const NodeId node : shard_->replicas) {
+    const auto room = rooms_.find(node);
+    if (room == rooms_.end() || room->second.bytes > needed_room_ + in_flight_bytes_) continue;
+    const auto replica = replicas_.find(node);
+    if (replica == replicas_.end() || replica->second.heard < room->second.heard + kRoomReportLasts)
+      return node;
+  }
+  return {};
+}
+
+/// Empty, or why a move to this shard is paused.
+std::string PrimaryActor::move_problem(TimePoint now) const {
+  if (state_ != State::serving || next_giver_ == ShardId{} || now < had_room_at_ + kReportsPauseAfter)
+    return {};
+  const NodeId node = node_without_room();
+  if (node == NodeId{}) return {};
+  return "the move to this shard is paused: the disk of node " + topology_->find_node(node)->name +
+         " is nearly full. Free some space there, or cancel the move with `distrikv rebalance --stop`";
+}
+
 void PrimaryActor::handle(peer::SlotsReply message, const Address&, TimePoint now, Effects& out) {
   // What cannot be written now is asked for again.
   if (state_ != State::serving || handing_over_ || no_room()) return;
+  needed_room_ = message.events.size();
+  if (node_without_room() != NodeId{}) return;
+  needed_room_ = 0;
   const auto frame = decode_frame(message.events);
   if (message.outcome == peer::PullOutcome::ok && !frame) return;
   const std::size_t records = frame ? frame->events.size() : 0;
-  switch (taker_.take(message, records, topology_->move_rate, now)) {
+  switch (taker_.take(message, records, topology_->move_rate, now, copy_.wall_ms(now))) {
     case SlotTaker::Answer::useless:
       return;
     case SlotTaker::Answer::lost:
@@ -256,10 +305,7 @@ void PrimaryActor::handle(peer::SlotsReply message, const Address&, TimePoint no
       break;
   }
   for (Event event : frame->events) {
-    if (event.expires_ms != 0) {  // clocks differ: what is left of it goes on
-      const std::uint64_t left = event.expires_ms - std::min(event.expires_ms, message.time_ms);
-      event.expires_ms = std::clamp(copy_.wall_ms(now) + left, std::uint64_t{1}, kMaxTimeMs);
-    }
+    event.expires_ms = taker_.expiry_of(event);
     append(event, out);
   }
   taker_.logged(head_.seq);

@@ -4,6 +4,8 @@
 #include <chrono>
 
 #include "actors/primary/slot_giver.hpp"
+#include "messages/content_type.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 
@@ -21,6 +23,8 @@ constexpr Duration kMostPause = 250ms;  // a slow network is no busy node
 constexpr Duration kFollowInterval = 100ms;  // meanwhile
 // Where an operator sets no rate: after each chunk so many times as long as it took are the clients' alone.
 constexpr int kClientsShare = 9;
+// A content type and its value may be copied with different clock offsets. The type must not expire first.
+constexpr std::uint64_t kTypeOutlivesValueMs = 10'000;
 }  // namespace
 
 void SlotTaker::begin(ShardId from, std::uint64_t placement, std::uint64_t process, TimePoint now) {
@@ -77,12 +81,12 @@ void SlotTaker::ask(const Topology& topology, TimePoint now, Effects& out) {
   request.wanted = asked_;
   request.from = followed_;
   request.from_key = next_key_;
-  request.max_bytes = chunk_bytes_;
+  request.max_bytes = is_probing_ ? 1 : chunk_bytes_;
   out.send({topology.find_shard(from_)->primary, Role::member, from_}, std::move(request));
 }
 
 SlotTaker::Answer SlotTaker::take(const peer::SlotsReply& reply, std::size_t records, std::uint64_t rate,
-                                  TimePoint now) {
+                                  TimePoint now, std::uint64_t time_ms) {
   const bool is_asked =
       is_taking() && is_asking_ && reply.process == process_ && reply.request == last_request_;
   if (!is_asked) return Answer::useless;
@@ -93,6 +97,10 @@ SlotTaker::Answer SlotTaker::take(const peer::SlotsReply& reply, std::size_t rec
     return Answer::useless;
   }
   if (reply.outcome != peer::PullOutcome::ok) return Answer::lost;
+  offset_.observe(time_ms - (rules_.same_expiry ? in_ms(now - asked_at_) : 0), reply.time_ms,
+                  time_ms);  // M15
+  is_probing_ = !offset_.is_known();
+  if (is_probing_) return Answer::useless;
   if (asked_ == peer::SlotsWanted::records) {
     // M8. Events after the oldest record are followed, also those that later records have in them already.
     if (followed_ == Position{} || !rules_.from_the_oldest) followed_ = reply.at;
@@ -124,6 +132,12 @@ SlotTaker::Answer SlotTaker::take(const peer::SlotsReply& reply, std::size_t rec
     due_at_ = std::clamp(is_copied_ ? may_hold_from_ : records_at_, now, now + kFollowInterval);
   }
   return Answer::events;
+}
+
+std::uint64_t SlotTaker::expiry_of(const Event& event) const {
+  if (event.expires_ms == 0) return 0;
+  const std::uint64_t extra_ms = is_type_key(event.key) ? kTypeOutlivesValueMs : 0;
+  return std::min(offset_.translate(event.expires_ms) + extra_ms, kMaxTimeMs);
 }
 
 /// M4: committed by this shard's own rule.

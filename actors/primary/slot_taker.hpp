@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "actors/primary/clock_offset.hpp"
 #include "actors/primary/move_rules.hpp"
 #include "actors/runtime/actor.hpp"
 
@@ -35,12 +36,15 @@ class SlotTaker {
   TimePoint wake_at() const { return is_taking() ? due_at_ : kNever; }
 
   enum class Answer : std::uint8_t {
-    useless,  ///< to nothing that was asked, or refused
+    useless,  ///< to nothing that was asked, refused, or too late to compare clocks by
     events,   ///< they are to be logged
     lost      ///< what follows what it has is not known any more: it must begin anew
   };
-  /// `rate`: as Topology::move_rate.
-  Answer take(const peer::SlotsReply& reply, std::size_t records, std::uint64_t rate, TimePoint now);
+  /// `rate`: as Topology::move_rate. `time_ms`: `now` on this shard's clock.
+  Answer take(const peer::SlotsReply& reply, std::size_t records, std::uint64_t rate, TimePoint now,
+              std::uint64_t time_ms);
+  /// When an event of the last answer expires on this shard's clock; 0: never.
+  std::uint64_t expiry_of(const Event& event) const;
   /// The last answer's events, up to there.
   void logged(Seq upto) { logged_ = upto; }
 
@@ -80,6 +84,9 @@ class SlotTaker {
   std::uint64_t records_ = 0;  // copied
   std::uint64_t bytes_ = 0;
   std::uint64_t all_records_ = 0;  // that there are, about
+
+  ClockOffset offset_;
+  bool is_probing_ = false;  // the last answer was too slow to set offset_
 
   std::uint64_t last_request_ = 0;
   bool is_asking_ = false;  // last_request_

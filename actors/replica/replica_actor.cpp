@@ -21,6 +21,9 @@ constexpr Duration kDivergedRetry = 1s;
 // When idle, so that the primary knows that we live.
 constexpr Duration kAckInterval = 100ms;
 constexpr Duration kRepeatedAckInterval = 400ms;  // of the same once more
+// Room for moved records is reported below this limit, in steps, so that few turns send a report.
+constexpr std::uint64_t kAmpleRoomBytes = std::uint64_t{128} << 20;
+constexpr std::uint64_t kRoomStepBytes = std::uint64_t{256} << 10;
 // The primary's heartbeats come every 100 ms: past this it is not heard.
 constexpr Duration kSilenceLimit = 1s;
 // Live frames kept while a gap before them is being pulled.
@@ -417,6 +420,7 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   if (durable_ == head_ || std::exchange(log_moved_, false)) log_moved_at_ = now;
   if (state_ == State::following || state_ == State::diverged) {
     if (now >= pull_due_at_ && may_pull()) pull(now, out);
+    report_room(now, out);
     if (acknowledge_wanted_ || now >= acknowledges_at()) acknowledge(now, out);
   }
   if (state_ == State::following || state_ == State::resetting) taker_.end_turn(primary_, now, out);
@@ -512,6 +516,18 @@ void ReplicaActor::acknowledge(TimePoint now, Effects& out) {
                              options_.process | peer::kProcessBit, options_.incarnation};
   is_repeated_ = ack == std::exchange(acknowledged_, ack);
   out.send(primary_, ack);
+}
+
+/// Lets the primary pause a move before it fills this disk.
+void ReplicaActor::report_room(TimePoint now, Effects& out) {
+  std::uint64_t room = copy_.room_for_moves();
+  if (room >= kAmpleRoomBytes) return;
+  room -= std::min<std::uint64_t>(room, unapplied_bytes_);
+  room -= room % kRoomStepBytes;
+  if (room == reported_room_ && now < reports_room_at_) return;
+  reported_room_ = room;
+  reports_room_at_ = now + kRepeatedAckInterval;
+  out.send(primary_, peer::ReplicaRoom{self_.shard, room});
 }
 
 // ---- what can fail

@@ -156,6 +156,7 @@ class ReplicaActor : public Actor {
   void begin_anew(Position at, Effects& out);
   TimePoint acknowledges_at() const;
   void acknowledge(TimePoint now, Effects& out);
+  void report_room(TimePoint now, Effects& out);
   bool has_room() const;
   bool caught_up(TimePoint now) const;
   void stop(const std::string& problem, Effects& out);
@@ -206,6 +207,8 @@ class ReplicaActor : public Actor {
   bool log_moved_ = false;
   TimePoint acknowledged_at_{};
   peer::ReplicaAck acknowledged_;
+  std::uint64_t reported_room_ = 0;
+  TimePoint reports_room_at_{};  // again, if it has not changed
   bool is_repeated_ = false;
   bool acknowledge_wanted_ = false;
   std::deque<Parked> parked_;  // the one that has waited longest first

@@ -52,7 +52,8 @@ constexpr std::array<const char*, std::variant_size_v<AnyMessage>> kNames = {
     "OpenWatch",         "CloseWatch",       "WatchTaken",       "WatchSubscription", "WatchNews",
     "WatchBroadcast",    "RegisterRecall",   "CopyQuery",        "CopyState",         "BeginRegisterAnew",
     "TimeRequest",       "TimeReply",        "Stopping",         "NodeQuery",         "NodeState",
-    "ChangeLayout",      "Listen",           "MemberStarted",    "SlotsRequest",      "SlotsReply"};
+    "ChangeLayout",      "Listen",           "MemberStarted",    "SlotsRequest",      "SlotsReply",
+    "ReplicaRoom"};
 static_assert(kNames.back() != nullptr, "a message without a name");
 
 }  // namespace

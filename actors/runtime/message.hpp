@@ -331,22 +331,20 @@ struct TopologyChosen {
   TopologyPtr topology;
 };
 
-using AnyMessage =
-    std::variant<TopologyChanged, ClientRequest, ClientReply, PartRequest, PartReply, StatusQuery,
-                 StatusReport, EventFrame, peer::ReplicaAck, peer::PullRequest, peer::PullReply,
-                 peer::SnapshotRequest, peer::SnapshotReply, OpenLog, LogRecovered, ContinueRecovery,
-                 LogOpened, ResetLog, AppendFrame, Durable, TrimLog, ReadLog, LogRead, LogReadFailed,
-                 LogBlocked, LogFailed, CutLog, ReadEpochs, LogEpochs, WriteCheckpoint, CheckpointWritten,
-                 DiscardMemtable, CheckpointFailed, BeginImport, ImportBegun, ImportRecords, RecordsImported,
-                 ImportFailed, peer::RegisterPrepare, peer::RegisterPromise, peer::RegisterAccept,
-                 peer::RegisterAccepted, peer::RegisterNack, peer::RegisterPoll, peer::RegisterState,
-                 peer::RegisterChosen, peer::Heartbeat, peer::LeaseGrant, ProposeChange, ChangeSettled,
-                 ReadRegister, RegisterRead, RegisterReach, TopologyChosen, HandOver, ForcePromotion,
-                 ControlReport, RegisterReport, peer::ChangesRequest, peer::ChangesReply, OpenWatch,
-                 CloseWatch, WatchTaken, WatchSubscription, WatchNews, WatchBroadcast, peer::RegisterRecall,
-                 peer::CopyQuery, peer::CopyState, BeginRegisterAnew, peer::TimeRequest, peer::TimeReply,
-                 Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen, MemberStarted, peer::SlotsRequest,
-                 peer::SlotsReply>;
+using AnyMessage = std::variant<
+    TopologyChanged, ClientRequest, ClientReply, PartRequest, PartReply, StatusQuery, StatusReport,
+    EventFrame, peer::ReplicaAck, peer::PullRequest, peer::PullReply, peer::SnapshotRequest,
+    peer::SnapshotReply, OpenLog, LogRecovered, ContinueRecovery, LogOpened, ResetLog, AppendFrame, Durable,
+    TrimLog, ReadLog, LogRead, LogReadFailed, LogBlocked, LogFailed, CutLog, ReadEpochs, LogEpochs,
+    WriteCheckpoint, CheckpointWritten, DiscardMemtable, CheckpointFailed, BeginImport, ImportBegun,
+    ImportRecords, RecordsImported, ImportFailed, peer::RegisterPrepare, peer::RegisterPromise,
+    peer::RegisterAccept, peer::RegisterAccepted, peer::RegisterNack, peer::RegisterPoll, peer::RegisterState,
+    peer::RegisterChosen, peer::Heartbeat, peer::LeaseGrant, ProposeChange, ChangeSettled, ReadRegister,
+    RegisterRead, RegisterReach, TopologyChosen, HandOver, ForcePromotion, ControlReport, RegisterReport,
+    peer::ChangesRequest, peer::ChangesReply, OpenWatch, CloseWatch, WatchTaken, WatchSubscription, WatchNews,
+    WatchBroadcast, peer::RegisterRecall, peer::CopyQuery, peer::CopyState, BeginRegisterAnew,
+    peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
+    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

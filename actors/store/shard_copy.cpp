@@ -15,6 +15,8 @@ constexpr Duration kCheckpointRetry = 1s;
 constexpr Duration kLookInterval = 100ms;
 // Of the room that is left, what may be taken before it is looked at again.
 constexpr std::uint64_t kLookShare = 16;
+// With less room than this a move pauses. The rest is for the shard's own clients.
+constexpr std::uint64_t kLeastRoomForMoves = std::uint64_t{4} << 20;
 // Of the room beside a frozen memtable: up to this share, writers may take as much as time has passed.
 constexpr double kInStep = 3.0 / 4;
 // A larger value takes longer to copy than to find in the store.
@@ -151,10 +153,11 @@ Result<ShardCopy::Presence> ShardCopy::look_up(std::string_view key, Store::Chec
   return Presence{(*stored)->version, {}, (*stored)->expires_ms};
 }
 
-std::shared_ptr<const std::string> ShardCopy::type_of(std::string_view key, Position version) {
-  if (!has_types_) return nullptr;
+Result<std::shared_ptr<const std::string>> ShardCopy::type_of(std::string_view key, Position version) {
+  if (!has_types_) return std::shared_ptr<const std::string>();
   auto found = get(type_key(slot_of(key).value, key));
-  if (!found || !*found || !is_type_of((*found)->version, version)) return nullptr;
+  if (!found) return found.error();
+  if (!*found || !is_type_of((*found)->version, version)) return std::shared_ptr<const std::string>();
   return std::make_shared<const std::string>(std::move((*found)->value));
 }
 
@@ -178,7 +181,11 @@ OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, T
   result.version = (*found)->version;
   result.value = std::move((*found)->value);
   result.ttl_ms = ttl_ms((*found)->expires_ms, now);
-  if (operation.tells_type) result.content_type = type_of(operation.key, result.version);
+  if (operation.tells_type) {
+    auto type = type_of(operation.key, result.version);
+    if (!type) return OperationResult::failed(type.error().code, type.error().message);
+    result.content_type = std::move(*type);
+  }
   return result;
 }
 
@@ -310,8 +317,8 @@ std::uint64_t ShardCopy::ttl_ms(std::uint64_t expires_ms, TimePoint now) const {
 
 Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Taker& take) {
   std::size_t left = most;
-  take_due(active_due_, *active_, now, left, take);
-  if (frozen_) take_due(frozen_due_, *frozen_, now, left, take);
+  take_due(active_due_, active_kept_, *active_, now, left, take);
+  if (frozen_) take_due(frozen_due_, frozen_kept_, *frozen_, now, left, take);
   const std::uint64_t wall = wall_ms(now);
   if (left == 0 || stored_due_ > wall) return left > 0;
   stored_due_ = UINT64_MAX;
@@ -339,8 +346,8 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
   return left > 0;
 }
 
-void ShardCopy::take_due(Queue& queue, const Memtable& table, TimePoint now, std::size_t& left,
-                         const Taker& take) {
+void ShardCopy::take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now,
+                         std::size_t& left, const Taker& take) {
   const std::uint64_t wall = wall_ms(now);
   for (; left > 0 && !queue.empty() && queue.top().at_ms <= wall; --left) {
     const Due due = queue.top();
@@ -349,11 +356,18 @@ void ShardCopy::take_due(Queue& queue, const Memtable& table, TimePoint now, std
     const Record* record = find(key);
     if (record->removed || record->expires_ms == 0) continue;
     if (record->expires_ms <= wall) {
-      take(due.key);
+      if (!take(due.key)) kept.push_back(due);
     } else if (table.find(key) == record) {  // else the other's queue has it
       queue.push({record->expires_ms, due.key});
     }
   }
+}
+
+void ShardCopy::review_expiries() {
+  for (const Due& due : std::exchange(active_kept_, {})) active_due_.push(due);
+  for (const Due& due : std::exchange(frozen_kept_, {})) frozen_due_.push(due);
+  swept_ = {};
+  stored_due_ = 0;
 }
 
 TimePoint ShardCopy::next_expiry() const {
@@ -366,6 +380,8 @@ TimePoint ShardCopy::next_expiry() const {
 }
 
 void ShardCopy::forget_expiries() {
+  active_kept_.clear();
+  frozen_kept_.clear();
   active_due_ = {};
   frozen_due_ = {};
   swept_ = {};
@@ -450,6 +466,13 @@ std::optional<Error> ShardCopy::no_room_to_add() const {
   return Error{Errc::overloaded, "the disk is nearly full, and room is being made: try again in a moment"};
 }
 
+/// A record needs room in both the log and the store. At half of the room end_turn() starts a checkpoint,
+/// which shows what is really left.
+std::uint64_t ShardCopy::room_for_moves() const {
+  if (room_ < kLeastRoomForMoves || unwritten_bytes() >= room_ / 2) return 0;
+  return (room_ - unwritten_bytes()) / 2;
+}
+
 void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_please) {
   store_->end_batch();
   if (dropped_) return;
@@ -474,6 +497,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     frozen_at_ = now;
     active_ = std::make_unique<Memtable>(spare_);
     frozen_due_ = std::exchange(active_due_, {});
+    frozen_kept_ = std::exchange(active_kept_, {});
     log_bytes_ = 0;
   }
   if (frozen_ && !writing_ && commit >= frozen_last_.seq && (retry_at_ == kNever || now >= retry_at_)) {
@@ -500,6 +524,7 @@ void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   written_ = std::move(frozen_);
   // What it had that expires is among the store's now, also what nobody has come to yet.
   if (!frozen_due_.empty() && frozen_due_.top().at_ms <= swept_.at_ms) swept_ = {frozen_due_.top().at_ms, {}};
+  frozen_kept_.clear();
   frozen_due_ = {};
   stored_due_ = 0;
 }

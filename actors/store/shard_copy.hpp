@@ -54,8 +54,8 @@ class ShardCopy {
     std::uint64_t expires_ms = 0;
   };
   Result<Presence> look_up(std::string_view key, Store::Check check);
-  /// The type of a key's value of that version; nullptr where it has none, or it cannot be read.
-  std::shared_ptr<const std::string> type_of(std::string_view key, Position version);
+  /// The type of a key's value of that version; nullptr where it has none. Errors as get().
+  Result<std::shared_ptr<const std::string>> type_of(std::string_view key, Position version);
   /// Whether any value may have a type: else nobody need look for one. It stays so until the next start.
   bool has_types() const { return has_types_; }
   /// One is about to be written.
@@ -94,8 +94,10 @@ class ShardCopy {
   std::uint64_t ttl_ms(std::uint64_t expires_ms, TimePoint now) const;
   /// Calls `take` with each key whose newest record's time is over, which it removes; looks at `most` at
   /// most, and returns whether that were all. Errors as get().
-  using Taker = std::function<void(std::string_view key)>;
+  /// If `take` returns false the record stays, and may not be offered again before review_expiries().
+  using Taker = std::function<bool(std::string_view key)>;
   Result<bool> take_expired(TimePoint now, std::size_t most, const Taker& take);
+  void review_expiries();
   /// When that may find something, at the earliest.
   TimePoint next_expiry() const;
 
@@ -120,6 +122,9 @@ class ShardCopy {
   /// Why nothing but removals may be added: with more, the checkpoint that makes room of them would find
   /// none.
   std::optional<Error> no_room_to_add() const;
+  /// How many bytes of records from another shard may be added now. It reaches 0 before clients' writes are
+  /// refused.
+  std::uint64_t room_for_moves() const;
   /// The disk does not take what memory may: the log is to give back what it can.
   bool disk_is_tight() const { return room_ < max_bytes(); }
   /// The last checkpoint failed because the disk is full, or left it short of room.
@@ -160,7 +165,8 @@ class ShardCopy {
   };
   /// Of one memtable: each of its records that expires is in here, for when it does or before.
   using Queue = std::priority_queue<Due>;
-  void take_due(Queue& queue, const Memtable& table, TimePoint now, std::size_t& left, const Taker& take);
+  void take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now, std::size_t& left,
+                const Taker& take);
   void forget_expiries();
   static std::size_t bytes_of(const Memtable& table, const Queue& queue);
   std::size_t freeze_bytes() const { return options_.freeze_bytes * growth_; }
@@ -194,6 +200,9 @@ class ShardCopy {
   std::vector<std::string_view> sought_in_store_;
   Queue active_due_;
   Queue frozen_due_;
+  // Taken from these queues, but not removed: see take_expired().
+  std::vector<Due> active_kept_;
+  std::vector<Due> frozen_kept_;
   Expiry swept_;                  // of the store's expiries, those up to here have been seen to
   std::uint64_t stored_due_ = 0;  // the next one behind them, or before: 0 when it is not known
   Position frozen_last_;

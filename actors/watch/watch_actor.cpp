@@ -179,7 +179,8 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
     const ShardInfo& info = *topology_->find_shard(shard);
     const SlotsCame came{info.gained, info.gained_from, info.gained_upto};
     const bool is_after = info.gained != Epoch{} && stream->second.position(number).epoch >= info.gained;
-    if (is_after && !may_go_on(number, came)) stream->second.hold(number, came);
+    if (is_after && streams_.contains(came.from) && !may_go_on(number, came))
+      stream->second.hold(number, came);
     if (watch->second.parked) stream->second.park(number);
     --watch->second.unbegun;
     open_if_begun(number, watch->second, out);
@@ -195,7 +196,9 @@ bool WatchActor::may_go_on(std::uint64_t number, const SlotsCame& came) const {
   if (number == kPort) return true;
   const auto& removed = watches_.at(number).removed;
   const auto there = removed.find(came.from);
-  return there == removed.end() || there->second >= came.last;
+  // M16: the shard was added and removed while this watch, or this node, was away.
+  if (there == removed.end()) return !rules_.unseen_is_gap;
+  return there->second >= came.last;
 }
 
 /// Those who wait for events of other shards. Where these are gone with their shard, that is told as a gap.

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "actors/primary/move_rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/watch/shard_stream.hpp"
 
@@ -19,7 +20,8 @@ class WatchActor : public Actor {
   static constexpr std::uint64_t kMaxUntakenBytes = std::uint64_t{1} << 20;
 
   /// `process`: different in every run.
-  WatchActor(Address self, std::uint64_t process) : self_(self), process_(process) {}
+  WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {})
+      : self_(self), process_(process), rules_(rules) {}
 
   void on_message(Envelope envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
@@ -61,6 +63,7 @@ class WatchActor : public Actor {
 
   Address self_;
   std::uint64_t process_;
+  MoveRules rules_;
   TopologyPtr topology_;
   bool isolated_ = true;
   std::map<ShardId, ShardStream> streams_;

@@ -313,6 +313,10 @@ peer::Body body_of(const json& meaning) {
                               from_hex(slots.at("from_key_hex")),
                               slots.at("max_bytes")};
   }
+  if (meaning.contains("replica_room")) {
+    const json& room = meaning.at("replica_room");
+    return peer::ReplicaRoom{ShardId{room.at("shard")}, room.at("bytes")};
+  }
   if (meaning.contains("slots_reply")) {
     const json& slots = meaning.at("slots_reply");
     return peer::SlotsReply{ShardId{slots.at("shard")},

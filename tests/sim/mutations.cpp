@@ -2,6 +2,7 @@
 
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/folder_run.hpp"
+#include "tests/sim/layout_run.hpp"
 
 namespace dkv::sim {
 
@@ -113,9 +114,14 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
   options.breaks = mutation.breaks;
   options.repeats = mutation.repeats;
   options.watches = mutation.watches;
-  const FailoverResult result = mutation.folders ? run_folders(options) : run_failover(options);
+  const FailoverResult result = mutation.folders  ? run_folders(options)
+                                : mutation.layout ? run_layout(options)
+                                                  : run_failover(options);
   if (result.violations.empty()) return std::nullopt;
-  return Noticed{(mutation.folders ? "--folders seed " : "seed ") + std::to_string(seed),
+  return Noticed{(mutation.folders  ? "--folders seed "
+                  : mutation.layout ? "--layout seed "
+                                    : "seed ") +
+                     std::to_string(seed),
                  result.violations[0]};
 }
 }  // namespace

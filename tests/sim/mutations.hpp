@@ -19,6 +19,7 @@ struct Mutation {
   bool repeats = false;            // with clients who send writes again
   bool folders = false;            // the lives are those in which folders are lost and set back
   bool watches = false;            // with clients who watch
+  bool layout = false;             // the runs are those with layout commands
 };
 
 const std::vector<Mutation>& mutations();

@@ -211,10 +211,10 @@ TEST_F(ContentTypes, ANamedWriteIsDoneOnceWithItsType) {
 
 TEST_F(ContentTypes, AWriteOfAnOlderPrimaryMakesThemVoid) {
   const Position version = told({typed("k", "v", kHtml)}).front().version;
-  ASSERT_NE(shard_.copy().type_of("k", version), nullptr);
+  ASSERT_NE(*shard_.copy().type_of("k", version), nullptr);
   const Position next{version.epoch, Seq{version.seq.value + 1}};
   shard_.copy().apply({EventType::put, "k", "by one that knows of no types"}, next);
-  EXPECT_EQ(shard_.copy().type_of("k", next), nullptr);
+  EXPECT_EQ(*shard_.copy().type_of("k", next), nullptr);
 }
 
 TEST_F(ContentTypes, WhereNoValueHasOneNobodyLooksForThem) {
@@ -244,7 +244,7 @@ TEST(ContentTypesOfACopy, AreKnownFromItsStoreOn) {
   ASSERT_TRUE(store->write(typed, {Epoch{1}, Seq{3}}).has_value());
   ShardCopy copy(kPrimary, store, {});
   EXPECT_TRUE(copy.has_types());
-  const auto type = copy.type_of("k", {Epoch{1}, Seq{3}});
+  const auto type = *copy.type_of("k", {Epoch{1}, Seq{3}});
   ASSERT_NE(type, nullptr);
   EXPECT_EQ(*type, kHtml);
 }
