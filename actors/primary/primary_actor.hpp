@@ -64,6 +64,7 @@ class PrimaryActor : public Actor {
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
+  MemberStatus status(TimePoint now) const;
 
   // What its member tells it, at any time.
 
@@ -249,7 +250,6 @@ class PrimaryActor : public Actor {
   void give_up_held(const std::string& why, Effects& out);
 
   void fail(const std::string& problem, Effects& out);
-  MemberStatus status(TimePoint now) const;
 
   Address self_;
   PrimaryOptions options_;
