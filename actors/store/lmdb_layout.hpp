@@ -8,6 +8,7 @@
 namespace dkv::lmdb_layout {
 
 inline constexpr std::uint16_t kMaxDepth = 32;  // LMDB's
+inline constexpr std::uint64_t kMaxPageBytes = 32768;
 
 inline constexpr std::uint16_t kBranchPage = 1;
 inline constexpr std::uint16_t kLeafPage = 2;
@@ -19,6 +20,8 @@ inline constexpr std::size_t kFlagsAt = 10;
 inline constexpr std::size_t kLowerAt = 12;
 inline constexpr std::size_t kUpperAt = 14;
 inline constexpr std::size_t kPageHeaderBytes = 16;
+// In a meta page.
+inline constexpr std::size_t kPageBytesAt = 40;  // the first word of the tree of free pages
 // In a node.
 inline constexpr std::size_t kKeySizeAt = 6;
 inline constexpr std::size_t kNodeHeaderBytes = 8;

@@ -16,7 +16,6 @@ constexpr std::uint32_t kMagic = 0xBEEFC0DE;
 constexpr std::uint32_t kVersion = 1;
 constexpr std::uint64_t kNoPage = UINT64_MAX;
 constexpr std::uint64_t kMinPageBytes = 512;
-constexpr std::uint64_t kMaxPageBytes = 32768;
 
 constexpr std::uint16_t kValueInOverflowPages = 1;
 constexpr std::uint16_t kValueIsTree = 2;
@@ -25,7 +24,6 @@ constexpr std::uint16_t kKeysAreNumbers = 8;
 // In a meta page.
 constexpr std::size_t kMagicAt = 16;
 constexpr std::size_t kVersionAt = 20;
-constexpr std::size_t kPageBytesAt = 40;  // the first word of the tree of free pages
 constexpr std::size_t kFreeAt = 40;
 constexpr std::size_t kNamesAt = 88;
 constexpr std::size_t kLastPageAt = 136;

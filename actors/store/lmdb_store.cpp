@@ -2,12 +2,17 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cerrno>
+#include <chrono>
 #include <condition_variable>
 #include <cstring>
+#include <filesystem>
 #include <lmdb.h>
 #include <mutex>
+#include <sys/auxv.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/statvfs.h>
 
 #include "actors/runtime/posix_disk.hpp"
@@ -21,10 +26,12 @@ namespace dkv {
 
 namespace {
 
-constexpr std::size_t kMapBytes = std::size_t{1} << 40;  // address space, not disk
+// A new map takes this part of the address space, so the 1,024 shards of the largest cluster take half.
+constexpr std::uint64_t kAddressSpaceShare = 2048;
+constexpr std::uint64_t kSmallestMapBytes = std::uint64_t{1} << 20;
+// If the reader's batch takes longer, the map stays as it is and the caller retries its write later.
+constexpr std::chrono::seconds kGrowthPatience{1};
 constexpr unsigned kNamedDatabases = 8;
-// What a record dirties at least.
-constexpr std::size_t kPageBytes = 4096;
 // A disk with less room than one write of LMDB takes at most.
 constexpr std::uint64_t kFullDiskBytes = std::uint64_t{1} << 20;
 // What is left of a disk for removals: this, and this part of a small one. A checkpoint writes new pages
@@ -34,9 +41,7 @@ constexpr std::uint64_t kReservedShare = 16;
 // The pages that a transaction frees are taken by the one after the next: each may take this part of a disk
 // that is short of room, or this much.
 constexpr std::uint64_t kTransactionShare = 4;
-constexpr std::uint64_t kLeastTransactionBytes = 64 * kPageBytes;
-// The file begins with two, one of which a commit writes.
-constexpr std::size_t kMetaPagesBytes = 2 * kPageBytes;
+constexpr std::uint64_t kLeastTransactionPages = 64;
 
 MDB_val to_val(std::string_view bytes) { return {bytes.size(), const_cast<char*>(bytes.data())}; }
 std::string_view to_view(const MDB_val& val) { return {static_cast<const char*>(val.mv_data), val.mv_size}; }
@@ -88,17 +93,17 @@ class Cursor {
 /// speed depends on it. Does nothing without a map.
 class ReadAhead {
  public:
-  explicit ReadAhead(void* map) : map_(map) { advise(MADV_NORMAL); }
+  explicit ReadAhead(std::span<char> map) : map_(map) { advise(MADV_NORMAL); }
   ~ReadAhead() { advise(MADV_RANDOM); }  // which is MDB_NORDAHEAD
   ReadAhead(const ReadAhead&) = delete;
   ReadAhead& operator=(const ReadAhead&) = delete;
 
  private:
   void advise(int advice) const {
-    if (map_ != nullptr) static_cast<void>(::madvise(map_, kMapBytes, advice));
+    if (!map_.empty()) static_cast<void>(::madvise(map_.data(), map_.size(), advice));
   }
 
-  void* map_;
+  std::span<char> map_;
 };
 
 struct DiskRoom {
@@ -113,13 +118,34 @@ DiskRoom disk_room(const std::string& path) {
   return {std::uint64_t{about.f_bavail} * about.f_frsize, std::min(kMostReservedBytes, all / kReservedShare)};
 }
 
+/// 64 GiB on x86-64, 256 MiB with 39 address bits.
+std::size_t default_map_bytes() {
+  // AT_RANDOM points into the initial stack, which is at the top of the address space.
+  std::uint64_t space = std::bit_ceil(::getauxval(AT_RANDOM));
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_AS, &limit) == 0) space = std::min<std::uint64_t>(space, limit.rlim_cur);
+  return std::max(std::bit_floor(space / kAddressSpaceShare), kSmallestMapBytes);
+}
+
+/// The file with room for the commit that opens it, and `least` if that is more.
+std::size_t first_map_bytes(const std::string& folder, std::size_t least) {
+  std::error_code missing;
+  const std::uint64_t size = std::filesystem::file_size(folder + "/data.mdb", missing);
+  return missing ? least : std::max<std::size_t>(least, (size / kSmallestMapBytes + 2) * kSmallestMapBytes);
+}
+
 /// Makes the file, its name durable, or makes sure of what it has: a commit that failed, or whose process was
 /// killed, may have left its meta page in the page cache only. After a failed sync the kernel calls that
 /// clean, LMDB would go by it, and the log be trimmed by that.
 Result<void> settle_file(const std::string& folder) {
   const auto file = PosixDisk(folder).open("data.mdb", true);
   if (!file) return file.error();
-  const auto metas = (*file)->read(0, kMetaPagesBytes);
+  // The file begins with two meta pages. It keeps the page size of the machine that created it.
+  const auto field = (*file)->read(lmdb_layout::kPageBytesAt, sizeof(std::uint32_t));
+  if (!field) return field.error();
+  const std::uint64_t page_bytes =
+      field->size() == sizeof(std::uint32_t) ? get_little_endian<std::uint32_t>(*field) : 0;
+  const auto metas = (*file)->read(0, 2 * std::min(page_bytes, lmdb_layout::kMaxPageBytes));
   if (!metas) return metas.error();
   if (auto written = (*file)->write(0, {*metas}); !written) return written;
   return (*file)->sync();
@@ -130,6 +156,9 @@ Result<void> settle_file(const std::string& folder) {
 struct LmdbStore::Environment {
   const std::string path;
   const ShardId shard;
+  std::size_t map_bytes;  // address space, not disk
+  std::size_t page_bytes = 0;
+  bool map_is_full = false;  // why the last write failed
   MDB_env* env = nullptr;  // null when it could not be opened again
   char* map = nullptr;     // of its file; null where that is not known
   MDB_dbi names = 0;       // describes the others
@@ -138,7 +167,8 @@ struct LmdbStore::Environment {
   MDB_dbi meta = 0;
   MDB_txn* reader = nullptr;  // cached; reset between batches
   bool reader_live = false;   // the reader's; it keeps the writer from opening the environment anew
-  std::mutex mutex;           // of that
+  bool map_grows = false;     // the reader must not begin another batch
+  std::mutex mutex;           // of these two
   std::condition_variable changed;
   std::atomic<std::uint64_t> applied_epoch{0};
   std::atomic<std::uint64_t> applied_seq{0};
@@ -153,12 +183,14 @@ struct LmdbStore::Environment {
     reached = std::max(reached, position);
   }
 
-  Environment(std::string folder, ShardId of) : path(std::move(folder)), shard(of) {}
+  Environment(std::string folder, ShardId of, std::size_t min_map_bytes)
+      : path(std::move(folder)), shard(of), map_bytes(first_map_bytes(path, min_map_bytes)) {}
   ~Environment() { close(); }
 
   Result<void> open();
   void close();
   Result<void> open_anew();
+  bool grow_map();
   /// Does what writes. An I/O error on its meta page leaves LMDB's environment of no use: then it is opened
   /// anew. Errors: those of `write`; unavailable, that was not possible.
   template <class Write>
@@ -169,7 +201,7 @@ struct LmdbStore::Environment {
   Result<MDB_txn*> read();
   void end_reading();
 
-  Error write_failure(const std::string& what, int code) const;
+  Error write_failure(const std::string& what, int code);
   std::uint64_t offset_of(std::string_view stored) const;
   Error misread(std::string_view stored, const Error& error) const;
   std::optional<MappedTree> records_in(MDB_txn* txn) const;
@@ -177,8 +209,8 @@ struct LmdbStore::Environment {
   ReadAhead read_ahead_for(const Memtable& memtable) const;
   Result<void> open_databases();
   Result<void> check_meta(MDB_txn* txn);
-  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes) const;
-  Result<void> write_all(MDB_txn* txn, const std::vector<RecordView>& all) const;
+  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes);
+  Result<void> write_all(MDB_txn* txn, const std::vector<RecordView>& all);
   int put_position(MDB_txn* txn, std::string_view name, Position position) const;
   Result<void> commit(Transaction& txn, Position new_applied, std::optional<Import> new_import);
   Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes);
@@ -248,11 +280,14 @@ class LmdbStore::RecordWriter {
 Result<void> LmdbStore::Environment::open() {
   if (auto settled = settle_file(path); !settled) return settled;
   int code = mdb_env_create(&env);
-  if (code == 0) code = mdb_env_set_mapsize(env, kMapBytes);
+  if (code == 0) code = mdb_env_set_mapsize(env, map_bytes);
   if (code == 0) code = mdb_env_set_maxdbs(env, kNamedDatabases);
   // NOTLS: a read transaction belongs to its object, not to the thread. NORDAHEAD: reads are random.
   if (code == 0) code = mdb_env_open(env, path.c_str(), MDB_NOTLS | MDB_NORDAHEAD, 0640);
   if (code != 0) return failure("cannot open " + path, code);
+  MDB_stat about{};
+  mdb_env_stat(env, &about);
+  page_bytes = about.ms_psize;
   // Slots of readers that died with an earlier process.
   mdb_reader_check(env, nullptr);
   return open_databases();
@@ -277,14 +312,34 @@ Result<void> LmdbStore::Environment::open_anew() {
                "store: after an error it cannot be opened again: " + opened.error().message};
 }
 
+/// Doubles the map, or adds less if address space is short. Reopens the environment, because a failed
+/// mdb_env_set_mapsize() leaves it without a map. Called by the writer between its transactions.
+bool LmdbStore::Environment::grow_map() {
+  std::unique_lock lock(mutex);
+  const std::size_t before = map_bytes;
+  map_grows = true;
+  if (changed.wait_for(lock, kGrowthPatience, [&] { return !reader_live; })) {
+    close();
+    for (const std::size_t more : {before, std::bit_floor(before / 8), std::size_t{0}}) {
+      map_bytes = before + more;
+      if (open()) break;
+      close();
+    }
+  }
+  map_grows = false;
+  changed.notify_all();
+  return map_bytes > before;
+}
+
 template <class Write>
 Result<void> LmdbStore::Environment::attempt(const Write& write) {
   if (env == nullptr) {
     if (auto opened = open_anew(); !opened) return opened;
   }
-  const Result<void> written = write();
+  Result<void> written = write();
+  while (std::exchange(map_is_full, false) && grow_map()) written = write();
   if (written) count_free_pages();
-  if (written || Transaction(env, MDB_RDONLY).code() != MDB_PANIC) return written;
+  if (written || (env != nullptr && Transaction(env, MDB_RDONLY).code() != MDB_PANIC)) return written;
   const auto opened = open_anew();
   return opened ? written : opened;
 }
@@ -307,13 +362,14 @@ void LmdbStore::Environment::count_free_pages() {
       pages += length;
     }
   }
-  free_bytes = pages * kPageBytes;
+  free_bytes = pages * page_bytes;
 }
 
 /// The cached read transaction, made live.
 Result<MDB_txn*> LmdbStore::Environment::read() {
   if (reader_live) return reader;
   std::unique_lock lock(mutex);
+  changed.wait(lock, [&] { return !map_grows; });
   const auto begin = [&] {
     if (env == nullptr) return EIO;
     return reader == nullptr ? mdb_txn_begin(env, nullptr, MDB_RDONLY, &reader) : mdb_txn_renew(reader);
@@ -335,7 +391,8 @@ void LmdbStore::Environment::end_reading() {
 }
 
 /// LMDB reports a write that a full disk cut short as EIO.
-Error LmdbStore::Environment::write_failure(const std::string& what, int code) const {
+Error LmdbStore::Environment::write_failure(const std::string& what, int code) {
+  map_is_full = code == MDB_MAP_FULL;
   const bool is_full = disk_room(path).free < kFullDiskBytes;
   return failure(what, code == EIO && is_full ? ENOSPC : code);
 }
@@ -378,7 +435,7 @@ char* LmdbStore::Environment::find_map() const {
     MDB_val value;
     if (txn.code() != 0 || mdb_get(txn.get(), database, &name, &value) != 0) return nullptr;
     const std::uint64_t offset = offset_of(to_view(value));
-    return offset < kMapBytes ? static_cast<char*>(value.mv_data) - offset : nullptr;
+    return offset < map_bytes ? static_cast<char*>(value.mv_data) - offset : nullptr;
   };
   char* const begin = by(meta, "format");
   return begin == by(names, "records") ? begin : nullptr;
@@ -389,8 +446,9 @@ char* LmdbStore::Environment::find_map() const {
 ReadAhead LmdbStore::Environment::read_ahead_for(const Memtable& memtable) const {
   const Transaction txn(env, MDB_RDONLY);
   MDB_stat about{};
-  if (txn.code() != 0 || mdb_stat(txn.get(), records, &about) != 0) return ReadAhead(nullptr);
-  return ReadAhead(memtable.size() < about.ms_leaf_pages + about.ms_overflow_pages ? nullptr : map);
+  const bool helps = map != nullptr && txn.code() == 0 && mdb_stat(txn.get(), records, &about) == 0 &&
+                     memtable.size() >= about.ms_leaf_pages + about.ms_overflow_pages;
+  return ReadAhead(std::span(map, helps ? map_bytes : 0));
 }
 
 Result<void> LmdbStore::Environment::check_meta(MDB_txn* txn) {
@@ -464,7 +522,8 @@ LmdbStore::~LmdbStore() = default;
 
 Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const std::string& path, ShardId shard,
                                                    LmdbOptions options) {
-  auto environment = std::make_unique<Environment>(path, shard);
+  auto environment = std::make_unique<Environment>(
+      path, shard, options.min_map_bytes != 0 ? options.min_map_bytes : default_map_bytes());
   if (auto opened = environment->open(); !opened) return opened.error();
   return std::unique_ptr<LmdbStore>(new LmdbStore(std::move(environment), options));
 }
@@ -590,7 +649,7 @@ Result<void> LmdbStore::Environment::commit(Transaction& txn, Position new_appli
 }
 
 /// Writes records until so many bytes are dirty.
-Result<void> LmdbStore::Environment::write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes) const {
+Result<void> LmdbStore::Environment::write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes) {
   RecordWriter writer(txn, *this);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
@@ -598,12 +657,12 @@ Result<void> LmdbStore::Environment::write_some(MDB_txn* txn, Memtable::Cursor& 
     const int code = record.removed ? writer.remove(at.key())
                                     : writer.put({at.key(), record.version, record.value, record.expires_ms});
     if (code != 0) return write_failure("cannot write a record", code);
-    dirty += kPageBytes + record.value.size() + (record.expires_ms != 0 ? kPageBytes : 0);
+    dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
   }
   return {};
 }
 
-Result<void> LmdbStore::Environment::write_all(MDB_txn* txn, const std::vector<RecordView>& all) const {
+Result<void> LmdbStore::Environment::write_all(MDB_txn* txn, const std::vector<RecordView>& all) {
   RecordWriter writer(txn, *this);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   for (const RecordView& record : all) {
@@ -618,7 +677,8 @@ Result<void> LmdbStore::Environment::write(const Memtable& memtable, Position up
   do {
     Transaction txn(env, 0);
     if (txn.code() != 0) return failure("cannot begin writing", txn.code());
-    const std::uint64_t fits = std::max(disk_room(path).free / kTransactionShare, kLeastTransactionBytes);
+    const std::uint64_t fits =
+        std::max(disk_room(path).free / kTransactionShare, kLeastTransactionPages * page_bytes);
     if (auto written = write_some(txn.get(), at, std::min(bytes, fits)); !written) return written;
     if (!at.at_end() && reached < upto) {
       if (const int code = put_position(txn.get(), "reached", upto); code != 0)

@@ -1,7 +1,7 @@
 // The default store: LMDB in a folder of its own, named databases "records", "expiry" and "meta", full sync.
 // What LMDB does when nobody looks, and what this does about it:
 // - no checksums: every record carries one, checked whenever its value is read;
-// - growing the map under a reader is SIGBUS: 1 TiB of address space is reserved once (sparse);
+// - growing the map under a reader is SIGBUS: a full map is doubled between two batches of the reader;
 // - an open reader keeps pages from reuse: one cached read transaction, reset after each batch;
 // - a second open in one process breaks its locks: the data folder's exclusive lock is the node's duty;
 // - an I/O error on its meta page makes the environment unusable: it is closed and opened anew;
@@ -20,6 +20,8 @@ struct LmdbOptions {
   /// A transaction keeps the pages that it changes in memory, so a checkpoint is written in several: each
   /// ends when its records may have dirtied this much.
   std::size_t transaction_bytes = std::size_t{64} << 20;
+  /// The address space to reserve at least. 0: a share of what the process has.
+  std::size_t min_map_bytes = 0;
 };
 
 class LmdbStore : public Store {

@@ -14,7 +14,9 @@
 #include <thread>
 #include <unistd.h>
 
+#include "actors/store/lmdb_layout.hpp"
 #include "actors/store/lmdb_store.hpp"
+#include "messages/little_endian.hpp"
 
 namespace {
 
@@ -231,6 +233,71 @@ class LmdbCrash : public testing::Test {
   std::uint64_t images_ = 0;
   std::uint64_t begun_ = 0;  // of these, in the middle of a checkpoint
 };
+
+TEST_F(LmdbCrash, BothMetaPagesAreRewrittenWhateverThePageSize) {
+  constexpr std::uint32_t kLargePage = 16384;
+  record();
+  // LMDB's first write is the two meta pages of an empty file. Stretch them.
+  const std::string empty = std::find_if(recorder.steps.begin(), recorder.steps.end(), [](const Step& step) {
+                              return !step.bytes.empty();
+                            })->bytes;
+  std::string image;
+  for (const std::size_t at : {std::size_t{0}, empty.size() / 2}) {
+    std::string page = empty.substr(at, empty.size() / 2);
+    page.resize(kLargePage);
+    put_little_endian(page.data() + lmdb_layout::kPageBytesAt, kLargePage);
+    image += page;
+  }
+  std::ofstream(recorder.file, std::ios::binary) << image;
+  recorder.steps.clear();
+  recorder.on = true;
+  ASSERT_TRUE(LmdbStore::open(folder_ / "live", ShardId{1}).has_value());
+  const auto is_rewrite = [&](const Step& step) { return step.offset == 0 && step.bytes == image; };
+  EXPECT_TRUE(std::any_of(recorder.steps.begin(), recorder.steps.end(), is_rewrite));
+}
+
+using LmdbMap = LmdbCrash;
+
+TEST_F(LmdbMap, GrowsUnderAReaderAndAfterARestart) {
+  const std::string value(std::size_t{1} << 20, 'v');
+  std::uint64_t records = 0;
+  for (int start = 0; start < 2; ++start) {
+    const auto opened = LmdbStore::open(folder_ / "live", ShardId{1}, {.min_map_bytes = value.size()});
+    ASSERT_TRUE(opened.has_value());
+    LmdbStore& store = **opened;
+    std::jthread reader([&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) {
+        const auto found = store.get("1");
+        EXPECT_TRUE(found && (!*found || (*found)->value == value));
+        store.end_batch();
+      }
+    });
+    for (int i = 0; i < 10; ++i) {
+      const Position version{Epoch{1}, Seq{++records}};
+      Memtable memtable;
+      memtable.set(std::to_string(records), {version, false, value});
+      memtable.seal();
+      // The writer gives up if the reader gets no CPU for a second.
+      for (int tries = 0; !store.write(memtable, version); ++tries) ASSERT_LT(tries, 30);
+    }
+    reader = {};
+    EXPECT_EQ(store.records(), records);
+  }
+}
+
+TEST_F(LmdbMap, LeavesAddressSpaceForManyStores) {
+#ifdef __SANITIZE_THREAD__
+  GTEST_SKIP() << "ThreadSanitizer reserves most of the address space";
+#endif
+  std::vector<std::unique_ptr<LmdbStore>> stores;
+  for (int i = 0; i < 130; ++i) {
+    const auto place = folder_ / std::to_string(i);
+    std::filesystem::create_directory(place);
+    auto store = LmdbStore::open(place, ShardId{1});
+    ASSERT_TRUE(store.has_value()) << i << ": " << store.error().message;
+    stores.push_back(std::move(*store));
+  }
+}
 
 TEST_F(LmdbCrash, AtAnyPointLeavesAWholeCheckpoint) {
   record();
