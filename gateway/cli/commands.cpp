@@ -65,7 +65,13 @@ Result<ClientOptions> client_options(const Options& options) {
   made.deadline = std::chrono::milliseconds(static_cast<std::int64_t>(options.timeout_seconds * 1000));
   made.ack = options.ack;
   if (!options.nodes.empty()) {
-    auto seeds = read_endpoints(options.nodes, "--node");
+    std::vector<std::string> nodes;
+    for (const std::string& list : options.nodes) {
+      auto parts = split(list);
+      if (parts.empty()) parts.push_back(list);  // so that it is refused
+      nodes.insert(nodes.end(), parts.begin(), parts.end());
+    }
+    auto seeds = read_endpoints(nodes, "--node");
     if (!seeds) return seeds.error();
     made.seeds = *std::move(seeds);
   } else if (!options.topology_file.empty()) {

@@ -97,8 +97,7 @@ class Importer {
 
   Result<void> flush() {
     std::vector<Operation> puts;
-    for (const Record& record : records_)
-      puts.push_back({OpCode::put, record.key, record.value, false, {}, 0, record.ttl});
+    for (const Record& record : records_) puts.push_back(record.put());
     const auto results = client_.execute(puts);
     std::optional<Error> failure;
     for (std::size_t i = 0; i < results.size(); ++i) {
@@ -241,10 +240,6 @@ int import_records(const Options& options, const std::string& path, Source sourc
     const auto read = read_records(source, [&](Record record) { return importer.add(std::move(record)); });
     const Result<void> done = read ? importer.flush() : read.error();
     if (!done) return report_stopped(done.error(), importer.done(), options.json);
-    if (source.format == Format::detect && *read == Format::consul)
-      std::fprintf(
-          stderr,
-          "distrikv: this is a Consul export: its values were base64 (--format json: they are not)\n");
     if (options.json) {
       print({{"imported", importer.done()}});
     } else {

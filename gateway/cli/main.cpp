@@ -60,15 +60,29 @@ std::string check_timeout(const std::string& text) {
   return fits ? "" : '"' + text + "\" is not a number of seconds from 0.001 to 86400";
 }
 
+std::string check_not_empty(const std::string& text) { return text.empty() ? "it is empty" : ""; }
+
+/// Refuses `--option=`, as an unset shell variable leaves it. CLI11 would switch a flag on, and give any
+/// other option the next word as its value.
+void refuse_empty_options(int argc, char** argv) {
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = argv[i];
+    if (word == "--") return;
+    if (word.starts_with("--") && word.find('=') == word.size() - 1)
+      throw CLI::ValidationError(word.substr(0, word.size() - 1), "the value after = is empty");
+  }
+}
+
 void add_cluster_options(CLI::App& command, Arguments& arguments) {
   auto* nodes =
       command.add_option("--node", arguments.options.nodes,
-                         "rpc endpoint HOST:PORT of a node to ask first; may be repeated. Default: the "
-                         "environment variable DISTRIKV_NODES (separated by commas), else "
+                         "rpc endpoints of nodes to ask first, separated by commas or repeated. Default: "
+                         "the environment variable DISTRIKV_NODES (separated by commas), else "
                          "127.0.0.2:7001 to 127.0.0.5:7001");
   nodes->type_name("HOST:PORT")->allow_extra_args(false);
   command.add_option("--topology", arguments.options.topology_file, "ask the nodes of this topology file")
       ->type_name("FILE")
+      ->check(check_not_empty)
       ->excludes(nodes);
   command.add_option("--timeout", arguments.options.timeout_seconds, "give up after so many seconds")
       ->type_name("SECONDS")
@@ -272,7 +286,7 @@ void add_data_commands(CLI::App& app, Arguments& arguments, int& result) {
           "--delimiter", arguments.what.delimiter,
           "only direct children: keys that share what stands behind PREFIX, up to the next one of these, "
           "are one line")
-      ->check([](const std::string& text) { return std::string(text.empty() ? "it is empty" : ""); })
+      ->check(check_not_empty)
       ->type_name("TEXT");
   add_replica(*scan_command, arguments.what.read);
   add_session(*scan_command, arguments);
@@ -330,10 +344,11 @@ void add_data_commands(CLI::App& app, Arguments& arguments, int& result) {
       *import_command, "--format", arguments.source.format,
       {{"json", Format::json},
        {"csv", Format::csv},
+       {"tsv", Format::tsv},
        {"consul", Format::consul},
        {"etcd", Format::etcd},
        {"msgpack", Format::msgpack}},
-      "what it is, where its beginning does not show that: json, csv, consul, etcd or msgpack");
+      "what it is, where its beginning does not show that: json, csv, tsv, consul, etcd or msgpack");
   import_command
       ->add_option("--encoding", arguments.source.encoding,
                    "what its text is in, if it is neither UTF-8 nor UTF-16: such as windows-1252")
@@ -342,8 +357,9 @@ void add_data_commands(CLI::App& app, Arguments& arguments, int& result) {
   add_cluster_options(*import_command, arguments);
   import_command->footer(
       "\nJSON: lines or an array of {\"key\": ..., \"value\": ...}, or with \"key_b64\", \"value_b64\" for "
-      "bytes that are\nno text; other fields are ignored. CSV: the first line names the columns key, value "
-      "and, if there is one, ttl\n(30s, 7d).\n\n"
+      "bytes that are\nno text. CSV: the first line names the columns key and value. Both may have ttl "
+      "(30s, 7d) or ttl_ms, and\ncontent_type. Other JSON fields are ignored with a warning. The file may be "
+      "compressed with gzip.\n\n"
       "After a mistake, mend it and import all of it again: what was stored is only stored once more.\n\n"
       "Examples:\n  distrikv import all.jsonl\n  distrikv import <cities.csv\n"
       "  consul kv export | distrikv import\n  etcdctl get --prefix '' -w json | distrikv import\n\n"
@@ -468,7 +484,7 @@ void add_check_command(CLI::App& app, Arguments& arguments, int& result) {
   command->add_option("DATA_DIR", arguments.data, "the node's data folder; nothing in it is changed")
       ->required()
       ->type_name("")
-      ->check([](const std::string& text) { return std::string(text.empty() ? "it is empty" : ""); });
+      ->check(check_not_empty);
   command->add_flag("--json", arguments.options.json, "print JSON");
   command->footer(
       "\nFor every shard copy: each turn and frame of the log and each page and record of the store against "
@@ -614,6 +630,7 @@ int run(int argc, char** argv) {
   add_topology_commands(app, arguments, result);
   add_check_command(app, arguments, result);
   try {
+    refuse_empty_options(argc, argv);
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     // Help and version come this way too, with code 0.

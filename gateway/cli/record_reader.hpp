@@ -10,16 +10,21 @@
 
 namespace dkv::cli {
 
-enum class Format { detect, json, csv, consul, etcd, msgpack };
+enum class Format { detect, json, csv, tsv, consul, etcd, msgpack };
 
-/// Of a record in msgpack: [key: bin, value: bin, epoch: uint, seq: uint, ttl_ms: uint].
+/// Of a record in msgpack: [key: bin, value: bin, epoch: uint, seq: uint, ttl_ms: uint]. A content type,
+/// if the record has one, follows as a str.
 inline constexpr std::size_t kPackedFields = 5;
 
 struct Record {
   std::string key;
   std::string value;
   Ttl ttl;
+  std::string content_type;  // empty: none
   std::string place;  // "line 7, record 6", for whoever looks for a mistake
+
+  /// The write that stores it, with views into this record.
+  Operation put() const { return {OpCode::put, key, value, false, {}, 0, ttl, 0, content_type}; }
 };
 
 struct Source {
@@ -28,8 +33,10 @@ struct Source {
   std::string encoding;  // of text, as iconv calls it; empty: by the first bytes
 };
 
-/// Calls `take` with each record, as it is read, until that fails. Returns what it was: `format`, or what was
-/// detected. Errors: bad_request with the place of the mistake; what `take` returns.
-Result<Format> read_records(const Source& source, const std::function<Result<void>(Record)>& take);
+using TakeRecord = std::function<Result<void>(Record)>;
+
+/// Calls `take` with each valid record, as it is read, until that fails. Warns on stderr about input that it
+/// ignores or reinterprets. Errors: bad_request with the place of the mistake; what `take` returns.
+Result<void> read_records(const Source& source, const TakeRecord& take);
 
 }  // namespace dkv::cli

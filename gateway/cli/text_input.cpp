@@ -26,10 +26,19 @@ std::string guess(std::string_view beginning) {
 
 }  // namespace
 
-TextInput::TextInput(std::FILE* file) : file_(file), text_(4 * kChunkBytes, '\0') { fill(); }
+TextInput::TextInput(std::FILE* file) : file_(file), text_(4 * kChunkBytes, '\0') {
+  fill();
+  if (!raw_.starts_with("\x1F\x8B")) return;
+  compressed_.swap(raw_);
+  constexpr int kGzipOnly = 16 + MAX_WBITS;
+  if (inflateInit2(&gzip_.emplace(), kGzipOnly) != Z_OK)
+    problem_ = Error{Errc::bad_request, "zlib cannot be initialized"};
+  fill();
+}
 
 TextInput::~TextInput() {
   if (converter_ != nullptr) iconv_close(converter_);
+  if (gzip_) inflateEnd(&*gzip_);
 }
 
 Result<void> TextInput::decode(const std::string& encoding) {
@@ -60,11 +69,37 @@ std::uint64_t TextInput::line() {
   return lines_;
 }
 
-void TextInput::fill() {
-  const std::size_t left = raw_.size();
+void TextInput::fill() { gzip_ ? decompress() : read_into(raw_); }
+
+/// Not gzread(), which silently ignores whatever follows the last gzip member.
+void TextInput::decompress() {
+  while (raw_.size() < kChunkBytes && !problem_) {
+    read_into(compressed_);
+    const bool is_between_members = gzip_->total_in == 0;
+    if (problem_ || (compressed_.empty() && is_between_members)) return;
+    const std::size_t left = raw_.size();
+    raw_.resize(kChunkBytes);
+    gzip_->next_in = reinterpret_cast<Bytef*>(compressed_.data());
+    gzip_->avail_in = static_cast<uInt>(compressed_.size());
+    gzip_->next_out = reinterpret_cast<Bytef*>(raw_.data() + left);
+    gzip_->avail_out = static_cast<uInt>(kChunkBytes - left);
+    const int code = inflate(&*gzip_, Z_NO_FLUSH);
+    raw_.resize(kChunkBytes - gzip_->avail_out);
+    compressed_.erase(0, compressed_.size() - gzip_->avail_in);
+    if (code == Z_STREAM_END) {
+      inflateReset(&*gzip_);
+    } else if (code != Z_OK) {
+      problem_ = Error{Errc::bad_request,
+                       code == Z_BUF_ERROR ? "the gzip data is truncated" : "the gzip data is corrupt"};
+    }
+  }
+}
+
+void TextInput::read_into(std::string& buffer) {
+  const std::size_t left = buffer.size();
   if (left >= kChunkBytes || std::feof(file_) != 0 || problem_) return;
-  raw_.resize(kChunkBytes);
-  raw_.resize(left + std::fread(raw_.data() + left, 1, kChunkBytes - left, file_));
+  buffer.resize(kChunkBytes);
+  buffer.resize(left + std::fread(buffer.data() + left, 1, kChunkBytes - left, file_));
   if (std::ferror(file_) != 0)
     problem_ = Error{Errc::bad_request, std::string("it cannot be read: ") + std::strerror(errno)};
 }

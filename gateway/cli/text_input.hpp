@@ -1,4 +1,4 @@
-// A file or stdin as UTF-8, whatever encoding it was saved in.
+// A file or stdin as UTF-8, whatever encoding it was saved in, and decompressed if it is gzip.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 #include <streambuf>
 #include <string>
 #include <string_view>
+#include <zlib.h>
 
 #include "messages/result.hpp"
 
@@ -22,7 +23,7 @@ class TextInput : public std::streambuf {
   TextInput(const TextInput&) = delete;
   TextInput& operator=(const TextInput&) = delete;
 
-  /// The first bytes, as they are in the file.
+  /// The first bytes, decompressed but not decoded.
   std::string_view beginning() const { return raw_; }
   /// Before anything is taken; without it the bytes come as they are. `encoding`: as iconv calls it; empty:
   /// UTF-8, or UTF-16 where the first bytes show that. A byte-order mark counts for more. Errors:
@@ -40,8 +41,12 @@ class TextInput : public std::streambuf {
 
  private:
   void fill();
+  void read_into(std::string& buffer);
+  void decompress();
 
   std::FILE* file_;
+  std::optional<z_stream> gzip_;
+  std::string compressed_;  // read, and not decompressed yet
   std::string raw_;   // read, and not decoded yet
   std::string text_;  // decoded: what the streambuf's pointers lead into
   iconv_t converter_ = nullptr;

@@ -1,6 +1,8 @@
 """`distrikv import`: what people have is taken in every form that they have it in. samples/ holds the same
 records as each program would write them."""
 
+import gzip
+import http.client
 import json
 import os
 import pathlib
@@ -26,6 +28,12 @@ class ImportTest(OneNodeTest):
         finished = self.distrikv("import", *options, text=text)
         self.assertEqual(finished.returncode, 4 if stored else 2, finished.stderr)
         self.assertEqual(len(self.stored()), stored)
+        return finished.stderr.decode()
+
+    def warned(self, text, records):
+        """The warnings of an import that must store exactly `records`."""
+        finished = self.distrikv("import", text=text)
+        self.assertEqual((finished.returncode, self.stored()), (0, records), finished.stderr)
         return finished.stderr.decode()
 
     def test_takes_each_form_in_each_encoding(self):
@@ -94,8 +102,79 @@ class ImportTest(OneNodeTest):
         self.stored()
         self.assertIn("line 2", self.refused(b"key,value,ttl\na,1,soon\n"))
 
+    def test_keeps_ttl_and_content_type_in_every_spelling(self):
+        line = b'{"key":"a","value":"b","content_type":"text/css",%s}'
+        for text in (line % b'"ttl":"1h"', line % b'"ttl_ms":3600000.0', line % b'"op":"put","ttl":null,"ttl_ms":3.6e6',
+                     b"key,value,ttl_ms,content_type\na,b,3600000.0,text/css\n"):
+            with self.subTest(text=text):
+                self.assertEqual(self.distrikv("import", text=text).stderr, b"")
+                connection = http.client.HTTPConnection(self.node.split(":")[0], 8080, timeout=60)
+                self.addCleanup(connection.close)
+                connection.request("HEAD", "/v1/kv/a")
+                headers = connection.getresponse().headers
+                self.assertEqual(self.stored(), {"a": "b"})
+                self.assertEqual(headers["Content-Type"], "text/css")
+                self.assertIn(int(headers["X-TTL-Ms"]), range(3_000_000, 3_600_002))
+        self.assertEqual(self.taken(line % b'"ttl_ms":null'), {"a": "b"})
+        for wrong in (b'"ttl":30', b'"ttl_ms":1.5', b'"ttl_ms":-1', b'"ttl_ms":"30.000"', b'"ttl":"1s","ttl_ms":5'):
+            self.assertIn("ttl", self.refused(line % wrong))
+
+    def test_drops_no_field_silently(self):
+        self.assertEqual(self.warned(b'{"key":"a","value":"b","expires":[5]}' * 2, {"a": "b"}).count('"expires"'), 1)
+        self.assertEqual(self.warned(b'{"key":"a","value":"b","version":"1-2"}', {"a": "b"}), "")
+        self.assertIn('"flags"', self.warned(b'[{"key":"c","flags":7,"value":"NQ=="}]', {"c": "5"}))
+        self.assertIn("twice", self.refused(b'{"key":"a","value":"b","value":"c"}'))
+        self.assertIn("'op'", self.refused(b'{"op":"delete","key":"a","value":"b"}'))
+
+    def test_guesses_no_format_from_one_field(self):
+        for text in (b'{"kvs":[{"key":"name","value":"true"}]}', b'[{"key":"name","value":"true","flags":"x"}]',
+                     b'[{"key":"name","value":"x"},{"key":"name","value":"true","flags":0}]'):
+            self.assertIn("--format json", self.refused(text))
+            self.assertEqual(self.taken(text, "--format", "json"), {"name": "true"})
+        self.assertIn('"kvs"', self.warned(b'{"key":"a","value":"b","kvs":[]}', {"a": "b"}))
+
+    def test_says_what_an_etcd_export_lacks(self):
+        whole = (SAMPLES / "etcd.json").read_bytes()
+        self.assertEqual(self.warned(whole, RECORDS), "")
+        self.assertIn("partial", self.warned(whole.replace(b'"count"', b'"more":true,"count"'), RECORDS))
+        self.assertIn("lease", self.warned(whole.replace(b'"version"', b'"lease":7,"version"'), RECORDS))
+
+    def test_takes_the_output_of_the_consul_api(self):
+        entries = [{"LockIndex": 0, "Key": key, "Flags": 0, "Value": value, "CreateIndex": 5, "ModifyIndex": 5}
+                   for key, value in (("a/", None), ("a/b", "NQ=="))]
+        self.assertEqual(self.warned(json.dumps(entries).encode(), {"a/": "", "a/b": "5"}), "")
+
+    def test_quotes_between_tabs_swallow_no_rows(self):
+        text = b'key\tvalue\na\t"\nb\tx\nc\t"\n'
+        self.assertIn("--format tsv", self.refused(text))
+        self.assertEqual(self.taken(text, "--format", "tsv"), {"a": '"', "b": "x", "c": '"'})
+        self.assertEqual(self.taken(text, "--format", "csv"), {"a": "\nb\tx\nc\t"})
+        self.assertIn("--format tsv", self.warned(b'key\tvalue\na\t"x\ny"\n', {"a": "x\ny"}))
+
+    def test_takes_concatenated_files(self):
+        for form in FORMS:
+            self.assertEqual(self.taken((SAMPLES / form).read_bytes() * 2), RECORDS)
+        for header in ('\ufeff"Key","Value"', "sep=,\nkey,value"):
+            self.assertIn("header", self.warned(f"{header}\na,1\n{header}\nb,2\n".encode(), {"a": "1", "b": "2"}))
+        self.assertIn("line 3", self.refused(b"key,value\na,1\nvalue,key\n2,b\n"))
+
+    def test_the_header_shows_whether_cells_are_padded(self):
+        self.assertIn("spaces", self.warned(b'key, value\na , 1\nb, " 2,3" \n', {"a": "1", "b": " 2,3"}))
+        self.assertEqual(self.taken(b"key,value\na, 1\n"), {"a": " 1"})
+
+    def test_takes_gzip_only_when_it_is_intact(self):
+        value = os.urandom(100_000).hex()
+        packed = gzip.compress(f"key,value\na,{value}\n".encode())
+        self.assertEqual(self.taken(packed + gzip.compress(b"b,2\n")), {"a": value, "b": "2"})
+        for damaged in (packed[:-1], packed[:70_000], packed[:-8] + bytes(8), packed + b"b,2\n"):
+            self.assertIn("gzip", self.refused(damaged))
+
+    def test_an_invalid_record_among_the_first_thousand_stores_nothing(self):
+        self.assertIn("line 3", self.refused(b"key,value\na,1\n,2\nb,3\n"))
+        self.assertIn("line 3", self.refused(b"key,value,content_type\na,1,\nb,2,css\n"))
+
     def test_names_what_it_does_not_understand(self):
-        for text, *words in (("key,value,city,x\na,1,2,3\n", '"city"', '"x"'), ("key, value\na, 1\n", '" value"'),
+        for text, *words in (("key,value,city,x\na,1,2,3\n", '"city"', '"x"'),
                              ("key,value,\na,1,2\n", "line 2", "column 3"), ("key,value,key\na,1,b\n", '"key"'),
                              ("key,ttl\na,7d\n", "value"), ("a,1\nb,2\n", "line 1", "key", "value"),
                              ("not json\n", "line 1"), ("key,value\na,1\nb\n", "line 3"),
@@ -117,11 +196,12 @@ class ImportTest(OneNodeTest):
                 told = self.refused(text.encode(), stored=3000)
                 for word in (place, "3000 records were stored", "again"):
                     self.assertIn(word, told)
-        told = self.refused("\n".join([*lines[:999], json.dumps({"key": "k" * 481, "value": ""})]).encode(), stored=999)
+        told = self.refused("\n".join([*lines[:999], json.dumps({"key": "k" * 481, "value": ""})]).encode())
         self.assertIn("line 1000", told)
 
     def test_a_stdin_that_cannot_be_read_is_no_empty_one(self):
-        finished = subprocess.run(["sh", "-c", 'exec "$@" </tmp', "sh", os.path.join(PROGRAMS, "distrikv"), "import"],
+        finished = subprocess.run(["sh", "-c", 'exec "$@" </tmp', "sh", os.path.join(PROGRAMS, "distrikv"), "import",
+                                   "--node", self.node],
                                   capture_output=True, timeout=60, check=False)
         self.assertEqual(finished.returncode, 2)
         self.assertIn(b"cannot be read", finished.stderr)
