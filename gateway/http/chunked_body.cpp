@@ -60,7 +60,9 @@ std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
     part_ = Part::size;
     return std::nullopt;
   }
-  const auto digits = line.substr(0, line.find(';'));
+  auto digits = line.substr(0, line.find(';'));
+  // White space may precede an extension (RFC 9112, 7.1.1).
+  if (digits.size() < line.size()) digits = digits.substr(0, digits.find_last_not_of(" \t") + 1);
   const auto [at, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
   if (digits.empty() || at != digits.data() + digits.size())
     return bad_chunk("a chunk's size must be a hex number");

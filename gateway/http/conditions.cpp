@@ -50,6 +50,19 @@ bool Tags::has(Position present) const {
   return any || std::find(versions.begin(), versions.end(), present) != versions.end();
 }
 
+std::optional<Condition> Preconditions::for_write(Position present) const {
+  if (present == Position{}) {
+    if (wanted) return std::nullopt;
+    return Condition{Condition::Kind::missing};
+  }
+  if ((wanted && !wanted->has(present)) || known.has(present)) return std::nullopt;
+  // Versions only rise. If every later one passes too, the write need not race with other writers.
+  const auto is_past = [&](Position version) { return version < present; };
+  if ((!wanted || wanted->any) && std::all_of(known.versions.begin(), known.versions.end(), is_past))
+    return Condition{Condition::Kind::exists};
+  return Condition{Condition::Kind::version, present};
+}
+
 std::string etag(const Position& version) { return '"' + to_string(version) + '"'; }
 
 Result<Condition> write_condition(const Fields& fields) {
@@ -67,8 +80,8 @@ Result<Condition> write_condition(const Fields& fields) {
   return Condition{Condition::Kind::version, *version};
 }
 
-Result<ReadCondition> read_condition(const Fields& fields) {
-  ReadCondition condition;
+Result<Preconditions> read_condition(const Fields& fields) {
+  Preconditions condition;
   if (fields.if_match) {
     auto wanted = tags_in("If-Match", *fields.if_match, false);
     if (!wanted) return wanted.error();

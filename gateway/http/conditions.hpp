@@ -1,6 +1,5 @@
-// What header fields ask for beside the target. Conditions (RFC 9110, 13): a read compares any tags; a write
-// takes one strong tag, or *, since a list or a weak tag says less than a version does. A session, and the
-// name of a write that is to be done once (as in draft-ietf-httpapi-idempotency-key-header).
+// What header fields ask for beside the target: conditions (RFC 9110, 13), a session, and the name of a write
+// that is to be done once (as in draft-ietf-httpapi-idempotency-key-header).
 #pragma once
 
 #include <memory>
@@ -18,7 +17,7 @@ namespace dkv::http {
 /// A version as an ETag: "epoch-seq", quotes included.
 std::string etag(const Position& version);
 
-/// What a write asks for. Errors: bad_request for what cannot be meant, or not be promised.
+/// A condition that a primary can check by itself: one version or *. Errors: bad_request for anything else.
 Result<Condition> write_condition(const Fields& fields);
 
 /// The versions that a field names, or * for any. What is a tag but no version of ours is never there.
@@ -28,13 +27,17 @@ struct Tags {
   bool has(Position present) const;
 };
 
-/// What a read asks for of the record that is there.
-struct ReadCondition {
+/// If-Match and If-None-Match in their general form.
+struct Preconditions {
   std::optional<Tags> wanted{};  // If-Match: a 412 for any other. Weak tags never match (RFC 9110, 13.1.1)
-  Tags known{};                  // If-None-Match: a 304 for these. Weak tags match too (13.1.2)
+  Tags known{};                  // If-None-Match: a 304 or 412 for these. Weak tags match too (13.1.2)
+
+  /// The condition under which a write may proceed, given that the key was seen at version `present` (zero:
+  /// missing). Nothing if the preconditions fail.
+  std::optional<Condition> for_write(Position present) const;
 };
 /// Errors: bad_request for what is no list of tags.
-Result<ReadCondition> read_condition(const Fields& fields);
+Result<Preconditions> read_condition(const Fields& fields);
 
 /// By X-Session: nothing where the request is of none; empty where one begins. Errors: bad_request.
 Result<std::shared_ptr<Session>> session_of(const Fields& fields);

@@ -26,6 +26,11 @@ constexpr std::size_t kSentPerTurn = std::size_t{256} << 10;
 constexpr int kDrainsPerTurn = 16;
 /// Buffers that grew beyond this are given back.
 constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
+/// An idle connection keeps buffers up to this size, so that small requests allocate nothing.
+constexpr std::size_t kIdleBufferBytes = std::size_t{4} << 10;
+
+/// Assigning an empty or short string would keep the capacity.
+void free_buffer(std::string& buffer) { std::string().swap(buffer); }
 
 }  // namespace
 
@@ -58,11 +63,11 @@ void InputBuffer::resize(std::size_t bytes) {
   end_ -= begin_;
   std::memcpy(other.data(), storage_.data() + begin_, end_);
   begin_ = 0;
-  storage_ = std::move(other);
+  storage_.swap(other);
 }
 
 void InputBuffer::release() {
-  storage_ = std::string();
+  free_buffer(storage_);
   begin_ = end_ = 0;
 }
 
@@ -271,7 +276,9 @@ void Connection::begin_stream() {
 }
 
 void Connection::refuse(Responder& responder, const Refusal& refusal) {
-  responder.refuse(refusal, output_);
+  // The head may be malformed or incomplete, so look at its bytes.
+  const std::string_view head = chunked_ ? std::string_view(chunked_->head) : input_.view();
+  responder.refuse(refusal, head.starts_with("HEAD ") || head.starts_with("\r\nHEAD "), output_);
   end_without_body();
 }
 
@@ -322,8 +329,8 @@ Wait Connection::time_out(Responder& responder) {
 Wait Connection::wait_for_input() {
   if (phase_ == Phase::body) return {Wait::For::input, input_pace_.deadline(), false};
   if (!input_.view().empty()) return {Wait::For::input, *input_deadline_, false};
-  input_.release();
-  output_ = std::string();
+  if (input_.room() > kIdleBufferBytes) input_.release();
+  if (output_.capacity() > kIdleBufferBytes) free_buffer(output_);
   return {Wait::For::input, Clock::now() + shared_.limits.idle_timeout, true};
 }
 
@@ -375,8 +382,8 @@ Connection::Progress Connection::flush() {
     }
   }
   output_.clear();
-  if (output_.capacity() > kKeptBufferBytes) output_ = std::string();
-  large_body_ = std::string();
+  if (output_.capacity() > kKeptBufferBytes) free_buffer(output_);
+  free_buffer(large_body_);
   written_ = 0;
   output_waits_ = false;
   answer_share_.release();

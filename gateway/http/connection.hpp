@@ -107,7 +107,7 @@ class Connection {
   bool has_large_body() const;
 
   /// What the backend is to be asked, while it waits for that.
-  const KeyRequest& question() const { return *question_; }
+  KeyRequest& question() { return *question_; }
   /// The reply to it: serve() goes on from there.
   void take(rpc::Reply reply) { reply_ = std::move(reply); }
 

@@ -42,11 +42,15 @@ constexpr std::chrono::microseconds kGatherTime{100};
 /// As epoll_wait, but for less than a millisecond too. Negative: for ever.
 int wait_for_events(int epoll, std::span<epoll_event> events, std::chrono::nanoseconds time) {
   const auto size = static_cast<int>(events.size());
-  const timespec limit{time.count() / 1'000'000'000, time.count() % 1'000'000'000};
-  const int count = ::epoll_pwait2(epoll, events.data(), size, time.count() < 0 ? nullptr : &limit, nullptr);
-  if (count >= 0 || errno != ENOSYS) return count;
-  // Linux before 5.11
-  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(time).count();
+  // Linux before 5.11 lacks the call (ENOSYS), and older container runtimes forbid it (EPERM).
+  thread_local bool has_pwait2 = true;
+  if (has_pwait2) {
+    const timespec limit{time.count() / 1'000'000'000, time.count() % 1'000'000'000};
+    const int count = ::epoll_pwait2(epoll, events.data(), size, time < 0ns ? nullptr : &limit, nullptr);
+    if (count >= 0 || errno == EINTR) return count;
+    has_pwait2 = false;
+  }
+  const auto ms = time < 0ns ? -1 : std::chrono::ceil<std::chrono::milliseconds>(time).count();
   return ::epoll_wait(epoll, events.data(), size, static_cast<int>(ms));
 }
 
@@ -317,6 +321,12 @@ void EventLoop::pass_on(List::iterator held) {
   await(held, Clock::now() + options_.call_timeout + kForwardSlack, false);
 }
 
+/// Keeps the deadline, which bounds the number of attempts.
+void EventLoop::ask_again(Held& held) {
+  number(held);
+  (held.is_passed_on ? forwards_ : questions_).push_back(question_of(held));
+}
+
 void EventLoop::number(Held& held) {
   held.question = ++last_question_ << kDescriptorBits | static_cast<std::uint64_t>(held.connection->fd());
 }
@@ -374,9 +384,10 @@ void EventLoop::answer(rpc::Reply reply) {
   }
   const auto held = asker(reply.request_id);
   if (held == busy_.end()) return;  // it comes too late
-  const KeyRequest& asked = held->connection->question();
+  KeyRequest& asked = held->connection->question();
   if (asked.session && reply.session) asked.session->take(*reply.session);
   if (!held->is_passed_on && Api::is_to_be_passed_on(asked, reply)) return pass_on(held);
+  if (asked.prepare_next_attempt(reply)) return ask_again(*held);
   held->question = 0;
   if (asked.code != OpCode::get) ++answered_writes_;
   if (std::exchange(held->reads, false)) --reads_;

@@ -86,6 +86,7 @@ class EventLoop {
 
   void ask(List::iterator held);
   void pass_on(List::iterator held);
+  void ask_again(Held& held);
   void number(Held& held);
   rpc::Request question_of(const Held& held) const;
   List::iterator asker(std::uint64_t question);

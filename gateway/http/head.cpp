@@ -40,6 +40,32 @@ bool holds_token(std::string_view value, std::string_view token) {
   return false;
 }
 
+/// uri-host [ ":" port ] (RFC 9110, 7.2). Both parts may be empty.
+bool is_host_field(std::string_view value) {
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  const auto is_allowed = [&](char c) {
+    return is_digit(c) || c == '.' || (lower(c) >= 'a' && lower(c) <= 'z') ||
+           std::string_view("-_~%!$&'()*+,;=:").find(c) != std::string_view::npos;
+  };
+  const bool is_literal = value.starts_with('[');
+  const auto end = is_literal ? value.find(']') : std::min(value.find(':'), value.size());
+  if (end == value.npos) return false;
+  const auto host = is_literal ? value.substr(1, end - 1) : value.substr(0, end);
+  const auto port = value.substr(is_literal ? end + 1 : end);
+  return std::all_of(host.begin(), host.end(), is_allowed) &&
+         (port.empty() || (port.front() == ':' && std::all_of(port.begin() + 1, port.end(), is_digit)));
+}
+
+/// Several lines of a list field mean the same as one line with commas (RFC 9110, 5.3).
+void add_to_list(std::string_view value, std::optional<std::string_view>& field,
+                 std::shared_ptr<const std::string>& joined) {
+  if (field && *field != value) {
+    joined = std::make_shared<const std::string>(std::string(*field).append(", ").append(value));
+    value = *joined;
+  }
+  field = value;
+}
+
 /// Reads one head; each step returns why it refuses, or nothing.
 class HeadParser {
  public:
@@ -131,6 +157,7 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
   } else if (same_name(name, "Host")) {
     if (has_host_) return bad("there are two Host headers");
+    if (!is_host_field(value)) return bad("the Host header must be HOST or HOST:PORT");
     has_host_ = true;
     head_.fields.host = value;
   } else if (same_name(name, "Content-Type")) {
@@ -146,9 +173,9 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
   } else if (same_name(name, "User-Agent")) {
     head_.fields.user_agent = value;
   } else if (same_name(name, "If-Match")) {
-    return once(name, value, head_.fields.if_match);
+    add_to_list(value, head_.fields.if_match, head_.joined_if_match);
   } else if (same_name(name, "If-None-Match")) {
-    return once(name, value, head_.fields.if_none_match);
+    add_to_list(value, head_.fields.if_none_match, head_.joined_if_none_match);
   } else if (same_name(name, "Last-Event-ID")) {
     return once(name, value, head_.fields.last_event_id);
   } else if (same_name(name, "X-Session")) {

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -50,6 +51,9 @@ struct Head {
   bool http_1_0 = false;         // such a client must be told that it goes on
   bool expect_continue = false;  // the client waits for "100 Continue" before it sends the body
   Fields fields;
+  /// Own the text of a list in `fields` that came in several header lines.
+  std::shared_ptr<const std::string> joined_if_match{};
+  std::shared_ptr<const std::string> joined_if_none_match{};
 };
 
 /// A request as the API sees it: views into the bytes that were read.

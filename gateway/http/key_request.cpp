@@ -50,6 +50,23 @@ Result<std::int64_t> amount(const std::string* value) {
   return Error{Errc::bad_request, "the parameter 'by' must be a signed 64-bit integer in decimal"};
 }
 
+Result<void> take_write_condition(KeyRequest& asked, const Fields& fields) {
+  if (const auto simple = write_condition(fields)) {
+    asked.condition = *simple;
+    return {};
+  }
+  auto tags = read_condition(fields);
+  if (!tags) return tags.error();
+  asked.tags = std::move(*tags);
+  asked.checks_tags = true;
+  // No record has this version, so the first attempt only reports the present one. The hash lets the primary
+  // notice an Idempotency-Key that is reused with other tags.
+  const std::string text =
+      std::string(fields.if_match.value_or("")).append("\n").append(fields.if_none_match.value_or(""));
+  asked.condition = {Condition::Kind::version, {Epoch{UINT64_MAX}, Seq{OnceId::of(text).number}}};
+  return {};
+}
+
 /// Takes `forward`, `read` of a read and `ack` of a write, and what the fields ask for.
 Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fields& fields) {
   auto session = session_of(fields);
@@ -70,9 +87,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
   const auto mode = parse_ack_mode(parameters.find("ack"));
   if (!mode) return mode.error();
   asked.ack = *mode;
-  const auto wanted = write_condition(fields);
-  if (!wanted) return wanted.error();
-  asked.condition = *wanted;
+  if (auto taken = take_write_condition(asked, fields); !taken) return taken;
   const auto name = once_id(fields);
   if (!name) return name.error();
   asked.once = *name;
@@ -188,6 +203,22 @@ rpc::Request KeyRequest::request() const {
   request.session = session;
   request.owner = owned;
   return request;
+}
+
+bool KeyRequest::prepare_next_attempt(rpc::Reply& reply) {
+  if (!checks_tags) return false;
+  auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  if (!results || results->size() != 1 || results->front().code != Errc::condition_failed) return false;
+  const auto next = tags.for_write(results->front().version);
+  if (!next) return false;
+  if (next->kind == Condition::Kind::missing && kind_of(code).needs_record) {
+    results->front() = OperationResult::failed(Errc::not_found, "no such key");
+    return false;
+  }
+  condition = *next;
+  // The primary keeps each attempt's outcome, so a repeated request replays the same attempts.
+  if (once) ++once.number;
+  return true;
 }
 
 Result<KeyRequest> read_key_request(const Request& request, const Target& target) {

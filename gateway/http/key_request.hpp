@@ -37,7 +37,8 @@ struct KeyRequest {
   Condition condition{};
   std::int64_t amount = 0;
   Ttl ttl{};
-  ReadCondition tags{};
+  Preconditions tags{};
+  bool checks_tags = false;  // a write whose preconditions do not fit into one Condition
   OnceId once{};
   std::shared_ptr<Session> session{};  // goes up to what the answer shows
   std::string page{};  // the origin of a page that may read the answer
@@ -46,6 +47,9 @@ struct KeyRequest {
   Operation operation() const;
   /// What the backend is asked.
   rpc::Request request() const;
+  /// With `checks_tags`, a failed attempt reveals the record's version. If `tags` allow that version, makes
+  /// request() a write over it and returns true. Otherwise leaves the final answer in `reply`.
+  bool prepare_next_attempt(rpc::Reply& reply);
 };
 
 /// Errors: bad_request.

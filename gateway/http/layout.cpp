@@ -59,7 +59,7 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   if (request.method == "DELETE") {
     command.action = rpc::ControlAction::remove_node;
     if (auto added = parameters.add(target.query, {"fewer-copies", "dry-run"}); !added) return added.error();
-    const auto fewer_will_do = read_flag(parameters, "fewer-copies");
+    const auto fewer_will_do = read_confirmation(parameters, "fewer-copies");
     if (!fewer_will_do) return fewer_will_do.error();
     command.amount = *fewer_will_do ? 1 : 0;
     return command;
@@ -68,7 +68,7 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   const auto added = parameters.add(
       target.query, {"host", "clients", "http", "rpc", "events", "peer", "watch", "move", "dry-run"});
   if (!added) return added.error();
-  const auto moves = read_flag(parameters, "move");
+  const auto moves = read_confirmation(parameters, "move");
   if (!moves) return moves.error();
   if (*moves) command.action = rpc::ControlAction::move_node;
   auto addresses = addresses_of(parameters);
@@ -139,7 +139,7 @@ Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters
       {"stop", rpc::ControlAction::stop_moves, 0}};
   int chosen = 0;
   for (const auto& [name, action, amount] : flags) {
-    const auto is_set = read_flag(parameters, name);
+    const auto is_set = read_confirmation(parameters, name);
     if (!is_set) return is_set.error();
     if (!*is_set) continue;
     command.action = action;

@@ -39,10 +39,10 @@ Responder::Outcome Responder::finish(const KeyRequest& asked, rpc::Reply& reply,
   return outcome;
 }
 
-void Responder::refuse(const Refusal& refusal, std::string& output) {
+void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output) {
   auto answer = error_answer(refusal.status, refusal.code, refusal.message);
   if (refusal.status == 429) answer.headers.emplace_back("Retry-After", "1");
-  append_answer(answer, false, kClose, date_.now(), output);
+  append_answer(answer, is_head, kClose, date_.now(), output);
 }
 
 bool Responder::redirect(const Request& request, std::string& output) {

@@ -37,7 +37,7 @@ class Responder {
   Outcome finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
                  std::string& output);
   /// Appends an answer that closes.
-  void refuse(const Refusal& refusal, std::string& output);
+  void refuse(const Refusal& refusal, bool is_head, std::string& output);
 
   virtual bool may_wait() const { return false; }
   /// Appends a redirect, one that closes, if the request goes elsewhere whatever its body, which has not

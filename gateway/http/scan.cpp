@@ -79,6 +79,12 @@ Result<bool> read_flag(const Parameters& parameters, const char* name) {
   return Error{Errc::bad_request, std::string("the parameter '") + name + "' must be true or false"};
 }
 
+Result<bool> read_confirmation(const Parameters& parameters, const char* name) {
+  if (!parameters.is_set_empty(name)) return read_flag(parameters, name);
+  return Error{Errc::bad_request,
+               std::string("the parameter '") + name + "' is empty: it must be true or false"};
+}
+
 Result<ScanOptions> read_scan(const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"prefix", "start", "end", "limit", "cursor", "reverse",
@@ -120,7 +126,7 @@ Result<RemoveAsked> read_remove(const Target& target) {
     return added.error();
   RemoveAsked asked;
   if (const auto range = read_range(parameters, asked.options); !range) return range.error();
-  const auto everything = read_flag(parameters, "all");
+  const auto everything = read_confirmation(parameters, "all");
   if (!everything) return everything.error();
   asked.options.everything = *everything;
   const auto ack = parse_ack_mode(parameters.find("ack"));

@@ -13,6 +13,8 @@ class Parameters;
 
 /// A parameter that is true, false or left out. Errors: bad_request.
 Result<bool> read_flag(const Parameters& parameters, const char* name);
+/// The same for a flag that deletes data or changes the cluster: "name=" is an error too.
+Result<bool> read_confirmation(const Parameters& parameters, const char* name);
 
 /// From the query. Errors: bad_request.
 Result<ScanOptions> read_scan(const Target& target);

@@ -204,7 +204,7 @@ bool Streams::flush(std::uint64_t number, Stream& stream) {
   pending_ -= stream.output.size();
   stream.output.clear();
   stream.written = 0;
-  if (stream.output.capacity() > kKeptBytes) stream.output = std::string();
+  if (stream.output.capacity() > kKeptBytes) stream.output.shrink_to_fit();
   if (stream.untaken >= kToldBytes) tell_watcher_(WatchTaken{number, std::exchange(stream.untaken, 0)});
   return true;
 }

@@ -109,7 +109,7 @@ Result<void> Parameters::add(std::string_view encoded, std::initializer_list<std
                                           " allowed here; send '&' inside a value as %26"};
     }
     if (find(*name)) return Error{Errc::bad_request, "the parameter '" + *name + "' is given twice"};
-    all_.push_back({std::move(*name), std::move(*value)});
+    all_.push_back({std::move(*name), std::move(*value), equals != piece.npos});
   }
   return {};
 }
@@ -119,6 +119,12 @@ const std::string* Parameters::find(std::string_view name) const {
     if (parameter.name == name) return &parameter.value;
   }
   return nullptr;
+}
+
+bool Parameters::is_set_empty(std::string_view name) const {
+  return std::any_of(all_.begin(), all_.end(), [&](const Parameter& parameter) {
+    return parameter.name == name && parameter.has_equals && parameter.value.empty();
+  });
 }
 
 Result<ReadMode> parse_read_mode(const std::string* value) {

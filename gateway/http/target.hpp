@@ -37,6 +37,7 @@ Result<Target> parse_target(std::string_view raw);
 struct Parameter {
   std::string name;
   std::string value;
+  bool has_equals = false;
 };
 
 /// The decoded parameters of a query or a form body.
@@ -48,6 +49,8 @@ class Parameters {
   Result<void> add(std::string_view encoded, std::initializer_list<std::string_view> allowed);
   /// nullptr when absent.
   const std::string* find(std::string_view name) const;
+  /// True for "name=", as an unset shell variable leaves it; false for a bare "name".
+  bool is_set_empty(std::string_view name) const;
 
  private:
   std::vector<Parameter> all_;

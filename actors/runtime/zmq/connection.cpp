@@ -105,7 +105,7 @@ void Connection::flush() {
     } else if (last_.capacity() <= kKeptBytes) {
       last_.clear();
     } else {
-      last_ = {};
+      std::string().swap(last_);
     }
   }
 }
@@ -115,7 +115,7 @@ void Connection::forget_unsent() {
   static_cast<void>(::shutdown(socket(), SHUT_WR));  // a message may have been cut off
   greeting_.clear();
   pieces_.clear();
-  last_ = {};
+  std::string().swap(last_);
   sent_ = unsent_ = 0;
 }
 

@@ -68,7 +68,7 @@ class PieceReceiver {
  public:
   /// The whole message with its last piece. `receipt` is what to answer, if anything.
   std::optional<std::string> take(const peer::Piece& piece, std::optional<peer::PieceReceipt>& receipt);
-  void clear() { bytes_ = {}; }
+  void clear() { std::string().swap(bytes_); }  // frees the memory too
 
  private:
   std::uint64_t number_ = 0;

@@ -124,11 +124,9 @@ TEST_F(Api, PassesConditionsOn) {
   EXPECT_EQ(passed("PUT", path, "Accept: *"), Condition{});
 }
 
-TEST_F(Api, RefusesConditionsThatSayLessThanAVersion) {
-  for (const auto* field :
-       {"If-Match: 7-1042", "If-Match: \"7-1042", "If-Match: \"7\"", "If-Match: \"7-1042\", \"7-1043\"",
-        "If-Match: W/\"7-1042\"", "If-Match: \"-7-1042\"", "If-Match: \"7-99999999999999999999\"",
-        "If-Match:", "If-None-Match: \"7-1042\"", "If-Match: *\r\nIf-None-Match: *"}) {
+TEST_F(Api, RefusesMalformedConditions) {
+  for (const auto* field : {"If-Match: 7-1042", "If-Match: \"7-1042", "If-Match: *, \"7-1042\"",
+                            "If-Match:", "If-None-Match: 7-1042", "If-None-Match:"}) {
     EXPECT_EQ(ask("PUT", path, "v", field + "\r\n"s).status, 400) << field;
   }
   EXPECT_EQ(ask("DELETE", path, "", "If-None-Match: *\r\n").status, 400);

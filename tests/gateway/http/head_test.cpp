@@ -53,7 +53,7 @@ TEST(Head, YieldsTheConditions) {
   EXPECT_EQ(head.fields.if_none_match, "*");
   ASSERT_EQ(verdict("PUT / HTTP/1.1\r\nHost: a\r\n\r\n", &head), 0);
   EXPECT_FALSE(head.fields.if_match || head.fields.if_none_match);
-  EXPECT_EQ(verdict_on_header("If-Match: *\r\nIf-Match: *\r\n"), 400);
+  EXPECT_EQ(verdict_on_header("Idempotency-Key: a\r\nIdempotency-Key: b\r\n"), 400);
 }
 
 TEST(Head, IsFoundByAnyCutOfItsBytes) {

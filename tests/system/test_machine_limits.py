@@ -1,0 +1,60 @@
+"""Nodes on machines with little memory, a small address space or an old container runtime."""
+
+import contextlib
+import http.client
+import pathlib
+import sys
+
+from nodes import Cluster, eventually
+from system_test import SystemTest
+
+# Runs a program under a seccomp filter that answers epoll_pwait2 (441 on all architectures) with EPERM.
+WITHOUT_EPOLL_PWAIT2 = """
+import ctypes, os, struct, sys
+LOAD, JUMP_IF_EQUAL, RETURN, EPERM, ALLOW = 0x20, 0x15, 0x06, 0x50001, 0x7FFF0000
+NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
+rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, 441), (RETURN, 0, 0, EPERM), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""
+
+
+def heap_mib(pid: int) -> int:
+    return int(pathlib.Path(f"/proc/{pid}/status").read_text().split("RssAnon:")[1].split()[0]) // 1024
+
+
+def is_asleep(pid: int) -> bool:
+    return all("State:\tS" in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/status"))
+
+
+class MachineLimitsTest(SystemTest):
+    def one_node(self, *launcher: str, shards: int = 1) -> Cluster:
+        cluster: Cluster = self.cluster({f"s{i}": ["a"] for i in range(shards)}, keepers=["a"], start=False)
+        setattr(cluster, "launcher", lambda node: list(launcher))
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"v").status, 201)
+        return cluster
+
+    def test_many_shards_fit_into_39_address_bits(self) -> None:
+        self.one_node("prlimit", f"--as={1 << 39}", shards=16)
+
+    def test_a_node_serves_and_sleeps_without_epoll_pwait2(self) -> None:
+        cluster = self.one_node(sys.executable, "-c", WITHOUT_EPOLL_PWAIT2)
+        eventually(lambda: is_asleep(cluster.processes["a"].pid), "no thread spins")
+
+    def test_idle_connections_release_their_buffers(self) -> None:
+        cluster = self.one_node()
+        value = bytes(8 << 20)
+        cluster.http("a", "PUT", "/v1/kv/k", value)
+        before = heap_mib(cluster.processes["a"].pid)
+        for method, body, status in [("GET", None, 200), ("PUT", value, 412)] * 10:
+            connection = self.enterContext(contextlib.closing(http.client.HTTPConnection(cluster.hosts["a"], 8080)))
+            connection.request(method, "/v1/kv/k", body, {"If-None-Match": "*"} if body else {})
+            answer = connection.getresponse()
+            answer.read()
+            self.assertEqual(answer.status, status)
+        eventually(lambda: heap_mib(cluster.processes["a"].pid) < before + 40, "the memory is released")
