@@ -49,7 +49,8 @@ enum class Type : std::uint8_t {
   node_state = 27,
   slots_request = 28,
   slots_reply = 29,  // the last one of feature 2
-  replica_room = 30
+  replica_room = 30,
+  register_casting_vote = 31
 };
 
 ShardId read_shard(Unpacker& in) { return ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))}; }
@@ -166,6 +167,13 @@ void pack(Packer& out, const RegisterAccepted& body) {
   pack_keeper(out, body.keeper);
 }
 
+void pack(Packer& out, const RegisterCastingVote& body) {
+  out.array(3);
+  pack_ballot(out, body.ballot);
+  pack_keeper(out, body.keeper);
+  out.bytes(body.topology);
+}
+
 void pack(Packer& out, const RegisterNack& body) {
   out.array(2);
   pack_ballot(out, body.ballot);
@@ -261,6 +269,7 @@ Type type_of(const RegisterPrepare&) { return Type::register_prepare; }
 Type type_of(const RegisterPromise&) { return Type::register_promise; }
 Type type_of(const RegisterAccept&) { return Type::register_accept; }
 Type type_of(const RegisterAccepted&) { return Type::register_accepted; }
+Type type_of(const RegisterCastingVote&) { return Type::register_casting_vote; }
 Type type_of(const RegisterNack&) { return Type::register_nack; }
 Type type_of(const RegisterPoll&) { return Type::register_poll; }
 Type type_of(const RegisterState&) { return Type::register_state; }
@@ -413,6 +422,15 @@ RegisterAccepted read_register_accepted(Unpacker& in) {
   in.array(2);
   body.ballot = read_ballot(in);
   body.keeper = read_keeper(in);
+  return body;
+}
+
+RegisterCastingVote read_register_casting_vote(Unpacker& in) {
+  RegisterCastingVote body;
+  in.array(3);
+  body.ballot = read_ballot(in);
+  body.keeper = read_keeper(in);
+  body.topology = std::string(in.bytes(kMaxTopologyBytes));
   return body;
 }
 
@@ -604,6 +622,8 @@ Body read_body(Type type, Unpacker& in) {
       return read_register_accept(in);
     case Type::register_accepted:
       return read_register_accepted(in);
+    case Type::register_casting_vote:
+      return read_register_casting_vote(in);
     case Type::register_nack:
       return read_register_nack(in);
     case Type::register_poll:

@@ -154,7 +154,10 @@ struct LeaseGrant {
 
 // Who has what: see actors/member/README.md, "Whose copy is whole".
 
-/// Member to the others of its shard: what do you have of it?
+/// A steward numbers its CopyQuery requests from here on, so that its node can route the answers.
+inline constexpr std::uint64_t kStewardRequests = std::uint64_t{1} << 62;
+
+/// Member or steward to the members of a shard: what do you have of it?
 struct CopyQuery {
   ShardId shard;
   std::uint64_t process = 0;  // as a pull's
@@ -284,6 +287,15 @@ struct RegisterAccepted {
   bool operator==(const RegisterAccepted&) const = default;
 };
 
+/// Registrar to a keeper that `topology` replaces: yours is the only vote that is missing. Answered like a
+/// RegisterAccept.
+struct RegisterCastingVote {
+  Ballot ballot;
+  KeeperIdentity keeper;  // whose vote counts
+  std::string topology;
+  bool operator==(const RegisterCastingVote&) const = default;
+};
+
 /// Keeper to registrar, instead of either answer: a higher ballot was promised.
 struct RegisterNack {
   Ballot ballot;  // the refused one
@@ -370,7 +382,8 @@ using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, S
                           RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
                           RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
                           Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
-                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom>;
+                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom,
+                          RegisterCastingVote>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

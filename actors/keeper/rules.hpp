@@ -13,6 +13,9 @@ struct RegisterRules {
   bool exact_change = true;        // R12: a change is made from the state that it was made for, or not at all
   bool ask_all_nodes = true;       // R21: a register that was lost begins from what all nodes remember
   bool never_older = true;  // R21: what a node remembers counts, though the keepers have something older
+  bool confirm_copies = true;  // C1: a copy is removed only after the remaining ones have answered
+  bool keep_quorum = true;     // C2: a keeper is replaced only while the others are a live majority
+  bool casting_vote = true;    // C3: a keeper that is being replaced votes when only its vote is missing
 };
 
 }  // namespace dkv

@@ -53,7 +53,7 @@ constexpr std::array<const char*, std::variant_size_v<AnyMessage>> kNames = {
     "WatchBroadcast",    "RegisterRecall",   "CopyQuery",        "CopyState",         "BeginRegisterAnew",
     "TimeRequest",       "TimeReply",        "Stopping",         "NodeQuery",         "NodeState",
     "ChangeLayout",      "Listen",           "MemberStarted",    "SlotsRequest",      "SlotsReply",
-    "ReplicaRoom"};
+    "ReplicaRoom", "RegisterCastingVote"};
 static_assert(kNames.back() != nullptr, "a message without a name");
 
 }  // namespace

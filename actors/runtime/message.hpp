@@ -14,6 +14,7 @@
 #include "actors/runtime/address.hpp"
 #include "actors/runtime/import.hpp"
 #include "actors/runtime/measures.hpp"
+#include "actors/runtime/time.hpp"
 #include "messages/content_type.hpp"
 #include "messages/frame.hpp"
 #include "messages/peer.hpp"
@@ -279,6 +280,7 @@ struct ImportFailed {
 /// may be assumed until then (R13).
 struct ProposeChange {
   TopologyChange change;
+  TimePoint expires = kNever;  // from then on the registrar puts it into no further round
 };
 
 enum class ChangeOutcome : std::uint8_t {
@@ -344,7 +346,7 @@ using AnyMessage = std::variant<
     peer::ChangesRequest, peer::ChangesReply, OpenWatch, CloseWatch, WatchTaken, WatchSubscription, WatchNews,
     WatchBroadcast, peer::RegisterRecall, peer::CopyQuery, peer::CopyState, BeginRegisterAnew,
     peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
-    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom>;
+    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

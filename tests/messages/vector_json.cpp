@@ -170,6 +170,8 @@ peer::Body register_body_of(const std::string& type, const json& message) {
     return peer::RegisterPromise{ballot("ballot"), keeper_of(message), ballot("accepted"), topology()};
   if (type == "register_accept") return peer::RegisterAccept{ballot("ballot"), topology()};
   if (type == "register_accepted") return peer::RegisterAccepted{ballot("ballot"), keeper_of(message)};
+  if (type == "register_casting_vote")
+    return peer::RegisterCastingVote{ballot("ballot"), keeper_of(message), topology()};
   if (type == "register_nack") return peer::RegisterNack{ballot("ballot"), ballot("promised")};
   if (type == "register_poll")
     return peer::RegisterPoll{message.at("process"), message.at("request"), ballot("known")};

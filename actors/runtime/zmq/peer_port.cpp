@@ -74,6 +74,13 @@ Route route_of(const peer::Body& body) {
                         [](const peer::RegisterAccept&) {
                           return Route{Role::registrar, Role::keeper, {}};
                         },
+                        [](const peer::RegisterCastingVote&) {
+                          return Route{Role::registrar, Role::keeper, {}};
+                        },
+                        [](const peer::CopyState& state) {
+                          const bool for_steward = state.request >= peer::kStewardRequests;
+                          return Route{Role::member, for_steward ? Role::steward : Role::member, state.shard};
+                        },
                         [](const peer::RegisterPoll&) {
                           return Route{Role::registrar, Role::keeper, {}};
                         },
@@ -123,9 +130,9 @@ Route route_of(const peer::Body& body) {
                     body);
 }
 
-/// A watcher is one for all shards.
+/// A watcher or steward is one for all shards.
 Address address(NodeId node, Role role, ShardId shard) {
-  return {node, role, role == Role::watcher ? ShardId{} : shard};
+  return {node, role, role == Role::watcher || role == Role::steward ? ShardId{} : shard};
 }
 
 }  // namespace
