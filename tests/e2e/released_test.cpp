@@ -1,6 +1,6 @@
 // What was released keeps working: today's nodes open the data folders of each release, serve its clients,
-// and run beside its nodes while these are replaced one after the other. The releases are in
-// ../shared/released, beside the checkout; where there is none these tests are skipped.
+// and run beside its nodes while these are replaced one after the other. The data is in tests/e2e/released.
+// The programs are in ../shared/released, beside the checkout; tests that need them are skipped without them.
 #include <algorithm>
 #include <gtest/gtest.h>
 
@@ -14,18 +14,24 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f"};
+const fs::path kReleasedData = DKV_SOURCE "/tests/e2e/released";
+const fs::path kReleasedPrograms = DKV_SOURCE "/../shared/released";
 
 /// A release's three nodes, on copies of its data folders. At first node-1 leads shard-1, and so on.
 class ReleasedCluster : public Cluster {
  public:
-  explicit ReleasedCluster(const fs::path& release)
-      : Cluster(layout_of(release / "three-nodes.toml")), expected_(release / "expected.json") {
-    const Finished unpacked = run({"tar", "-xf", release / "data.tar.xz", "-C", folder()});
+  explicit ReleasedCluster(const std::string& release, const std::string& archive = "data.tar.xz",
+                           Layout layout = layout_of(kReleasedData / "three-nodes.toml"))
+      : Cluster(std::move(layout)), release_(release), expected_(kReleasedData / release / "expected.json") {
+    const Finished unpacked = run({"tar", "-xf", kReleasedData / release / archive, "-C", folder()});
     if (unpacked.code != 0) throw std::runtime_error("cannot unpack the data folders: " + unpacked.err);
-    fs::create_directories(released("python"));
-    for (const std::string name : {"distrikvd", "distrikv"}) fs::copy_file(release / name, released(name));
-    fs::create_directory_symlink(release / "python-distrikv", released("python/distrikv"));
     for (const std::string& node : kReleasedNodes) endpoints_.push_back(rpc(node));
+    const fs::path programs = kReleasedPrograms / release;
+    if (!fs::is_directory(programs)) return;
+    fs::create_directories(released("python"));
+    for (const std::string name : {"distrikvd", "distrikv"}) fs::copy_file(programs / name, released(name));
+    fs::create_directory_symlink(programs / "python-distrikv", released("python/distrikv"));
   }
 
   /// Of the programs and clients that were released.
@@ -41,14 +47,36 @@ class ReleasedCluster : public Cluster {
 
   /// All records are there, at each copy, and the clients of the release and of today read and write.
   void expect_all_served() const {
-    use_python(released("python"), "the released Python client");
+    if (fs::exists(released("distrikv"))) {
+      use_python(released("python"), "the released Python client");
+      use_command_line(released("distrikv"), "the released distrikv");
+    }
     use_python(DKV_SOURCE "/gateway/python", "today's Python client");
-    use_command_line(released("distrikv"), "the released distrikv");
     use_command_line(program("distrikv"), "today's distrikv");
     EXPECT_EQ(distrikv(program("distrikv"), {"scan", "new/by", "--delimiter", "-"}).out, "new/by-\n")
         << "though a node may know of no delimiters";
     EXPECT_EQ(distrikv(program("distrikv"), {"count", "new/by-hand"}).out, "1\n");
+    for (int i = 1; has_types() && i <= 6; ++i) {
+      const std::string target = kv_path("typed/" + std::to_string(i)) + "?forward=true";
+      EXPECT_EQ(HttpClient().once(http("node-1"), "GET", target).headers.at("content-type"), "text/css");
+    }
   }
+
+  /// Today's nodes serve all records after two starts, and leave sound folders.
+  void expect_opens_whole() {
+    for (const std::string which : {"first", "second"}) {
+      SCOPED_TRACE("the " + which + " start of today's nodes");
+      ASSERT_TRUE(start_and_wait(kReleasedNodes));
+      expect_all_served();
+      for (const std::string& node : kReleasedNodes) EXPECT_EQ(stop(node), 0) << node;
+    }
+    for (const std::string& node : kReleasedNodes) {
+      const Finished checked = run({program("distrikv"), "check", data(node)});
+      EXPECT_EQ(checked.code, 0) << node << ": " << checked.out << checked.err;
+    }
+  }
+
+  bool has_types() const { return release_ != "b7c07b5"; }
 
   /// Through one of today's nodes. A shard that an older one leads stores the values without their types.
   void expect_types_through(const std::string& node, bool everywhere) const {
@@ -84,6 +112,7 @@ class ReleasedCluster : public Cluster {
     EXPECT_EQ(status.code, 0) << who << ": " << status.out << status.err;
   }
 
+  std::string release_;
   std::string expected_;
   std::vector<std::string> endpoints_;
 };
@@ -91,61 +120,61 @@ class ReleasedCluster : public Cluster {
 class Released : public testing::Test {
  protected:
   void SetUp() override {
-    const fs::path folder = DKV_SOURCE "/../shared/released";
-    if (fs::is_directory(folder)) {
-      for (const fs::directory_entry& entry : fs::directory_iterator(folder)) {
-        if (entry.is_directory()) releases_.push_back(entry.path());
-      }
+    for (const std::string& release : kReleases) {
+      if (!fs::is_directory(kReleasedPrograms / release))
+        GTEST_SKIP() << "the programs of release " << release << " are not in ../shared/released";
     }
-    if (releases_.empty()) GTEST_SKIP() << "there are no releases in " << folder;
   }
-
-  std::vector<fs::path> releases_;
 };
 
-TEST_F(Released, DataFoldersOpenWholeAndClientsAreServed) {
-  for (const fs::path& release : releases_) {
-    SCOPED_TRACE("release " + release.filename().string());
-    ReleasedCluster cluster(release);
-    for (const std::string start : {"first", "second"}) {
-      SCOPED_TRACE("the " + start + " start of today's nodes");
-      ASSERT_TRUE(cluster.start_and_wait(kReleasedNodes));
-      cluster.expect_all_served();
-      for (const std::string& node : kReleasedNodes) EXPECT_EQ(cluster.stop(node), 0) << node;
-    }
-    for (const std::string& node : kReleasedNodes) {
-      const Finished checked = run({program("distrikv"), "check", cluster.data(node)});
-      EXPECT_EQ(checked.code, 0) << node << ": " << checked.out << checked.err;
-    }
+TEST(ReleasedData, OpensWholeAndClientsAreServed) {
+  for (const std::string& release : kReleases) {
+    SCOPED_TRACE("release " + release);
+    ReleasedCluster(release).expect_opens_whole();
   }
 }
 
-TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
-  for (const fs::path& release : releases_) {
-    SCOPED_TRACE("release " + release.filename().string());
-    ReleasedCluster cluster(release);
-    cluster.set_node_program(cluster.released("distrikvd"));
-    cluster.start({"node-3"});
-    cluster.set_node_program(program("distrikvd"));
-    cluster.start({"node-1", "node-2"});
-    ASSERT_TRUE(cluster.wait_until_ready(kReleasedNodes));
-    const auto weigh = [&](const std::string& patience) {
-      return cluster.distrikv(program("distrikv"), {"shard", "weigh", "shard-1", "3", "--timeout", patience});
-    };
-    const Finished refused = weigh("1");
-    EXPECT_EQ(refused.code, 3) << refused.out << refused.err;
-    EXPECT_NE(refused.err.find("no answer from node-3"), std::string::npos) << refused.err;
-    cluster.join("node-4", "node-3");
-    EXPECT_EQ(cluster.process("node-4").wait(kReadyTimeout), 2);
-    EXPECT_NE(read_file(cluster.log("node-4")).find("of an older release"), std::string::npos);
-    cluster.expect_all_served();
-
-    EXPECT_EQ(cluster.stop("node-3"), 0);
-    ASSERT_TRUE(cluster.start_and_wait({"node-3"}));
-    const Finished done = weigh("30");
-    EXPECT_EQ(done.code, 0) << done.out << done.err;
-    cluster.expect_all_served();
+// These folders record their addresses, which are those of a user's local cluster. So the test runs itself
+// again in a network namespace.
+TEST(ReleasedData, OpensWholeAfterARebalance) {
+  if (std::getenv("DISTRIKV_OWN_NETWORK") == nullptr) {
+    const Finished tried = run({"unshare", "--net", "--map-root-user", "true"});
+    if (tried.code != 0) GTEST_SKIP() << "this user may not make a network namespace: " << tried.err;
+    const Finished inside =
+        run({"unshare", "--net", "--map-root-user", "sh", "-c",
+             "ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec \"$@\"", "sh", program("e2e_test"),
+             "--gtest_filter=ReleasedData.OpensWholeAfterARebalance"});
+    EXPECT_EQ(inside.code, 0) << inside.out << inside.err;
+    return;
   }
+  const Layout layout = {read_file(kReleasedData / "three-nodes.toml"),
+                         {{"node-1", "127.0.0.2"}, {"node-2", "127.0.0.3"}, {"node-3", "127.0.0.4"}}};
+  ReleasedCluster("670e94f", "data-rebalanced.tar.xz", layout).expect_opens_whole();
+}
+
+TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
+  ReleasedCluster cluster("b7c07b5");  // the release without layout changes
+  cluster.set_node_program(cluster.released("distrikvd"));
+  cluster.start({"node-3"});
+  cluster.set_node_program(program("distrikvd"));
+  cluster.start({"node-1", "node-2"});
+  ASSERT_TRUE(cluster.wait_until_ready(kReleasedNodes));
+  const auto weigh = [&](const std::string& patience) {
+    return cluster.distrikv(program("distrikv"), {"shard", "weigh", "shard-1", "3", "--timeout", patience});
+  };
+  const Finished refused = weigh("1");
+  EXPECT_EQ(refused.code, 3) << refused.out << refused.err;
+  EXPECT_NE(refused.err.find("no answer from node-3"), std::string::npos) << refused.err;
+  cluster.join("node-4", "node-3");
+  EXPECT_EQ(cluster.process("node-4").wait(kReadyTimeout), 2);
+  EXPECT_NE(read_file(cluster.log("node-4")).find("of an older release"), std::string::npos);
+  cluster.expect_all_served();
+
+  EXPECT_EQ(cluster.stop("node-3"), 0);
+  ASSERT_TRUE(cluster.start_and_wait({"node-3"}));
+  const Finished done = weigh("30");
+  EXPECT_EQ(done.code, 0) << done.out << done.err;
+  cluster.expect_all_served();
 }
 
 /// The parameter: which node is replaced first. The three together have old and new nodes side by side in
@@ -175,8 +204,8 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
 };
 
 TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
-  for (const fs::path& release : releases_) {
-    std::string mix = "release " + release.filename().string() + "; today's nodes:";
+  for (const std::string& release : kReleases) {
+    std::string mix = "release " + release + "; today's nodes:";
     ReleasedCluster cluster(release);
     cluster.set_node_program(cluster.released("distrikvd"));
     ASSERT_TRUE(cluster.start_and_wait(kReleasedNodes)) << mix << " none";
@@ -194,7 +223,7 @@ TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
       ASSERT_NO_FATAL_FAILURE(replace(cluster, node));
       ASSERT_TRUE(load.wait_for(300)) << "clients are not served";
       cluster.expect_all_served();
-      cluster.expect_types_through(node, i + 1 == kReleasedNodes.size());
+      cluster.expect_types_through(node, cluster.has_types() || i + 1 == kReleasedNodes.size());
     }
     load.stop();
     expect_possible(load.history());
