@@ -83,13 +83,14 @@ class Cluster:
     """Writes a topology file into `folder` and starts nothing. `shards` gives each shard's nodes, primary first."""
 
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 name: str = "test") -> None:
+                 name: str = "test", network: str = "") -> None:
         self.folder = folder
         self.programs = PROGRAMS
         self.options: list[str] = []  # for every node that starts from now on
         self.hosts: dict[str, str] = {}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.network, self._reservation = reserve_network()
+        self.network = network or self.network
         self._hosts_used = 1
         self._sources: dict[str, Sequence[str]] = {}
         self.first_nodes = sorted({*keepers, *(node for nodes in shards.values() for node in nodes)})

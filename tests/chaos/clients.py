@@ -1,0 +1,125 @@
+"""The clients of tests/conformance, adapted to a cluster that changes and fails."""
+
+import http.client
+import pathlib
+import random
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+import distrikv
+import doors
+from doors import Answer
+from nodes import NO_ANSWER
+
+TIMEOUT_S = 2.0
+CODES = {**doors.NAMES, 2: "moved", 5: "wrong_version", 6: "overloaded", 7: "unavailable", 8: "unknown_outcome",
+         9: "disk_full", 10: "io_error", 11: "corrupt", 13: "internal"}
+TRANSIENT = ("overloaded", "unavailable", "unknown_outcome", "disk_full")
+doors.NAMES.update(CODES)
+Hosts = Callable[[], list[str]]
+
+
+class Failed(Exception):
+    """A whole call ended with this error code."""
+
+    def __init__(self, code: str, message: object = "") -> None:
+        super().__init__(f"{code}: {message}")
+        self.code = code
+
+
+def unless_error(answer: dict[str, Any]) -> dict[str, Any]:
+    if "error" in answer:
+        raise Failed(answer["error"]["code"], answer["error"]["message"])
+    return answer
+
+
+class Http(doors.Http):
+    """Sends each request to a random node, and keeps its connections open."""
+
+    def __init__(self, hosts: Hosts, choice: random.Random) -> None:
+        super().__init__("")
+        self._hosts, self._choice = hosts, choice
+        self._connections: dict[str, http.client.HTTPConnection] = {}
+
+    def _ask(self, *request: Any) -> http.client.HTTPResponse:
+        self.endpoint = f"{self._choice.choice(self._hosts())}:8080"
+        try:
+            return super()._ask(*request)
+        except RuntimeError as circle:  # two nodes may redirect to each other for a moment
+            raise Failed("unavailable", circle) from circle
+
+    def _ask_once(self, endpoint: str, method: str, target: str, body: bytes | None,
+                  headers: dict[str, str] | None) -> http.client.HTTPResponse:
+        connection = self._connections.setdefault(endpoint, http.client.HTTPConnection(endpoint, timeout=TIMEOUT_S))
+        try:
+            connection.request(method, target, body, headers or {})
+            response = connection.getresponse()
+            response.content = response.read()
+            return response
+        except NO_ANSWER as error:
+            connection.close()
+            raise Failed("unavailable" if isinstance(error, ConnectionRefusedError) else "unknown_outcome", error) from error
+
+    def _pages(self, method: str, options: dict[str, Any]) -> list[dict[str, Any]]:
+        return [unless_error(page) for page in super()._pages(method, options)]
+
+    def content_type(self, key: bytes) -> str:
+        response = self._ask("GET", f"/v1/kv/{key.decode()}")
+        if response.status >= 429:
+            raise Failed("unavailable")
+        return response.headers["Content-Type"]
+
+
+class Forward(Http, doors.Forward):
+    name = "forward"
+
+
+class Python(doors.Python):
+    def __init__(self, hosts: Hosts) -> None:
+        self.client = distrikv.Client([f"{hosts()[0]}:7001"], timeout=TIMEOUT_S)
+        self.session = distrikv.Session()
+
+
+class Cpp(doors.Cpp):
+    def _ask(self, line: str) -> str:
+        answer = super()._ask(line)
+        assert answer, f"the C++ client exited with {self.process.wait()}"
+        return answer
+
+    def _ask_range(self, what: str, options: dict[str, Any]) -> dict[str, Any]:
+        return unless_error(super()._ask_range(what, options))
+
+
+class CommandLine(doors.CommandLine):
+    def __init__(self, hosts: Hosts, programs: pathlib.Path) -> None:
+        super().__init__("", str(programs / "distrikv"))
+        self._hosts = hosts
+
+    def _run(self, command: str, arguments: list[bytes], stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+        self.endpoint, *others = (f"{host}:7001" for host in self._hosts())
+        options = [f"--timeout={TIMEOUT_S}", *(f"--node={other}" for other in others)]
+        done = super()._run(command, [*map(str.encode, options), *arguments], stdin)
+        assert done.returncode >= 0, f"distrikv {command} crashed with {done.returncode}: {done.stderr!r}"
+        if done.returncode and command in ("scan", "count", "del-all", "export", "import"):
+            raise Failed("unknown_outcome" if done.returncode == 3 else "bad_request", done.stderr.decode())
+        return done
+
+    def one(self, operation: dict[str, Any]) -> Answer:
+        if operation.get("condition"):  # only `batch` prints the version that failed the condition
+            return self.batch([operation], False)[0]
+        return super().one(operation)
+
+    def export(self, prefix: bytes) -> bytes:
+        return self._run("export", [prefix]).stdout
+
+    def load(self, lines: bytes) -> None:
+        self._run("import", [], lines)
+
+
+def call(function: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    """Calls a method of any client. Raises Failed for all errors."""
+    try:
+        return function(*arguments, **options)
+    except distrikv.DistriKVError as error:
+        raise Failed(CODES[error.code], error) from error

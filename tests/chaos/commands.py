@@ -1,0 +1,105 @@
+"""Operators who give random commands: useful and ill-advised, interrupted and repeated, several at once."""
+
+import itertools
+import random
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from machines import Machines, by_name, members
+from nodes import NO_ANSWER, request
+
+MAX_NODES, MIN_NODES, MAX_SHARDS = 9, 3, 6
+Effect = Callable[[dict[str, Any]], bool]  # whether a topology shows what a command asked for
+
+
+def copies(topology: dict[str, Any], shard: str) -> list[str]:
+    return [node for entry in topology["shards"] if entry["name"] == shard for node in members(entry)]
+
+
+def has_weight(shard: str, weight: int) -> Effect:
+    return lambda topology: by_name(topology["shards"]).get(shard, {}).get("weight") == weight and not topology["moves"]
+
+
+class Commands:
+    def __init__(self, cluster: Machines) -> None:
+        self.cluster, self.journal = cluster, cluster.journal
+        self._names = itertools.count(100)
+
+    def run(self, line: str, patience_s: float, effect: Effect | None = None) -> bool:
+        """Interrupts the command after `patience_s`. Returns whether it succeeded."""
+        self.journal.note(f"distrikv {line}")
+        self.journal.count("commands")
+        process = subprocess.Popen(self.cluster.command(*line.split(), through=self.cluster.nodes()), text=True,
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        interruption = threading.Timer(patience_s, process.kill)
+        interruption.start()
+        output, code = process.communicate()[0], process.returncode
+        interruption.cancel()
+        self.journal.note(f"distrikv {line}: exit {code}: {''.join(output.splitlines()[-1:])}")
+        if code not in (0, 2, 3, -9):
+            self.journal.violation("crash", f"distrikv {line} exited with {code}: {output}")
+        topology = self.cluster.look()
+        version = output.rpartition("done, in topology version ")[2].strip()
+        # In a later version another command may have undone the effect.
+        if code == 0 and effect and version == str(topology["version"]) and not effect(topology):
+            self.journal.violation("command", f"distrikv {line} reported success without effect: {topology}")
+        return code == 0
+
+    def give_one(self, choice: random.Random) -> None:
+        topology = self.cluster.look()
+        nodes = list(by_name(topology["nodes"]))
+        draw = choice.random()
+        if draw < 0.12 and len(nodes) < MAX_NODES:
+            node = f"n{next(self._names)}"
+            self.journal.note(f"join {node}")
+            self.cluster.join(node, *choice.sample(nodes, min(3, len(nodes))))
+        elif draw < 0.24 and len(nodes) - len(topology["leaving"]) > MIN_NODES:
+            self._remove_node(choice.choice(nodes), choice)
+        else:
+            line, effect = self._choose(topology, choice)
+            for _ in range(choice.choice([1, 1, 1, 2])):
+                self.run(line, choice.choice([0.05, 0.5, 4, 4, 4]), effect)
+
+    def _choose(self, topology: dict[str, Any], choice: random.Random) -> tuple[str, Effect | None]:
+        nodes, shards = list(by_name(topology["nodes"])), list(by_name(topology["shards"]))
+        node, shard, weight = choice.choice(nodes), choice.choice(shards), choice.randint(1, 3)
+        holder, new = choice.choice(copies(topology, shard)), f"s{choice.randint(1, MAX_SHARDS)}"
+        homes = copies(topology, new) or choice.sample(nodes, 2)
+        keepers = choice.sample(nodes, min(len(nodes), choice.choice([3, 5, *[len(topology["keepers"])] * 6])))
+        table: list[tuple[int, str, Effect | None]] = [
+            (6, f"shard add {new} {' '.join(homes)} --weight {weight}", has_weight(new, weight)),
+            (2, f"shard remove {shard}", lambda after: not copies(after, shard)),
+            (4, f"shard weigh {shard} {weight}", has_weight(shard, weight)),
+            (3, f"shard add-copy {shard} {node}", lambda after: node in copies(after, shard)),
+            (2, f"shard remove-copy {shard} {holder} {choice.choice(['', '--copies 1', '--copies 2'])}",
+             lambda after: holder not in copies(after, shard)),
+            (2, f"node keepers {' '.join(keepers)}", lambda after: set(after["keepers"]) == set(keepers)),
+            (1, f"node add {node} --host {self.cluster.hosts[node]}", lambda after: node not in after["leaving"]),
+            (2, f"failover {shard} --to {holder}", None),
+            (1, f"promote {shard} --to {holder}", None),
+            (2, "rebalance", lambda after: not after["moves"]),
+            (8 if topology["moves"] else 1, "rebalance --stop", lambda after: not after["moves"]),
+            (1, "rebalance --pause", lambda after: after["move_rate"] == 0),
+            (1, "rebalance --limit 1", lambda after: after["move_rate"] == 1024),
+            (1 if topology["move_rate"] else 20, "rebalance --resume", lambda after: after["move_rate"] > 0),
+            (1, f"shard remove {shard} --dry-run", None)]
+        return choice.choices(table, [row[0] for row in table])[0][1:]
+
+    def _remove_node(self, node: str, choice: random.Random) -> None:
+        """A load balancer polls the node until it is gone."""
+        gone = threading.Event()
+        self.journal.repeat(lambda: probe(self.cluster.hosts[node], "/readyz"), 0.01, gone)
+        self.run(f"node remove {node}", choice.choice([0.3, 8, 8]), lambda after: node not in by_name(after["nodes"]))
+        time.sleep(1)
+        gone.set()
+
+
+def probe(host: str, target: str) -> int | None:
+    """Returns the status of the answer, if one comes."""
+    try:
+        return request(f"{host}:8080", "GET", target, timeout_s=0.5).status
+    except NO_ANSWER:
+        return None

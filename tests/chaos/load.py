@@ -1,0 +1,93 @@
+"""All clients of a run: starts them, and makes the final checks once the cluster has healed."""
+
+import json
+import pathlib
+import random
+import threading
+import time
+
+import clients
+import distrikv
+import doors
+import watchers
+from history import History
+from journal import Journal
+from nodes import PROGRAMS, eventually, request
+from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
+
+BATCH = 1000
+CATCH_UP_S = 40  # a watch leaves a silent node after 25 s
+
+
+class Load:
+    def __init__(self, hosts: clients.Hosts, tools: pathlib.Path, seed: int, journal: Journal) -> None:
+        self.hosts, self.tools, self.journal = hosts, tools, journal
+        self.history = History()
+        self._stop = threading.Event()
+        fixed_at = self._store_fixed()
+        self.watchers = [watchers.Watcher(name, events, journal) for name, events in (
+            ("python", watchers.python_events(hosts)), ("cli", watchers.cli_events(hosts, PROGRAMS)),
+            ("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop)))]
+        eventually(lambda: all(watcher.is_open for watcher in self.watchers), "all watches are open")
+        kinds = [clients.Python(hosts), clients.Cpp(f"{hosts()[0]}:7001", str(tools / "conformance_driver")),
+                 clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
+                 clients.CommandLine(hosts, PROGRAMS)]
+        self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, fixed_at)
+                        for number, client in enumerate(kinds, 1)]
+        for worker in self.workers:
+            eventually(lambda: worker.attempt(worker.count), f"the {worker.client.name} client is connected")
+        self._threads = [journal.repeat(worker.step, 0.1 if worker.client.name == "cli" else 0.02, self._stop)
+                         for worker in self.workers]
+
+    def _store_fixed(self) -> tuple[float, float]:
+        body = json.dumps({"operations": [
+            {"op": "put", "key": key.decode(), "value": value.decode(), "ttl": f"{LONG_TTL_S}s", "content_type": CONTENT_TYPE}
+            for key, value in FIXED.items()]}).encode()
+        began = time.monotonic()
+        eventually(lambda: request(f"{self.hosts()[0]}:8080", "POST", "/v1/batch", body).json().get("done"), "records are stored")
+        return began, time.monotonic()
+
+    def finish(self, folder: pathlib.Path, allows_gaps: bool, allows_refused_deletes: bool) -> None:
+        self._stop.set()
+        for thread in self._threads:
+            thread.join()
+        for worker in self.workers:
+            for step in worker.steps:
+                eventually(lambda: worker.attempt(step), f"{step.__name__} works with the {worker.client.name} client", 20)
+        reader = self.workers[0]
+        keys = sorted({call.operation["key"] for call in self.history.linear()})
+        for first in range(0, len(keys), BATCH):
+            eventually(lambda: reader.attempt(lambda: reader.send(*map(get, keys[first:first + BATCH]))), "all keys are read")
+        self.history.check(self.tools / "chaos_judge", folder, self.journal)
+        self._check_watches(allows_gaps)
+        self._check_replicas([*keys, *FIXED])
+        refused = [call for call in self.history if call.operation["op"] == "delete" and call.answer.code == "disk_full"]
+        if refused and not allows_refused_deletes:
+            self.journal.violation("full disk", f"a delete was refused although the reserve had room: {refused[0]}")
+
+    def _check_watches(self, allows_gaps: bool) -> None:
+        deadline = time.monotonic() + CATCH_UP_S
+        for watcher in self.watchers:
+            while (missing := watcher.missing(self.history)) and time.monotonic() < deadline:
+                time.sleep(1)
+            if missing:
+                self.journal.violation("watch", f"{watcher.name}: {len(missing)} changes were not reported: {missing[:3]}")
+            if watcher.last_gap_at and not allows_gaps and watcher.name != "http":  # that one falls behind on purpose
+                self.journal.violation("watch", f"{watcher.name}: a gap without a cause")
+
+    def _check_replicas(self, keys: list[bytes]) -> None:
+        """Reads the keys from each copy directly."""
+        client = distrikv.Client([f"{host}:7001" for host in self.hosts()], timeout=20)
+        eventually(lambda: client.count(EXPIRING) == 0, "all keys with a short TTL have expired", 20)
+        rpc = doors.Rpc("")
+
+        def agrees(host: str, reads: list[distrikv.Operation]) -> bool:
+            copies = rpc._ask(f"{host}:7001", distrikv.protocol.TYPE_OPERATIONS, reads, read=distrikv.protocol.REPLICA)
+            held = [(read, copy) for read, copy in zip(reads, copies) if copy.code != distrikv.errors.MOVED]
+            return all((copy.code, copy.value, copy.version) == (primary.code, primary.value, primary.version)
+                       for (_, copy), primary in zip(held, client.execute([read for read, _ in held])))
+
+        for first in range(0, len(keys), BATCH):
+            reads = [distrikv.get(key) for key in keys[first:first + BATCH]]
+            for host in self.hosts():
+                eventually(lambda: agrees(host, reads), f"the replicas on {host} equal their primaries", 20)

@@ -1,0 +1,139 @@
+"""A cluster in which each node has a network namespace and a small disk, and every exit is checked.
+
+Use it only inside the private network and mount namespaces that run.py makes. They end with the run.
+"""
+
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import threading
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from journal import Journal
+from nodes import NO_ANSWER, Cluster, request
+
+NETWORK = "10.77.0."
+DISK_BYTES = 96 << 20
+RESERVE_BYTES = DISK_BYTES // 16  # a node refuses writes when less is free
+NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for it vanish
+
+
+def system(command: str, *arguments: object) -> None:
+    subprocess.run([*command.split(), *map(str, arguments)], check=True)
+
+
+def members(shard: Mapping[str, Any]) -> list[str]:
+    return [shard["primary"], *shard["replicas"]]
+
+
+def by_name(entries: Sequence[Any]) -> dict[str, Any]:
+    return {entry["name"]: entry for entry in entries}
+
+
+class Machines(Cluster):
+    def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
+                 journal: Journal) -> None:
+        system("mount -n -t tmpfs none /run")  # for `ip netns`
+        system("ip link add switch address 02:00:00:00:00:01 up type bridge")
+        system(f"ip address add {NETWORK}1/24 dev switch")
+        self.journal = journal
+        self.lock = threading.RLock()
+        self.topology: dict[str, Any] = {"version": -1}  # the newest that a node has reported
+        self.disk_was_exhausted = False
+        self._exit_checked: set[subprocess.Popen[bytes]] = set()
+        self._may_refuse: set[subprocess.Popen[bytes]] = set()
+        super().__init__(folder, shards, keepers, network=NETWORK)
+        # Small limits make checkpoints and new log segments frequent.
+        self.options = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
+
+    def new_host(self, node: str) -> str:
+        with self.lock:
+            if node not in self.hosts:
+                system("ip netns add", node)
+                system(f"ip link add to-{node} master switch up type veth peer name eth0 netns", node)
+                for device in ("lo", "eth0"):
+                    system(f"ip -n {node} link set {device} up")
+                self.data(node).parent.mkdir()
+                system(f"mount -n -t tmpfs -o size={DISK_BYTES} none", self.data(node).parent)
+            host = super().new_host(node)
+            system(f"ip -n {node} address add {host}/24 dev eth0")
+            return host
+
+    def launcher(self, node: str) -> list[str]:
+        return ["nsenter", f"--net=/run/netns/{node}"]
+
+    def join(self, node: str, *through: str) -> None:
+        with self.lock:
+            super().join(node, *through)
+            self._may_refuse.add(self.processes[node])  # the cluster may be unable to add a node now
+
+    def revive(self, node: str, by_join: bool = False) -> None:
+        """Starts the node unless it runs: as before, or with `--join` and all other nodes."""
+        with self.lock:
+            if node in self.running():
+                return
+            self.check_exits()
+            others = ",".join(self.rpc(other) for other in self.hosts if other != node)
+            is_empty = not (self.data(node) / "node.json").exists()
+            self.journal.note(f"start {node}")
+            self.start(node, source=["--join", others] if by_join or node not in self.first_nodes else None)
+            if is_empty:
+                self._may_refuse.add(self.processes[node])  # it cannot know whether it was removed
+
+    def kill(self, *nodes: str) -> None:
+        with self.lock:
+            self.check_exits()
+            self._exit_checked.update(self.processes[node] for node in nodes)
+            super().kill(*nodes)
+
+    def check_exits(self) -> None:
+        with self.lock:
+            for node, process in self.processes.items():
+                if process in self._exit_checked or (code := process.poll()) is None:
+                    continue
+                self._exit_checked.add(process)
+                last_line = "".join(self.log(node).splitlines()[-1:])
+                self.journal.note(f"{node} exited with {code}")
+                is_refusal = code == 2 and process in self._may_refuse or code == 3 and "No space left" in last_line
+                if code != 0 and not is_refusal:
+                    self.journal.violation("crash", f"node {node} exited with {code}; its log ends: {last_line}")
+
+    def cut(self, sender: str, host: str) -> None:
+        system(f"ip -n {sender} neighbour replace {host} lladdr {NOWHERE} nud permanent dev eth0")
+
+    def reconnect(self, sender: str) -> None:
+        system(f"ip -n {sender} neighbour flush dev eth0 nud permanent")
+
+    def fill_disk(self, node: str, leave_bytes: int) -> None:
+        self.disk_was_exhausted |= leave_bytes == 0
+        with open(self.data(node).with_name("ballast"), "ab") as file:
+            while (excess := shutil.disk_usage(file.name).free - leave_bytes) > 0:
+                try:
+                    os.posix_fallocate(file.fileno(), os.path.getsize(file.name), (excess + 1) // 2)
+                except OSError:  # the node took the rest
+                    break
+
+    def free_disk(self, node: str) -> None:
+        self.data(node).with_name("ballast").unlink(missing_ok=True)
+
+    def look(self, timeout_s: float = 0.3) -> dict[str, Any]:
+        """Asks all running nodes, and returns the newest topology."""
+        for node in self.running():
+            try:
+                response = request(f"{self.hosts[node]}:8080", "GET", "/v1/topology", timeout_s=timeout_s)
+            except NO_ANSWER:
+                continue
+            with self.lock:
+                if response.status == 200 and response.json()["version"] > self.topology["version"]:
+                    self.topology = response.json()
+        return self.topology
+
+    def nodes(self) -> list[str]:
+        return list(by_name(self.topology["nodes"]))
+
+    def status(self) -> dict[str, Any]:
+        status = json.loads(self.cli("status", "--json", "--timeout", "2").stdout)
+        return {"problems": [status["error"]["message"]], "shards": []} if "error" in status else status

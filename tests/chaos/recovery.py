@@ -1,0 +1,73 @@
+"""After the faults: the cluster heals, by itself or by a command that `status` names, and its health is real."""
+
+import random
+import re
+import time
+
+from commands import Commands, probe
+from machines import Machines, members
+from nodes import eventually
+
+HEAL_S = 90
+SELF_HEAL_S = 3
+LAST_RESORT_S = 30  # before `promote`, which is meant for copies that are lost for good
+ADVICE = re.compile(r"distrikv ((?:rebalance|failover|promote|(?:node|shard) [a-z-]+)(?: (?:--[a-z-]+|[ns]?\d+(?:\.\d+)*)\b)*)")
+
+
+def is_settled(cluster: Machines) -> bool:
+    status = cluster.status()
+    return not (status["problems"] or status["moves"] or status["leaving"]) and all(shard["weight"] for shard in status["shards"])
+
+
+def heal(cluster: Machines, commands: Commands) -> None:
+    began = time.monotonic()
+    while not is_settled(cluster):
+        cluster.look()
+        for node in cluster.nodes():
+            cluster.revive(node, by_join=True)
+        time.sleep(0.5)
+        waited_s = time.monotonic() - began
+        if waited_s < SELF_HEAL_S:
+            continue
+        report = cluster.cli("status", "--timeout", "2").stdout
+        assert waited_s < HEAL_S, f"the cluster does not heal, and no command that status names helps:\n{report}"
+        for line in dict.fromkeys(ADVICE.findall(report)):
+            if not line.startswith("promote"):
+                commands.run(line, 5)
+            elif waited_s > LAST_RESORT_S:
+                commands.run(line.replace(" --force", "") + " --force --yes", 30)
+    cluster.look()
+    cluster.journal.note("healed")
+    cluster.wait_ready(*cluster.nodes())
+
+
+def check_removed_nodes(cluster: Machines) -> None:
+    """A supervisor starts them again. They must exit, and Machines checks the code."""
+    removed = [node for node in cluster.processes if node not in cluster.nodes()]
+    for node in removed:
+        cluster.revive(node, by_join=True)
+    for node in removed:
+        eventually(lambda: node not in cluster.running() or any(entry["name"] == node for entry in cluster.look()["nodes"]),
+                   f"the removed node {node} exits")
+
+
+def check_failover(cluster: Machines, choice: random.Random) -> None:
+    """A cluster that reports no problem survives the loss of a primary, and reports that loss."""
+    eventually(lambda: is_settled(cluster), "status reports no problem")
+    topology = cluster.look()
+    candidates = [shard for shard in topology["shards"] if shard["in_sync"] and topology["keepers"] != [shard["primary"]]]
+    if not candidates:
+        return
+    shard = choice.choice(candidates)
+    cluster.journal.note(f"kill {shard['primary']} to test failover")
+    cluster.kill(shard["primary"])
+    assert cluster.status()["problems"], f"status reports no problem while {shard['primary']} is down"
+    eventually(lambda: any(entry["name"] == shard["name"] and entry["served"] for entry in cluster.status()["shards"]),
+               f"one of {members(shard)[1:]} takes over {shard['name']}", 30)
+
+
+def monitor(cluster: Machines, choice: random.Random) -> None:
+    cluster.check_exits()
+    node, target = choice.choice(list(cluster.processes)), choice.choice(["/readyz", "/metrics", "/v1/status"])
+    if (status := probe(cluster.hosts[node], target)) not in (None, 200, 503):
+        cluster.journal.violation("error", f"{target} of {node} returned {status}")

@@ -1,0 +1,95 @@
+"""Tests the whole system: real nodes and clients, under random operator commands and faults.
+
+Each seed runs in network, mount and process namespaces of its own, and touches no other cluster.
+The logs of a failed seed are kept. tests/chaos/README.md lists the checks.
+
+Exit codes: 0 all seeds are clean, 1 a seed failed, 2 wrong usage, 3 namespaces are not available.
+"""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# The namespaces also end if this program is killed.
+UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+           *(["--map-root-user"] if os.geteuid() else [])]
+OVERTIME_S = 400  # for healing and the final checks
+MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("--seed", type=int, default=int(time.time()), metavar="N", help="the first seed (default: the time)")
+    parser.add_argument("--count", type=int, default=1, metavar="N", help="number of seeds (default: 1)")
+    parser.add_argument("--seconds", type=int, default=25, metavar="N", help="length of each seed's faults (default: 25)")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="seeds at a time (default: one per core)")
+    parser.add_argument("--cities", action="store_true", help="no faults: grow and shrink the cluster of scripts/run-multi")
+    parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
+                        help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
+    parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
+    arguments = parser.parse_args()
+    if min(arguments.count, arguments.seconds, arguments.jobs) < 1:
+        parser.error("--count, --seconds and --jobs take a number above 0")
+    if arguments.seconds > MAX_SECONDS:
+        parser.error(f"--seconds takes at most {MAX_SECONDS}; use --count for a longer test")
+    for name in ("distrikvd", "distrikv"):
+        if arguments.programs and not os.access(arguments.programs / name, os.X_OK):
+            parser.error(f"there is no program {arguments.programs / name}")
+    return arguments
+
+
+def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> bool:
+    folder = pathlib.Path(tempfile.mkdtemp(prefix=f"distrikv-chaos-{seed}-"))
+    programs = (arguments.programs or tools).resolve()
+    if (programs / "python-distrikv").is_dir():
+        (folder / "distrikv").symlink_to(programs / "python-distrikv")
+    path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance"]
+    environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
+    command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
+               "cities" if arguments.cities else str(arguments.seconds)]
+    try:
+        done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=arguments.seconds + OVERTIME_S, check=False)
+        is_clean, report = done.returncode == 0, done.stdout.rstrip()
+    except subprocess.TimeoutExpired:
+        is_clean, report = False, "FAILED (it did not end)"
+    if is_clean and not arguments.keep:
+        shutil.rmtree(folder)
+    else:
+        report += f"\n  logs: {folder}"
+    print(f"seed {seed}: {report}", flush=True)
+    return is_clean
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    tools = pathlib.Path(os.environ.get("DISTRIKV_BIN") or ROOT / "build/release/bin").resolve()
+    if not os.environ.get("DISTRIKV_BIN") and subprocess.call([ROOT / "scripts/build", "--tests", "--target", "chaos"]):
+        return 1
+    if not (tools / "chaos_judge").exists():
+        print(f"There is no {tools / 'chaos_judge'}. Unset DISTRIKV_BIN, or build the target chaos.", file=sys.stderr)
+        return 2
+    trial = subprocess.run([*UNSHARE, "sh", "-c", "ip link add type bridge && ip link add type veth"],
+                           capture_output=True, text=True, check=False)
+    if trial.returncode:
+        print(f"The chaos test needs root or user namespaces: {trial.stderr.strip()}", file=sys.stderr)
+        return 3
+    seeds = range(arguments.seed, arguments.seed + arguments.count)
+    with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
+        results = list(pool.map(lambda seed: run_seed(seed, arguments, tools), seeds))
+    print(f"{sum(results)} of {len(results)} seeds are clean")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    sys.exit(main())

@@ -1,0 +1,83 @@
+"""One seed of the chaos test. run.py starts it in namespaces of its own: trial.py FOLDER TOOLS SEED SECONDS|cities"""
+
+import functools
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import threading
+import time
+
+import recovery
+from commands import Commands
+from faults import Faults
+from journal import Journal
+from load import Load
+from machines import Machines, system
+from nodes import PROGRAMS, ROOT
+
+
+def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal) -> Machines:
+    nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
+    shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal)
+
+
+def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, seconds: float) -> None:
+    def choice(purpose: str) -> random.Random:
+        return random.Random(f"{seed} {purpose}")
+
+    cluster = random_cluster(folder, choice("cluster"), journal)
+    cluster.start(*cluster.first_nodes)
+    cluster.wait_healthy()
+    cluster.look(timeout_s=10)
+    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes()], tools, seed, journal)
+    commands, stop = Commands(cluster), threading.Event()
+    threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
+               journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
+               journal.repeat(Faults(cluster, commands, choice("faults")).inject, 1.0, stop),
+               journal.repeat(functools.partial(recovery.monitor, cluster, choice("monitor")), 0.1, stop)]
+    time.sleep(seconds)
+    stop.set()
+    for thread in threads:
+        thread.join()
+    try:
+        recovery.heal(cluster, commands)
+        load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        recovery.check_removed_nodes(cluster)
+        recovery.check_failover(cluster, choice("failover"))
+    finally:
+        cluster.check_exits()
+
+
+def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal) -> None:
+    """The cluster of scripts/run-multi gains a city and loses it again, without faults."""
+    def script(name: str, *arguments: str) -> None:
+        journal.note(f"{name} {' '.join(arguments)}")
+        journal.count("commands")
+        done = subprocess.run([ROOT / "scripts" / name, *arguments, "--run-dir", folder / "run"], text=True,
+                              env={**os.environ, "DISTRIKV_BIN": str(PROGRAMS)}, capture_output=True, check=False)
+        assert done.returncode == 0, f"scripts/{name} failed: {done.stdout}{done.stderr}"
+
+    script("run-multi")
+    load = Load(lambda: [f"127.0.0.{number}" for number in (2, 3, 4, 5)], tools, seed, journal)
+    for name in ("add-shard", "remove-shard"):
+        time.sleep(2)
+        script(name, "pune")
+    load.finish(folder, allows_gaps=False, allows_refused_deletes=False)
+
+
+def main() -> None:
+    assert os.getpid() == 1, "start this with scripts/chaos"
+    system("ip link set lo up")
+    folder, tools, seed, length = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
+    journal = Journal(folder)
+    run = cities if length == "cities" else functools.partial(chaos, seconds=float(length))
+    journal.guard(lambda: run(folder, tools, seed, journal))
+    print(journal.summary(), flush=True)
+    os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
+
+
+if __name__ == "__main__":
+    main()
