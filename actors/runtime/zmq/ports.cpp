@@ -72,6 +72,7 @@ void Ports::reply(ClientReply reply) {
 }
 
 void Ports::learn(const TopologyPtr& topology) {
+  rpc_.learn(*topology);
   peer_.learn(*topology);
   events_.learn(topology);
   if (shared_.options.on_topology) shared_.options.on_topology(topology);

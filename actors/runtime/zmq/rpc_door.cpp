@@ -36,7 +36,9 @@ Connections::Number number_in(std::string_view name) {
 
 }  // namespace
 
-RpcDoor::RpcDoor(Shared& shared) : shared_(shared), clients_({.linger = kLinger}) {}
+RpcDoor::RpcDoor(Shared& shared) : shared_(shared), clients_({.linger = kLinger}) {
+  learn(*shared_.options.topology);
+}
 
 Result<void> RpcDoor::bind() {
   return clients_.listen(shared_.self().rpc, ZmtpPeer(kMaxRequestBytes + kSlackBytes), "rpc");
@@ -49,6 +51,7 @@ void RpcDoor::drain(std::vector<Envelope>& arrived) {
   for (Connections::Arrival& request : requests_)
     take(request.from, std::move(request.message), now, arrived);
   requests_.clear();
+  scans_.prune([this](Number number) { return clients_.find(number) == nullptr; });
 }
 
 void RpcDoor::take(Number from, ZmtpPeer::Message body, TimePoint now, std::vector<Envelope>& arrived) {
@@ -57,6 +60,7 @@ void RpcDoor::take(Number from, ZmtpPeer::Message body, TimePoint now, std::vect
   std::uint64_t request_id = 0;
   auto request = rpc::decode_request(*body, request_id);
   if (!request) return refuse(from, request_id, request.error());
+  if (auto refusal = scans_.check(from, *request)) return refuse(from, request_id, std::move(*refusal));
   request->owner = std::move(body);
   Origin origin{kRpcDoor, name_of(from), Asked::node, now, join_types(request->operations)};
   origin.asked = asked_by(*request);
@@ -75,7 +79,9 @@ void RpcDoor::reply(ClientReply reply) {
   if (owed_ > 0) --owed_;
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
   if (results != nullptr) part_types(*results, reply.origin.typed);
-  send_reply(number_in(reply.origin.connection), reply.reply);
+  const Number to = number_in(reply.origin.connection);
+  if (auto refusal = scans_.check(to, reply.reply, reply.origin.came)) reply.reply.body = std::move(*refusal);
+  send_reply(to, reply.reply);
 }
 
 void RpcDoor::send_reply(Number to, const rpc::Reply& reply) {

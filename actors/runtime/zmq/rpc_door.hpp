@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/zmq/connections.hpp"
+#include "actors/runtime/zmq/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
@@ -19,6 +20,7 @@ class RpcDoor {
 
   Result<void> bind();
   Connections& clients() { return clients_; }
+  void learn(const Topology& topology) { scans_.learn(topology); }
 
   /// One burst of requests, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
@@ -38,6 +40,7 @@ class RpcDoor {
   Shared& shared_;
   Connections clients_;
   std::vector<Connections::Arrival> requests_;  // of one burst
+  ScanGuard scans_;
   Complaint dropped_;
   std::uint64_t owed_ = 0;
 };

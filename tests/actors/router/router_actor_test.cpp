@@ -265,6 +265,21 @@ TEST_F(Router, GathersStatusFromEveryLocalMemberAndTheRegistrar) {
   EXPECT_EQ(status.keepers, (std::vector<KeeperStatus>{{"alpha", false, 2600}}));
 }
 
+TEST_F(Router, ARemovedNodeReportsThatItIsNotReady) {
+  auto without = std::make_shared<Topology>(*topology_);
+  ++without->version;
+  std::erase_if(without->nodes, [](const NodeInfo& node) { return node.id == kPrimaryNode; });
+  for (ShardInfo& shard : without->shards) shard = {shard.id, shard.name, 1, kReplicaNode, {}, {}};
+  world_.tell(TopologyChanged{without});
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  ask(request);
+  world_.tell(RegisterReport{world_.said<StatusQuery>().token, false, {}});
+  const auto status = std::get<NodeStatus>(world_.said<ClientReply>().reply.body);
+  EXPECT_EQ(status.node, "alpha");
+  EXPECT_FALSE(status.ready);
+}
+
 // ---- what an operator asks for
 
 rpc::Request control(rpc::ControlAction action, std::string shard, std::string node, std::uint64_t id = 7) {
