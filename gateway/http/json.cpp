@@ -119,6 +119,15 @@ Json move_json(const Topology& topology, const SlotMove& move) {
           {"slot_count", move.slots}};
 }
 
+Json keeper_folders(const Topology& topology) {
+  Json folders = Json::array();
+  for (const Keeper& keeper : topology.keepers) {
+    if (keeper.incarnation != 0)
+      folders.push_back({{"id", hex_id(keeper.incarnation)}, {"since", keeper.since}});
+  }
+  return folders;
+}
+
 Json node_json(const NodeInfo& node) {
   return {{"id", node.id.value},   {"name", node.name}, {"http", node.http},  {"rpc", node.rpc},
           {"events", node.events}, {"peer", node.peer}, {"watch", node.watch}};
@@ -192,6 +201,14 @@ std::string status_json(const NodeStatus& status) {
   return text(json, 2);
 }
 
+std::string cluster_json(const Topology& topology) {
+  Json json = {{"version", topology.version},
+               {"id", hex_id(topology.id)},
+               {"keeper_folders", keeper_folders(topology)}};
+  for (const NodeInfo& node : topology.nodes) json["nodes"].push_back({{"http", node.http}});
+  return text(json);
+}
+
 std::string topology_json(const Topology& topology) {
   Json json = {{"version", topology.version},
                {"change", hex_id(topology.change)},
@@ -200,6 +217,7 @@ std::string topology_json(const Topology& topology) {
                {"nodes", Json::array()},
                {"shards", Json::array()},
                {"keepers", keeper_names(topology)},
+               {"keeper_folders", keeper_folders(topology)},
                {"failover", name_of(topology.failover)},
                {"leaving", names(topology, topology.leaving)},
                {"moves", Json::array()},

@@ -19,5 +19,7 @@ std::string not_ready_json(const NodeStatus& status);
 std::string status_json(const NodeStatus& status);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);
+/// The part of it that a watch needs to follow the cluster, on one line.
+std::string cluster_json(const Topology& topology);
 
 }  // namespace dkv::http

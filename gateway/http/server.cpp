@@ -105,6 +105,10 @@ class HttpServer::Impl {
     if (streams_) streams_->tell(news);
   }
 
+  void announce(const Topology& topology) {
+    if (streams_) streams_->announce(topology);
+  }
+
   std::uint16_t port() const { return port_; }
   HttpServer::Open open() const { return {shared_.open, shared_.streams}; }
 
@@ -145,6 +149,8 @@ Result<void> HttpServer::start() { return impl_->start(); }
 void HttpServer::stop() { impl_->stop(); }
 
 void HttpServer::tell(const WatchNews& news) { impl_->tell(news); }
+
+void HttpServer::announce(const Topology& topology) { impl_->announce(topology); }
 
 void HttpServer::take(std::vector<rpc::Reply> replies) { impl_->take(std::move(replies)); }
 

@@ -15,6 +15,7 @@
 
 #include "gateway/http/backend.hpp"
 #include "messages/limits.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 
@@ -62,6 +63,8 @@ class HttpServer {
   Result<void> start();
   /// What a watch that this server has opened is told: from the watcher's thread, never waits.
   void tell(const WatchNews& news);
+  /// Lets open watches follow the cluster. From any thread once start() has returned; never waits.
+  void announce(const Topology& topology);
   /// What the backend replies to what it was given by Backend::submit(): from any thread, never waits.
   void take(std::vector<rpc::Reply> replies);
   /// Accepts nothing more, closes what is idle or half sent and every event stream, answers what is in

@@ -9,6 +9,8 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "gateway/http/json.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -153,6 +155,18 @@ void Streams::tell(const WatchNews& news) {
   if (!stream.waits && !flush(found->first, stream)) return end(found);
   // It goes on where it was, when it comes back.
   if (pending_ > max_pending_bytes_ && stream.waits) end(found);
+}
+
+void Streams::announce(const Topology& topology) {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(announced_layout_, topology.layout) == topology.layout) return;
+  const std::string lines = "cluster: " + cluster_json(topology) + "\n";
+  for (auto at = streams_.begin(); at != streams_.end();) {
+    const auto stream = at++;
+    stream->second.output += lines;
+    pending_ += lines.size();
+    if (!stream->second.waits && !flush(stream->first, stream->second)) end(stream);
+  }
 }
 
 /// An event, or a comment, with the place after it. Before the watch has begun everywhere it has none.

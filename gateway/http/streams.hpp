@@ -13,6 +13,7 @@
 
 #include "gateway/http/connection.hpp"
 #include "gateway/http/watch.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv::http {
 
@@ -35,6 +36,8 @@ class Streams {
   void add(ConnectionPtr connection);
   /// The watcher's thread: never waits.
   void tell(const WatchNews& news);
+  /// Any thread. Sends every stream the cluster's nodes, if a command has changed them.
+  void announce(const Topology& topology);
   /// Ends the thread and closes all. Idempotent.
   void stop();
 
@@ -71,6 +74,7 @@ class Streams {
   std::mutex mutex_;
   bool stopped_ = false;
   std::uint64_t last_number_ = 0;
+  std::uint64_t announced_layout_ = 0;
   Map streams_;
   std::size_t pending_ = 0;  // of all outputs
   // Lines of events that many may be told of: those of one answer of a primary.
