@@ -10,16 +10,13 @@ namespace dkv::cli {
 
 namespace {
 
-/// Every node's HTTP door.
-Result<std::vector<std::string>> doors(const Options& options) {
+/// A watch that has begun waits this many times --timeout for a node, to outlast a restart of the cluster.
+constexpr int kReconnectTimeouts = 6;
+
+Result<TopologyPtr> watched_topology(const Options& options) {
   auto made = client_options(options);
   if (!made) return made.error();
-  Client client(std::move(*made));
-  const auto topology = client.topology();
-  if (!topology) return topology.error();
-  std::vector<std::string> endpoints;
-  for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.http);
-  return endpoints;
+  return Client(std::move(*made)).topology();
 }
 
 const char* name_of(WatchEvent::Kind kind) {
@@ -64,14 +61,21 @@ void print_line(const WatchEvent& event, bool keys_only) {
 
 int watch(const Options& options, const std::string& prefix, const std::string& after, bool keys_only,
           std::uint64_t most) {
-  auto nodes = doors(options);
-  if (!nodes) return report(nodes.error(), options.json);
-  Watch watch({std::move(*nodes), prefix, after, keys_only});
+  const auto topology = watched_topology(options);
+  if (!topology) return report(topology.error(), options.json);
+  std::vector<std::string> nodes;
+  for (const NodeInfo& node : (*topology)->nodes) nodes.push_back(node.http);
+  Watch watch({std::move(nodes), prefix, after, keys_only, *topology});
   const auto patience = std::chrono::milliseconds(static_cast<std::int64_t>(options.timeout_seconds * 1000));
   bool has_begun = false;
   while (most > 0) {
-    const auto event = watch.next(has_begun ? std::chrono::hours(1) : patience);
-    if (!event && has_begun && event.error().code == Errc::unavailable) continue;
+    const auto event = watch.next(patience);
+    const auto outage = watch.disconnected_for();
+    if (!event && has_begun && event.error().code == Errc::unavailable &&
+        outage < kReconnectTimeouts * patience) {
+      if (outage >= patience) std::fprintf(stderr, "distrikv: %s; retrying\n", event.error().message.c_str());
+      continue;
+    }
     if (!event) return report(event.error(), options.json);
     has_begun = true;
     if (options.json) {

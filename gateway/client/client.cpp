@@ -1,10 +1,9 @@
 #include "gateway/client/client.hpp"
 
 #include <algorithm>
-#include <map>
-#include <set>
 
 #include "gateway/client/dispatcher.hpp"
+#include "gateway/client/scan_round.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
@@ -18,39 +17,8 @@ namespace {
 // So that a clock's range is enough for any time-out.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours(24 * 365);
 
-/// Records that a shard is asked for beyond its share of a page.
-constexpr std::size_t kScanSlack = 8;
 /// All of them, whatever the number of shards, which are each asked for as much as a page may hold.
 constexpr std::size_t kMostCountedAtOnce = std::size_t{1} << 40;
-constexpr std::chrono::milliseconds kScanTry{1'000};
-constexpr std::chrono::milliseconds kScanPause{25};
-
-bool is_worth_another_try(Errc code) { return code == Errc::unavailable || code == Errc::overloaded; }
-
-/// The primary; or, where any copy may answer, one after the other.
-NodeId reader_of(const ShardInfo& shard, ReadMode read, std::size_t turn) {
-  const std::size_t place = read == ReadMode::replica ? (turn + 1) % (shard.replicas.size() + 1) : 0;
-  return place == 0 ? shard.primary : shard.replicas[place - 1];
-}
-
-rpc::Request scan_of(ShardId shard, const ScanOptions& options, const KeyRange& range, std::size_t limit,
-                     rpc::Grouping grouping) {
-  auto scan = std::make_shared<rpc::Scan>();
-  scan->shard = shard;
-  scan->from = options.reverse ? range.high : range.low;
-  scan->to = options.reverse ? range.low : range.high;
-  scan->down = options.reverse;
-  scan->keys_only = options.keys_only || options.count_only;
-  scan->limit = std::min(kMaxScanItems, limit);
-  scan->grouping = std::move(grouping);
-  rpc::Request request;
-  request.type = rpc::Type::scan;
-  request.read = options.read;
-  request.scan = std::move(scan);
-  // Without one the shard would not tell where it is.
-  request.session = std::make_shared<const Session>(options.session ? *options.session : Session{});
-  return request;
-}
 
 template <class Body>
 Result<Body> body_of(Result<rpc::Reply> answer) {
@@ -199,7 +167,8 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
   while (!range.empty() && result.items.size() < options.limit && bytes < kScanPageBytes) {
     const std::size_t before = result.items.size();
     const std::size_t wanted = options.count_only ? kMostCountedAtOnce : options.limit - before;
-    auto pages = pages_of(options, range, wanted, until, *session);
+    if (const auto known = topology(); !known) return known.error();
+    auto pages = client::ScanRound(*dispatcher_, options, range, wanted, until).run(*session);
     // What there is already is a page, if a shorter one.
     if (!pages && (!result.items.empty() || result.count > 0)) break;
     if (!pages) return pages.error();
@@ -221,76 +190,6 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
   }
   if (!range.empty()) result.cursor = options.reverse ? range.high : range.low;
   return result;
-}
-
-namespace {
-/// A shard's, with the topology versions that it was answered by, and that were known when it was asked for.
-struct Page {
-  rpc::ScanReply reply;
-  std::uint64_t version = 0;
-  std::uint64_t known_before = 0;
-};
-}  // namespace
-
-/// Of every shard, the beginning of what it has in the range. Slots may go from one shard to another between
-/// two answers, and a key be in both of them or in none: who has answered by an older topology than another
-/// one is asked once more.
-Result<std::vector<rpc::ScanReply>> Client::pages_of(const ScanOptions& options, const KeyRange& range,
-                                                     std::size_t wanted, Time until, Session& session) {
-  std::map<ShardId, Page> pages;
-  std::set<ShardId> refuses_groups;  // its node is of a release before them: its page is put into groups here
-  std::uint64_t newest = 0;
-  for (std::size_t tries = 0;; ++tries) {
-    const auto known = topology();
-    if (!known) return known.error();
-    std::vector<client::Dispatcher::Question> questions;
-    std::vector<ShardId> asked;
-    for (const ShardInfo& shard : (*known)->shards) {
-      if (pages.contains(shard.id)) continue;
-      // Keys are spread evenly: about so many of each shard, so that few are read for nothing.
-      const std::size_t share = wanted / (*known)->shards.size();
-      const auto grouping = refuses_groups.contains(shard.id) ? rpc::Grouping{} : grouping_of(options);
-      rpc::Request request = scan_of(shard.id, options, range, share + share / 4 + kScanSlack, grouping);
-      questions.push_back(
-          {(*known)->find_node(reader_of(shard, options.read, tries))->rpc, std::move(request)});
-      asked.push_back(shard.id);
-    }
-    std::optional<Error> problem;
-    bool was_refused_groups = false;
-    const std::uint64_t known_before = newest;
-    auto answers = dispatcher_->ask_each(std::move(questions), std::min(until, Clock::now() + kScanTry));
-    for (std::size_t i = 0; i < answers.size(); ++i) {
-      std::uint64_t version = 0;
-      if (answers[i] && answers[i]->session) {
-        session.take(*answers[i]->session);
-        version = answers[i]->session->topology_version;
-        newest = std::max(newest, version);
-      }
-      auto page = body_of<rpc::ScanReply>(std::move(answers[i]));
-      const bool may_be_older = !page && page.error().code == Errc::bad_request && !options.delimiter.empty();
-      if (may_be_older && refuses_groups.insert(asked[i]).second) {
-        was_refused_groups = true;
-      } else if (page && !page->moved) {
-        pages.emplace(asked[i], Page{std::move(*page), version, known_before});
-      } else {
-        problem = page ? Error{Errc::unavailable, "the shard kept being moved"} : page.error();
-        if (!is_worth_another_try(problem->code)) return *problem;
-      }
-    }
-    const auto is_outdated = [&](const auto& one) {
-      return one.second.version < newest && one.second.known_before < newest;
-    };
-    if (!problem && was_refused_groups) continue;
-    if (!problem && (std::erase_if(pages, is_outdated) == 0 || Clock::now() >= until)) break;
-    if (!problem) continue;
-    if (Clock::now() >= until) return *problem;
-    dispatcher_->want_topology();
-    const Time next_try = std::min(until, Clock::now() + kScanPause);
-    while (Clock::now() < next_try) dispatcher_->turn(next_try);
-  }
-  std::vector<rpc::ScanReply> all;
-  for (auto& [shard, page] : pages) all.push_back(std::move(page.reply));
-  return all;
 }
 
 Result<RemovedKeys> Client::remove_all(const RemoveOptions& options, const CallOptions& call) {
@@ -328,7 +227,11 @@ Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
   auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_);
   const auto reply = body_of<rpc::TopologyReply>(std::move(answers.front()));
   if (!reply) return reply.error();
-  return decode_topology(reply->encoded);
+  auto whole = decode_topology(reply->encoded);
+  const TopologyPtr known = dispatcher_->topology();
+  if (whole && known && membership_of(lineage_of(*whole), lineage_of(*known)) == Membership::foreign)
+    return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
+  return whole;
 }
 
 Result<std::string> Client::control(const std::string& endpoint, rpc::Control control) {

@@ -141,8 +141,9 @@ class Client {
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);
-  /// The same with what concerns operators alone, such as where slots are to be; this client does not go by it.
-  /// Errors: also bad_request, of a node whose release does not know of that.
+  /// The same with what concerns operators alone, such as where slots are to be; this client does not go by
+  /// it. Errors: also bad_request, of a node whose release does not know of that; unavailable if the node
+  /// belongs to another cluster than this client.
   Result<Topology> whole_topology_of(const std::string& endpoint);
   /// What an operator wants of a shard (messages/rpc.hpp), asked of this one node; its text, once it is done.
   /// Errors: what the node answers; unavailable when it was not asked; unknown_outcome without an answer
@@ -150,9 +151,6 @@ class Client {
   Result<std::string> control(const std::string& endpoint, rpc::Control control);
 
  private:
-  Result<std::vector<rpc::ScanReply>> pages_of(const ScanOptions& options, const KeyRange& range,
-                                               std::size_t wanted,
-                                               std::chrono::steady_clock::time_point until, Session& session);
   OperationResult run(const Operation& operation, CallOptions options);
   Result<rpc::Reply> ask(const std::string& endpoint, rpc::Type type,
                          std::shared_ptr<const rpc::Control> control = nullptr);

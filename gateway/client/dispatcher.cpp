@@ -16,7 +16,9 @@ using namespace std::chrono_literals;
 // How long an answer may take before that is worth asking.
 constexpr std::chrono::milliseconds kLongestPatience = 200ms;
 constexpr auto kFirstPause = 5ms;
-constexpr auto kLongestPause = 250ms;
+constexpr auto kLongestPause = 100ms;
+// How often ask_each() looks for lost connections.
+constexpr auto kConnectionCheck = 100ms;
 // A key that moves more often than this in one batch is going round in circles: pauses begin.
 constexpr std::uint32_t kMovesAtOnce = 3;
 // A node that never stops talking must not keep time from passing.
@@ -190,7 +192,7 @@ void Dispatcher::ask_for_topology(Time now) {
   request.type = rpc::Type::topology;
   request.request_id = ++last_request_;
   Flight flight{Kind::topology, peer, now + try_time_, false, false, {}, {}, 0};
-  if (fly(peer, request.request_id, rpc::encode(request))) {
+  if (fly(peer, request)) {
     flights_.emplace_hint(flights_.end(), request.request_id, std::move(flight));
   }
 }
@@ -203,8 +205,9 @@ std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> quest
     const auto peer = transport_.peer(question.endpoint);
     question.request.request_id = ++last_request_;
     ids.push_back(last_request_);
-    Flight flight{Kind::direct, peer ? *peer : Peer{}, deadline, false, false, {}, {}, place};
-    if (!peer || !fly(*peer, last_request_, rpc::encode(question.request))) {
+    const Kind kind = question.request.type == rpc::Type::scan ? Kind::scan : Kind::direct;
+    Flight flight{kind, peer ? *peer : Peer{}, deadline, false, false, {}, {}, place};
+    if (!peer || !fly(*peer, question.request)) {
       answers_[place] = Error{Errc::unavailable, peer ? last_problem_ : peer.error().message};
     } else {
       overdue_.emplace(last_request_, std::move(flight));
@@ -213,21 +216,51 @@ std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> quest
   const auto open = [this] {
     return std::any_of(answers_.begin(), answers_.end(), [](const auto& answer) { return !answer; });
   };
-  while (open() && Clock::now() < deadline) turn(deadline);
-
-  std::vector<Result<rpc::Reply>> answers;
-  for (std::size_t i = 0; i < questions.size(); ++i) {
-    if (const auto flight = overdue_.find(ids[i]); flight != overdue_.end()) {
-      const bool unsent = transport_.withdraw(flight->second.peer, ids[i]);
-      overdue_.erase(flight);
-      const bool may_be_done = !unsent && questions[i].request.type == rpc::Type::control;
-      answers_[i] = Error{may_be_done ? Errc::unknown_outcome : Errc::unavailable,
-                          (unsent ? "no connection to " : "no answer from ") + questions[i].endpoint};
+  while (open()) {
+    const Time check_at = std::min(deadline, Clock::now() + kConnectionCheck);
+    while (open() && Clock::now() < check_at) turn(check_at);
+    for (std::size_t i = 0; i < questions.size(); ++i) {
+      const auto flight = overdue_.find(ids[i]);
+      if (flight == overdue_.end()) continue;
+      const Peer peer = flight->second.peer;
+      const bool is_lost = !transport_.has_unsent(peer) && !transport_.is_connected(peer);
+      if (is_lost || check_at == deadline) give_up_question(flight, questions[i].request.type);
     }
-    answers.push_back(std::move(*answers_[i]));
   }
+  std::vector<Result<rpc::Reply>> answers;
+  for (auto& answer : answers_) answers.push_back(std::move(*answer));
   answers_.clear();
   return answers;
+}
+
+void Dispatcher::give_up_question(Flights::iterator flight, rpc::Type type) {
+  const Peer peer = flight->second.peer;
+  const bool unsent = transport_.withdraw(peer, flight->first);
+  const bool may_be_done = !unsent && type == rpc::Type::control;
+  answers_[flight->second.answer] =
+      Error{may_be_done ? Errc::unknown_outcome : Errc::unavailable,
+            unsent ? transport_.obstacle(peer) : "no answer from " + transport_.endpoint(peer)};
+  overdue_.erase(flight);
+}
+
+/// The node's shards may have new primaries, and another replica may serve its reads.
+void Dispatcher::avoid(Peer unreachable) {
+  topology_.want();
+  last_problem_ = transport_.obstacle(unreachable);
+  for (auto at = overdue_.begin(); at != overdue_.end();) {
+    const auto flight = at++;
+    if (flight->second.peer == unreachable && flight->second.kind == Kind::scan)
+      give_up_question(flight, rpc::Type::scan);
+  }
+  for (auto at = flights_.begin(); at != flights_.end();) {
+    const auto flight = at++;
+    if (flight->second.peer != unreachable || flight->second.shares.empty() || flight->second.writes)
+      continue;
+    const Batch* batch = batches_.find(flight->second.shares.front().ticket);
+    if (batch == nullptr || batch->read != ReadMode::replica) continue;
+    transport_.withdraw(unreachable, flight->first);
+    retry_all(flights_.extract(flight).mapped(), last_problem_, true);
+  }
 }
 
 // ---- receiving ----
@@ -245,6 +278,7 @@ void Dispatcher::turn(Time until) {
   const bool news = completed_.size() != completed;
   transport_.receive(news ? now : next_wake(until),
                      [this](Peer peer, std::string_view bytes) { on_message(peer, bytes); });
+  for (const Peer peer : transport_.take_unreachable()) avoid(peer);
 }
 
 bool Dispatcher::something_expires(Time now) const {
@@ -269,6 +303,7 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
   // answers, and garbage.
   const auto id = rpc::peek_request_id(bytes);
   if (!id) return;
+  if (*id == Transport::kIdentifyRequest) return on_identity(peer, bytes);
   Flights* holder = &flights_;
   auto found = flights_.find(*id);
   if (found == flights_.end()) {
@@ -284,9 +319,15 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
   on_reply(flight, std::move(*reply));
 }
 
+void Dispatcher::on_identity(Peer peer, std::string_view bytes) {
+  const auto reply = rpc::decode_reply(bytes, {});
+  const auto* topology = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
+  transport_.identify(peer, topology != nullptr ? on_topology(*topology) : Membership::unconfirmed);
+}
+
 void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
   if (const auto* error = std::get_if<Error>(&reply.body)) return on_refusal(flight, *error);
-  if (flight.kind == Kind::direct) {
+  if (flight.is_question()) {
     answers_[flight.answer] = std::move(reply);
     return;
   }
@@ -298,7 +339,7 @@ void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
     join_types(*results, flight.typed);
     if (flight.kind == Kind::operations) return on_results(flight, *results);
   } else if (const auto* topology = std::get_if<rpc::TopologyReply>(&reply.body)) {
-    if (flight.kind == Kind::topology) return on_topology(*topology);
+    if (flight.kind == Kind::topology) return transport_.identify(flight.peer, on_topology(*topology));
   }
   on_refusal(flight,
              {Errc::internal, transport_.endpoint(flight.peer) + " answered something else than was asked"});
@@ -306,7 +347,7 @@ void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
 
 void Dispatcher::on_refusal(const Flight& flight, const Error& error) {
   last_problem_ = transport_.endpoint(flight.peer) + ": " + error.message;
-  if (flight.kind == Kind::direct) answers_[flight.answer] = error;
+  if (flight.is_question()) answers_[flight.answer] = error;
   if (flight.kind != Kind::operations) return;
   std::vector<OperationResult> results(flight.codes.size() - flight.typed.size(),
                                        OperationResult::failed(error.code, last_problem_));
@@ -387,12 +428,18 @@ std::optional<Dispatcher::Target> Dispatcher::follow(const Moved& moved, Peer te
   return Target{*peer, moved.shard};
 }
 
-void Dispatcher::on_topology(const rpc::TopologyReply& reply) {
-  const auto is_newer = topology_.take(reply, options_.is_among_nodes);
-  if (!is_newer) last_problem_ = is_newer.error().message;
-  if (!is_newer || !*is_newer) return;
-  for (const Share& share : std::exchange(unrouted_, {})) dispatch(share);
-  reroute();
+Membership Dispatcher::on_topology(const rpc::TopologyReply& reply) {
+  const TopologyPtr before = topology();
+  const auto membership = topology_.take(reply, options_.is_among_nodes);
+  if (!membership) {
+    last_problem_ = membership.error().message;
+    return Membership::unconfirmed;
+  }
+  if (topology() != before) {
+    reroute();
+    for (const Share& share : std::exchange(unrouted_, {})) dispatch(share);
+  }
+  return *membership;
 }
 
 /// What still waits for a connection may have a better place to go by now; so may reads, which may be sent
@@ -430,7 +477,7 @@ void Dispatcher::expire_flights(Time now) {
     Flight& flight = node.mapped();
     const bool unsent = transport_.withdraw(flight.peer, node.key());
     const std::string& endpoint = transport_.endpoint(flight.peer);
-    last_problem_ = (unsent ? "no connection to " : "no answer from ") + endpoint;
+    last_problem_ = unsent ? transport_.obstacle(flight.peer) : "no answer from " + endpoint;
     if (flight.kind != Kind::operations) continue;
     topology_.want();
     if (!unsent && ((flight.writes && !flight.once) || transport_.is_moving(flight.peer))) {
@@ -461,7 +508,7 @@ void Dispatcher::give_up_lost(Flights& flights, Time now) {
     const bool unsent = transport_.withdraw(peer, here->first);
     const Flight lost = std::move(flights.extract(here).mapped());
     last_problem_ =
-        (unsent ? "no connection to " : "the connection was lost to ") + transport_.endpoint(peer);
+        unsent ? transport_.obstacle(peer) : "the connection was lost to " + transport_.endpoint(peer);
     if (unsent || !lost.writes || lost.once) {
       retry_unanswered(lost, unsent);
       continue;
@@ -555,7 +602,7 @@ void Dispatcher::abandon(Flights& flights, Ticket ticket, Batch& batch) {
     const bool unsent = transport_.withdraw(here->second.peer, id);
     const std::string& endpoint = transport_.endpoint(here->second.peer);
     const std::string why =
-        unsent ? "no connection to " + endpoint : "no answer from " + endpoint + " in time";
+        unsent ? transport_.obstacle(here->second.peer) : "no answer from " + endpoint + " in time";
     for (const Share& share : shares) {
       if (share.ticket == ticket) finish_unanswered(batch, share, why, unsent);
     }
@@ -565,7 +612,7 @@ void Dispatcher::abandon(Flights& flights, Ticket ticket, Batch& batch) {
     });
     if (shared && !unsent) continue;
     const Flight flight = std::move(flights.extract(here).mapped());
-    if (shared) retry_all(flight, "no connection to " + endpoint, true);
+    if (shared) retry_all(flight, why, true);
   }
 }
 

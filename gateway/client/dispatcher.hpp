@@ -57,8 +57,8 @@ class Dispatcher {
   /// Has it fetched (again) from any node; topology_wanted() ends when that is done.
   void want_topology() { topology_.want(); }
   bool topology_wanted() const { return topology_.is_wanted(); }
-  /// Goes by this topology from now on, if it is newer than what is known.
-  void on_topology(const rpc::TopologyReply& reply);
+  /// Goes by this topology from now on, if it is newer than what is known. Returns its sender's membership.
+  Membership on_topology(const rpc::TopologyReply& reply);
   /// What went wrong most recently, for people.
   const std::string& last_problem() const { return last_problem_; }
 
@@ -98,7 +98,7 @@ class Dispatcher {
     bool atomic = false;
     OnceId once{};  // of an atomic batch its name; else of all its operations the client id
   };
-  enum class Kind : std::uint8_t { operations, topology, direct };
+  enum class Kind : std::uint8_t { operations, topology, direct, scan };
   struct Flight {
     Kind kind = Kind::operations;
     Peer peer;
@@ -109,6 +109,8 @@ class Dispatcher {
     std::vector<OpCode> codes;  // of their operations
     std::size_t answer = 0;     // of ask_each(): its place in answers_
     TypedPlaces typed{};        // of their operations too
+
+    bool is_question() const { return kind == Kind::direct || kind == Kind::scan; }
   };
   using Flights = std::map<std::uint64_t, Flight>;
 
@@ -128,10 +130,12 @@ class Dispatcher {
   Time gathering_due() const;
   bool is_flying(const Gathering& gathering) const;
   std::shared_ptr<const Session> session_of(const Gathering& gathering);
-  bool fly(Peer peer, std::uint64_t id, std::string bytes);
+  bool fly(Peer peer, const rpc::Request& request);
 
   // Asking.
   void ask_for_topology(Time now);
+  void give_up_question(Flights::iterator flight, rpc::Type type);
+  void avoid(Peer unreachable);
   Time doubt_at() const;
   void give_up_lost(Time now);
   void give_up_lost(Flights& flights, Time now);
@@ -140,6 +144,7 @@ class Dispatcher {
   bool something_expires(Time now) const;
   void take_what_came(Time now);
   void on_message(Peer peer, std::string_view bytes);
+  void on_identity(Peer peer, std::string_view bytes);
   void on_reply(const Flight& flight, rpc::Reply reply);
   void on_results(const Flight& flight, std::span<OperationResult> results);
   void on_share(Peer teller, const Share& share, std::span<OperationResult> results, bool overflow);

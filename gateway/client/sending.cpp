@@ -19,6 +19,12 @@ constexpr auto kLongestGathering = 1ms;
 // An outcome is kept for ten minutes from when a shard came to it: so long a write may be sent again.
 constexpr auto kOnceWindow = 9min;
 
+/// Any node may describe itself, and operators repair nodes that cannot join their cluster.
+Membership required_for(rpc::Type type) {
+  if (type == rpc::Type::topology || type == rpc::Type::status) return Membership::foreign;
+  return type == rpc::Type::control ? Membership::unconfirmed : Membership::confirmed;
+}
+
 }  // namespace
 
 void Dispatcher::dispatch(const Share& share) {
@@ -66,7 +72,10 @@ Dispatcher::Target Dispatcher::target_of(const Batch& batch, std::uint32_t place
   const Operation& operation = batch.operations[place];
   const Route& route = topology_.routes()->route_of(operation.key);
   if (batch.read == ReadMode::replica && !writes(operation) && !batch.atomic) {
-    return {route.members[rotation_ % route.members.size()], route.shard};
+    for (std::size_t i = 0; i < route.members.size(); ++i) {
+      const Peer member = route.members[(rotation_ + i) % route.members.size()];
+      if (!transport_.was_unreachable(member)) return {member, route.shard};
+    }
   }
   return {route.primary, route.shard};
 }
@@ -191,7 +200,7 @@ void Dispatcher::send(Gathering& open) {
   if (flight.shares.empty()) return;
   flight.typed = part_types(request.operations);
   for (const Operation& operation : request.operations) flight.codes.push_back(operation.code);
-  if (fly(flight.peer, request.request_id, rpc::encode(request))) {
+  if (fly(flight.peer, request)) {
     flights_.emplace_hint(flights_.end(), request.request_id, std::move(flight));
   } else {
     retry_all(flight, last_problem_, false);
@@ -211,8 +220,10 @@ std::shared_ptr<const Session> Dispatcher::session_of(const Gathering& gathering
   return all;
 }
 
-bool Dispatcher::fly(Peer peer, std::uint64_t id, std::string bytes) {
-  if (auto sent = transport_.send(peer, id, std::move(bytes)); !sent) {
+bool Dispatcher::fly(Peer peer, const rpc::Request& request) {
+  const auto sent =
+      transport_.send(peer, request.request_id, rpc::encode(request), required_for(request.type));
+  if (!sent) {
     last_problem_ = sent.error().message;
     return false;
   }

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::milliseconds kAskPause{100};
 // The same while an answer is long in coming: its shard may have another primary by now, or soon.
 constexpr std::chrono::milliseconds kDoubtPause{200};
+// After asking a node to which there is no connection: it may have left the cluster.
+constexpr std::chrono::milliseconds kUnconnectedPause{20};
 }  // namespace
 
 TopologySource::TopologySource(const std::vector<std::string>& seeds, Transport& transport,
@@ -50,17 +52,20 @@ Peer TopologySource::choose(Time now) {
     peer = choice < known() ? routes_->nodes()[choice] : seeds_[choice - known()];
     if (!transport_.has_unsent(peer)) break;
   }
+  if (!transport_.has_unsent(peer) && !transport_.is_connected(peer)) next_ask_ = now + kUnconnectedPause;
   return peer;
 }
 
-Result<bool> TopologySource::take(const rpc::TopologyReply& reply, bool is_among_nodes) {
+Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, bool is_among_nodes) {
+  if (routes_ && reply.encoded == encoded_) return Membership::confirmed;
   auto decoded = decode_topology(reply.encoded);
   if (!decoded) return decoded.error();
   if (routes_) {
     const Topology& ours = *routes_->topology();
-    if (decoded->id != ours.id)
-      return Error{Errc::bad_request, "the nodes named belong to different clusters"};
-    if (decoded->version <= ours.version) return false;
+    const Membership membership = membership_of(lineage_of(*decoded), lineage_of(ours));
+    // The register's first topology has the version of the file's, but also names the keepers' folders.
+    const bool is_newer = decoded->version > ours.version || (ours.change == 0 && decoded->change != 0);
+    if (membership != Membership::confirmed || !is_newer) return membership;
   }
   if (is_among_nodes) {
     for (NodeInfo& node : decoded->nodes) node = inner_addresses(std::move(node));
@@ -69,7 +74,8 @@ Result<bool> TopologySource::take(const rpc::TopologyReply& reply, bool is_among
   if (!routes) return routes.error();
   routes_ = std::make_unique<RouteTable>(std::move(*routes));
   asks_left_ = 0;
-  return true;
+  encoded_ = reply.encoded;
+  return Membership::confirmed;
 }
 
 }  // namespace dkv::client

@@ -38,9 +38,10 @@ class TopologySource {
   /// The node to ask now.
   Peer choose(Time now);
 
-  /// Whether it is newer than what is known. Errors: it cannot be read, or is another cluster's.
+  /// Adopts the topology if it is a newer one of this cluster, and returns the membership of its sender.
+  /// Errors: it cannot be read.
   /// `is_among_nodes`: as ClientOptions has it.
-  Result<bool> take(const rpc::TopologyReply& reply, bool is_among_nodes);
+  Result<Membership> take(const rpc::TopologyReply& reply, bool is_among_nodes);
 
  private:
   std::size_t known() const { return routes_ ? routes_->nodes().size() : 0; }
@@ -48,6 +49,7 @@ class TopologySource {
   Transport& transport_;
   std::vector<Peer> seeds_;
   std::unique_ptr<RouteTable> routes_;
+  std::string encoded_;  // the topology of routes_: most replies repeat it
   std::uint64_t rotation_;
   std::size_t asks_left_ = 0;      // nodes still to be asked
   std::optional<Peer> ask_first_;  // it spoke of a newer one

@@ -1,6 +1,8 @@
 #include "gateway/client/transport.hpp"
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
@@ -11,10 +13,12 @@
 #include <netinet/in.h>
 #include <optional>
 #include <sys/socket.h>
+#include <utility>
 #include <vector>
 #include <zmq.hpp>
 
 #include "messages/limits.hpp"
+#include "messages/rpc.hpp"
 
 namespace dkv::client {
 
@@ -31,6 +35,11 @@ constexpr int kVanishedMs = 3000;
 // More than small talk: what a slow link carries in some ten milliseconds.
 constexpr std::uint64_t kNotableBytes = std::uint64_t{16} << 10;
 constexpr auto kStillMoves = 1s;
+// After a failed attempt to connect to a node or to confirm it.
+constexpr auto kReconnectPause = 100ms;
+// Some failures cause no event, such as a host name that cannot be resolved.
+constexpr auto kAttemptTimeout = 3s;
+constexpr auto kUnreachableFor = 1s;
 
 /// All clients of a process share one context, and so one I/O thread; the last of them ends it.
 std::shared_ptr<zmq::context_t> shared_context() {
@@ -47,7 +56,7 @@ std::shared_ptr<zmq::context_t> shared_context() {
   return context;
 }
 
-zmq::socket_t connect(zmq::context_t& context, const std::string& endpoint, int max_replies) {
+zmq::socket_t make_socket(zmq::context_t& context, const std::string& endpoint, int max_replies) {
   zmq::socket_t socket(context, zmq::socket_type::dealer);
   socket.set(zmq::sockopt::linger, 0);
   socket.set(zmq::sockopt::immediate, true);
@@ -58,15 +67,20 @@ zmq::socket_t connect(zmq::context_t& context, const std::string& endpoint, int 
   socket.set(zmq::sockopt::tcp_keepalive_idle, 1);
   socket.set(zmq::sockopt::tcp_keepalive_intvl, 1);
   socket.set(zmq::sockopt::tcp_keepalive_cnt, kVanishedMs / 1000);
-  socket.set(zmq::sockopt::reconnect_ivl, 50);
-  socket.set(zmq::sockopt::reconnect_ivl_max, 1000);
+  socket.set(zmq::sockopt::reconnect_ivl, -1);
   // So that nothing but the lack of a connection keeps it from sending. The flights are bounded elsewhere.
   socket.set(zmq::sockopt::sndhwm, 0);
   // A node's ROUTER must never find our queue full: it would have to drop the reply.
   socket.set(zmq::sockopt::rcvhwm, max_replies);
   if (endpoint.starts_with('[')) socket.set(zmq::sockopt::ipv6, true);
-  socket.connect("tcp://" + endpoint);
   return socket;
+}
+
+std::string identify_request() {
+  rpc::Request request;
+  request.type = rpc::Type::topology;
+  request.request_id = Transport::kIdentifyRequest;
+  return rpc::encode(request);
 }
 
 /// By the port alone where the endpoint has a host's name.
@@ -105,17 +119,103 @@ std::uint64_t bytes_moved(const std::string& endpoint) {
 
 }  // namespace
 
+/// Becomes readable when a socket's attempt to connect fails. Must end before that socket.
+class ConnectMonitor {
+ public:
+  ConnectMonitor(zmq::context_t& context, zmq::socket_t& socket)
+      : socket_(socket), events_(context, zmq::socket_type::pair) {
+    static std::atomic<std::uint64_t> count = 0;
+    const std::string address = "inproc://connect-monitor-" + std::to_string(++count);
+    events_.set(zmq::sockopt::linger, 0);
+    if (zmq_socket_monitor(socket_.handle(), address.c_str(), ZMQ_EVENT_CLOSED | ZMQ_EVENT_DISCONNECTED) != 0)
+      throw zmq::error_t();
+    events_.connect(address);
+  }
+  /// Stops the events first: libzmq's I/O thread would block on a monitor without a reader.
+  ~ConnectMonitor() { zmq_socket_monitor(socket_.handle(), nullptr, 0); }
+
+  void* handle() { return events_.handle(); }
+  bool has_failed() const { return (events_.get(zmq::sockopt::events) & ZMQ_POLLIN) != 0; }
+
+ private:
+  zmq::socket_t& socket_;
+  zmq::socket_t events_;
+};
+
 struct Transport::Connection {
+  struct Unsent {
+    std::uint64_t id = 0;
+    std::string bytes;
+    Membership required = Membership::confirmed;
+  };
+
   std::string endpoint;
   std::optional<zmq::socket_t> socket;
+  std::optional<ConnectMonitor> monitor;  // while the socket is connecting
+  std::optional<Membership> membership;   // of the node behind this socket
+  Time next_step{};                       // when to connect, to give that up, or to identify the node
   std::uint64_t bytes_seen = 0;
   Time seen_at{};
   Time moved_at{};
-  std::deque<std::pair<std::uint64_t, std::string>> unsent;  // with their ids
+  std::optional<Time> unreachable_at;
+  std::deque<Unsent> unsent;
 
-  /// False when there is no connection just now.
+  bool is_connected() const { return socket && (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0; }
+  bool permits(Membership required) const {
+    return socket && !monitor && membership.value_or(Membership::foreign) >= required;
+  }
+
+  Result<void> open(zmq::context_t& context, int max_replies) {
+    try {
+      socket = make_socket(context, endpoint, max_replies);
+      monitor.emplace(context, *socket);
+      socket->connect("tcp://" + endpoint);
+      next_step = Clock::now() + kAttemptTimeout;
+    } catch (const zmq::error_t& error) {
+      close({});
+      // An interrupted attempt is repeated; any other error lies in the endpoint.
+      if (error.num() != EINTR) {
+        return Error{Errc::bad_request,
+                     "cannot connect to '" + endpoint + "': " + error.what() + " (an endpoint is HOST:PORT)"};
+      }
+    }
+    return {};
+  }
+
+  void close(Time reopen_at) {
+    monitor.reset();
+    socket.reset();
+    membership.reset();
+    next_step = reopen_at;
+  }
+
+  /// Takes the next step towards sending what waits. False if the connection has failed. Requires a socket.
+  bool advance(Time now) {
+    if (!is_connected()) {
+      if (monitor && !monitor->has_failed() && now < next_step) return true;
+      close(monitor ? now + kReconnectPause : now);
+      return false;
+    }
+    if (monitor) next_step = now;
+    monitor.reset();
+    // Once a send has failed, all do: so messages with the same requirement keep their order.
+    bool is_open = true;
+    std::erase_if(unsent, [&](const Unsent& message) {
+      if (!permits(message.required)) return false;
+      is_open = is_open && try_send(message.bytes);
+      return is_open;
+    });
+    if (!is_open) {
+      next_step = now;
+    } else if (!unsent.empty() && now >= next_step && try_send(identify_request())) {
+      next_step = now + kAttemptTimeout;
+    }
+    return true;
+  }
+
+  /// False when there is no connection just now, or a signal came.
   bool try_send(const std::string& bytes) {
-    return socket->send(zmq::const_buffer(bytes.data(), bytes.size()), zmq::send_flags::dontwait).has_value();
+    return zmq_send(socket->handle(), bytes.data(), bytes.size(), ZMQ_DONTWAIT) >= 0;
   }
 
   /// Two looks tell.
@@ -129,10 +229,6 @@ struct Transport::Connection {
       seen_at = now;
     }
     return now - moved_at <= kStillMoves;
-  }
-
-  void flush() {
-    while (!unsent.empty() && try_send(unsent.front().second)) unsent.pop_front();
   }
 
   /// The next message, if one is there. A message of several parts is none of ours: it comes out empty.
@@ -154,17 +250,43 @@ struct Transport::State {
   std::map<std::string, Peer, std::less<>> numbers;
   std::vector<zmq::pollitem_t> items;
   std::vector<std::size_t> polled;  // whose items these are
+  std::vector<Peer> unreachable;
 
-  void prepare_items() {
+  void note_unreachable(Peer peer) {
+    const auto& unsent = connections[peer.value].unsent;
+    const auto needs_member = [](const auto& message) { return message.required == Membership::confirmed; };
+    if (std::none_of(unsent.begin(), unsent.end(), needs_member)) return;
+    connections[peer.value].unreachable_at = Clock::now();
+    unreachable.push_back(peer);
+  }
+
+  /// For a connection that has messages waiting. Returns when it is due again.
+  Time advance(Peer peer, Time now) {
+    Connection& connection = connections[peer.value];
+    if (!connection.socket && now >= connection.next_step && !connection.open(*context, max_replies))
+      connection.close(now + kReconnectPause);
+    if (connection.socket && !connection.advance(now)) note_unreachable(peer);
+    // The loss of a connection wakes nobody.
+    return connection.unsent.empty() ? Time::max() : std::min(connection.next_step, now + kReconnectPause);
+  }
+
+  /// Returns the time by which the poll must end.
+  Time prepare_items(Time now, Time until) {
     items.clear();
     polled.clear();
     for (std::size_t i = 0; i < connections.size(); ++i) {
       Connection& connection = connections[i];
+      if (!connection.unsent.empty()) until = std::min(until, advance(Peer{i}, now));
       if (!connection.socket) continue;
-      const int events = connection.unsent.empty() ? ZMQ_POLLIN : ZMQ_POLLIN | ZMQ_POLLOUT;
-      items.push_back({connection.socket->handle(), 0, static_cast<short>(events), 0});
-      polled.push_back(i);
+      if (!connection.monitor) {
+        items.push_back({connection.socket->handle(), 0, ZMQ_POLLIN, 0});
+      } else if (!connection.unsent.empty()) {
+        items.push_back({connection.socket->handle(), 0, ZMQ_POLLOUT, 0});
+        items.push_back({connection.monitor->handle(), 0, ZMQ_POLLIN, 0});
+      }
+      polled.resize(items.size(), i);
     }
+    return unreachable.empty() ? until : now;
   }
 };
 
@@ -186,29 +308,43 @@ Result<Peer> Transport::peer(const std::string& endpoint) {
 
 const std::string& Transport::endpoint(Peer peer) const { return state_->connections[peer.value].endpoint; }
 
-Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes) {
+Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Membership required) {
   Connection& connection = state_->connections[peer.value];
-  try {
-    if (!connection.socket) {
-      connection.socket = connect(*state_->context, connection.endpoint, state_->max_replies);
-    }
-    // In the order of sending: nothing overtakes what still waits.
-    if (connection.unsent.empty() && connection.try_send(bytes)) return {};
-  } catch (const zmq::error_t& error) {
-    // An interrupted attempt was not made; what else can happen here lies in the endpoint.
-    if (error.num() != EINTR) {
-      return Error{Errc::bad_request, "cannot connect to '" + connection.endpoint + "': " + error.what() +
-                                          " (an endpoint is HOST:PORT)"};
-    }
+  if (!connection.socket && Clock::now() >= connection.next_step) {
+    if (auto opened = connection.open(*state_->context, state_->max_replies); !opened) return opened;
   }
-  connection.unsent.emplace_back(id, std::move(bytes));
+  // In the order of sending: nothing overtakes what still waits.
+  if (connection.unsent.empty() && connection.permits(required) && connection.try_send(bytes)) return {};
+  connection.unsent.push_back({id, std::move(bytes), required});
   return {};
 }
 
-bool Transport::is_connected(Peer peer) const {
-  const auto& socket = state_->connections[peer.value].socket;
-  return socket && (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0;
+void Transport::identify(Peer peer, Membership membership) {
+  Connection& connection = state_->connections[peer.value];
+  if (connection.membership == Membership::confirmed) return;
+  connection.membership = membership;
+  connection.next_step = Clock::now() + kReconnectPause;
+  connection.unreachable_at.reset();
+  if (membership != Membership::confirmed) state_->note_unreachable(peer);
 }
+
+std::vector<Peer> Transport::take_unreachable() { return std::exchange(state_->unreachable, {}); }
+
+bool Transport::was_unreachable(Peer peer) const {
+  const auto& at = state_->connections[peer.value].unreachable_at;
+  return at && Clock::now() < *at + kUnreachableFor;
+}
+
+std::string Transport::obstacle(Peer peer) const {
+  const Connection& connection = state_->connections[peer.value];
+  if (connection.membership == Membership::foreign)
+    return connection.endpoint + " belongs to another cluster";
+  if (connection.membership == Membership::unconfirmed)
+    return connection.endpoint + " has not joined this client's cluster";
+  return (connection.is_connected() ? "no answer from " : "no connection to ") + connection.endpoint;
+}
+
+bool Transport::is_connected(Peer peer) const { return state_->connections[peer.value].is_connected(); }
 
 bool Transport::is_moving(Peer peer) { return state_->connections[peer.value].is_moving(Clock::now()); }
 
@@ -216,19 +352,18 @@ bool Transport::has_unsent(Peer peer) const { return !state_->connections[peer.v
 
 bool Transport::withdraw(Peer peer, std::uint64_t id) {
   auto& unsent = state_->connections[peer.value].unsent;
-  const auto removed = std::erase_if(unsent, [id](const auto& message) { return message.first == id; });
+  const auto removed = std::erase_if(unsent, [id](const auto& message) { return message.id == id; });
   return removed != 0;
 }
 
 void Transport::receive(Time until, const std::function<void(Peer, std::string_view)>& handler) {
-  const auto wait = std::clamp<Clock::duration>(until - Clock::now(), 0ms, kLongestWait);
   try {
-    state_->prepare_items();
+    const Time now = Clock::now();
+    const auto wait = std::clamp<Clock::duration>(state_->prepare_items(now, until) - now, 0ms, kLongestWait);
     zmq::poll(state_->items, std::chrono::ceil<std::chrono::milliseconds>(wait));
     zmq::message_t message;
     for (std::size_t i = 0; i < state_->items.size(); ++i) {
       Connection& connection = state_->connections[state_->polled[i]];
-      if ((state_->items[i].revents & ZMQ_POLLOUT) != 0) connection.flush();
       if ((state_->items[i].revents & ZMQ_POLLIN) == 0) continue;
       for (int taken = 0; taken < kBurst && connection.next(message); ++taken) {
         handler(Peer{state_->polled[i]}, {message.data<char>(), message.size()});

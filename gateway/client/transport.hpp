@@ -4,6 +4,9 @@
 // What waits for a connection waits here and not in ZeroMQ, so that it can be withdrawn: a request that
 // never left this process was certainly not executed, which is worth knowing of a write.
 //
+// Another cluster may take over a node's address. So a socket never reconnects by itself, and messages wait
+// until the node behind a new connection has been identified by its topology.
+//
 // One thread only. Limits: kMaxPeers endpoints; messages of at most kMaxMessageBytes come in, a longer
 // one ends its connection.
 #pragma once
@@ -14,8 +17,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "messages/result.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv::client {
 
@@ -32,6 +37,8 @@ class Transport {
  public:
   /// Twice the nodes of the largest cluster; a hostile MOVED cannot make us open more.
   static constexpr std::size_t kMaxPeers = 2048;
+  /// The id of the topology request that identifies a node. Pass the outcome to identify().
+  static constexpr std::uint64_t kIdentifyRequest = UINT64_MAX;
 
   /// `max_replies`: how many messages may wait to be received from one node; the requests in flight.
   explicit Transport(int max_replies);
@@ -46,7 +53,16 @@ class Transport {
 
   /// Hands the message to ZeroMQ, now or in receive() once there is a connection. `id` is for withdraw().
   /// Errors: bad_request when the endpoint is not one that can be connected to.
-  Result<void> send(Peer peer, std::uint64_t id, std::string bytes);
+  /// The message goes only to a node whose membership is at least `required`.
+  Result<void> send(Peer peer, std::uint64_t id, std::string bytes, Membership required);
+  /// Records who is behind the connection. Call it from the handler of receive().
+  void identify(Peer peer, Membership membership);
+  /// The peers that, since the last call, could not be reached or confirmed while a message waited for that.
+  std::vector<Peer> take_unreachable();
+  /// Whether take_unreachable() has named it within the last second.
+  bool was_unreachable(Peer peer) const;
+  /// Why messages to the peer have not left, for people.
+  std::string obstacle(Peer peer) const;
   /// Whether there is a connection just now. Without one, no answer to what was sent can come any more.
   bool is_connected(Peer peer) const;
   /// Whether a large message is on its way to or from it, or to or from another client in this process. Call

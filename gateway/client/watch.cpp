@@ -10,6 +10,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "gateway/client/watch_nodes.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/operation.hpp"
 #include "topology/endpoint.hpp"
@@ -78,6 +79,23 @@ int connect_to(const std::string& endpoint, Time until) {
   return -1;
 }
 
+/// The whole response with its head, or as much of it as has come. HTTP/1.0 rules out chunks.
+std::string fetch_topology(const std::string& endpoint) {
+  const int fd = connect_to(endpoint, Clock::now() + kConnectPatience);
+  if (fd < 0) return {};
+  const std::string request = "GET /v1/topology HTTP/1.0\r\nHost: " + endpoint + "\r\n\r\n";
+  std::string response;
+  std::string buffer(kReadBytes, '\0');
+  auto moved = ::send(fd, request.data(), request.size(), MSG_NOSIGNAL);
+  while (moved > 0 && response.size() < kMaxLineBytes &&
+         wait_for(fd, POLLIN, Clock::now() + kConnectPatience)) {
+    moved = ::recv(fd, buffer.data(), buffer.size(), 0);
+    if (moved > 0) response.append(buffer, 0, static_cast<std::size_t>(moved));
+  }
+  ::close(fd);
+  return response;
+}
+
 /// Nothing where it makes no sense.
 std::optional<WatchEvent> event_of(const std::string& name, const std::string& data) {
   WatchEvent event;
@@ -106,7 +124,8 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
 
 class Watch::Impl {
  public:
-  explicit Impl(WatchOptions options) : options_(std::move(options)), place_(options_.after) {}
+  explicit Impl(WatchOptions options)
+      : options_(std::move(options)), nodes_(options_.nodes, options_.topology), place_(options_.after) {}
   ~Impl() { disconnect(); }
 
   Result<WatchEvent> next(std::chrono::milliseconds timeout) {
@@ -123,6 +142,9 @@ class Watch::Impl {
           }
           problem_ = connected.error().message;
           set_back();
+        } else {
+          pause_ = kFirstPause;
+          lost_at_.reset();
         }
         continue;
       }
@@ -139,12 +161,16 @@ class Watch::Impl {
   }
 
   const std::string& place() const { return place_; }
+  std::chrono::milliseconds disconnected_for() const {
+    return std::chrono::ceil<std::chrono::milliseconds>(lost_at_ ? Clock::now() - *lost_at_
+                                                                 : Clock::duration{});
+  }
 
  private:
   Error none() const {
     return {Errc::unavailable, fd_ >= 0 ? "nothing has happened" : "no node can be asked: " + problem_};
   }
-  const std::string& node() const { return options_.nodes[turn_ % options_.nodes.size()]; }
+  const std::string& node() const { return node_; }
 
   void disconnect() {
     if (fd_ >= 0) ::close(fd_);
@@ -159,9 +185,10 @@ class Watch::Impl {
   /// To the next node, and after all of them have been tried, later.
   void set_back() {
     disconnect();
-    ++turn_;
-    if (turn_ % options_.nodes.size() == 0) pause_ = std::min(kLongestPause, pause_ * 2);
-    try_at_ = Clock::now() + (turn_ % options_.nodes.size() == 0 ? pause_ : kFirstPause);
+    if (!lost_at_) lost_at_ = Clock::now();
+    turn_ = (turn_ + 1) % nodes_.endpoints().size();
+    if (turn_ == 0) pause_ = std::min(kLongestPause, pause_ * 2);
+    try_at_ = Clock::now() + (turn_ == 0 ? pause_ : kFirstPause);
   }
 
   bool wait_to_connect(Time until) {
@@ -170,6 +197,7 @@ class Watch::Impl {
   }
 
   Result<void> connect() {
+    node_ = nodes_.endpoints()[turn_];
     const Time until = Clock::now() + kConnectPatience;
     const Error silent{Errc::unavailable, node() + " does not answer"};
     fd_ = connect_to(node(), until);
@@ -187,15 +215,23 @@ class Watch::Impl {
     }
     const std::string status = unread_.substr(0, unread_.find("\r\n"));
     unread_.erase(0, end + 4);
-    if (status.find(" 200 ") != std::string::npos) {
-      pause_ = kFirstPause;
-      return {};
-    }
+    if (status.find(" 200 ") != std::string::npos) return check_cluster();
     // What it says about it comes with the head, or soon after.
     if (unread_.empty() && wait_for(fd_, POLLIN, until)) static_cast<void>(receive());
     const bool is_ours = status.find(" 400 ") != std::string::npos;
     return Error{is_ours ? Errc::bad_request : Errc::unavailable,
                  node() + " answers " + status + ": " + unread_};
+  }
+
+  /// After the stream has begun, because that reports only later changes.
+  Result<void> check_cluster() {
+    const std::string response = fetch_topology(node());
+    const std::string status = response.substr(0, response.find("\r\n"));
+    for (const char* refusal : {" 401 ", " 403 ", " 404 "}) {
+      if (status.find(refusal) != std::string::npos) return {};  // a proxy may forward only watches
+    }
+    const std::size_t body = std::min(response.find("\r\n\r\n"), response.size());
+    return nodes_.learn(node(), std::string_view(response).substr(body));
   }
 
   bool receive() {
@@ -239,6 +275,13 @@ class Watch::Impl {
     const std::size_t colon = line.find(": ");
     if (colon == std::string::npos || colon == 0) return;  // a comment, or a field of no value
     const std::string field = line.substr(0, colon);
+    if (field == "cluster") {
+      if (auto learned = nodes_.learn(node(), std::string_view(line).substr(colon + 2)); !learned) {
+        problem_ = learned.error().message;
+        set_back();
+      }
+      return;
+    }
     std::string& value = field == "event" ? name_ : field == "data" ? data_ : field == "id" ? id_ : unknown_;
     value = line.substr(colon + 2);
   }
@@ -252,6 +295,9 @@ class Watch::Impl {
   }
 
   WatchOptions options_;
+  client::WatchNodes nodes_;
+  std::string node_;
+  std::optional<Time> lost_at_ = Clock::now();
   std::string place_;
   int fd_ = -1;
   std::size_t turn_ = 0;  // the node that is asked
@@ -272,5 +318,6 @@ Watch& Watch::operator=(Watch&&) noexcept = default;
 
 Result<WatchEvent> Watch::next(std::chrono::milliseconds timeout) { return impl_->next(timeout); }
 const std::string& Watch::place() const { return impl_->place(); }
+std::chrono::milliseconds Watch::disconnected_for() const { return impl_->disconnected_for(); }
 
 }  // namespace dkv

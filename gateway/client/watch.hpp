@@ -1,6 +1,7 @@
 // Watches a cluster's keys over HTTP (GET /v1/watch, gateway/http/README.md), through any of its nodes: when
 // that one ends, or says nothing any more, it goes on at another one from where it is. Nothing is lost or
-// repeated, or a gap is told.
+// repeated, or a gap is told. It learns of new nodes and addresses from the cluster, and refuses nodes of
+// another cluster.
 //
 //     dkv::Watch watch({.nodes = {"127.0.0.2:8080", "127.0.0.3:8080"}, .prefix = "user/"});
 //     while (auto event = watch.next(1s)) …
@@ -16,6 +17,7 @@
 
 #include "messages/ids.hpp"
 #include "messages/result.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 
@@ -24,6 +26,8 @@ struct WatchOptions {
   std::string prefix;              ///< of the keys
   std::string after;               ///< the place() of an earlier watch, or a scan's; empty: from now on
   bool keys_only = false;          ///< leaves the values out
+  /// Of the cluster to watch, as from Client::topology(). Without it, the first node that answers decides.
+  TopologyPtr topology{};
 };
 
 struct WatchEvent {
@@ -52,6 +56,9 @@ class Watch {
   Result<WatchEvent> next(std::chrono::milliseconds timeout);
   /// Behind the last event that next() returned: for WatchOptions::after. Empty before the first `open`.
   const std::string& place() const;
+  /// How long no node of the cluster has served the watch; zero while one does. Use it to decide when to give
+  /// up.
+  std::chrono::milliseconds disconnected_for() const;
 
  private:
   class Impl;

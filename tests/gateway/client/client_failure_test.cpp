@@ -228,7 +228,6 @@ TEST(ClientFailure, AWriteThatNeverLeftGoesToTheNewPrimary) {
   Topology second = first;
   second.version = 2;
   second.change = 1;
-  for (Keeper& keeper : second.keepers) keeper.incarnation = 1;
   second.shards[0].primary = NodeId{2};
   cluster.b.set_topology(second);
   EXPECT_TRUE(client.put(cluster.key, "v"));
@@ -358,7 +357,8 @@ TEST(ClientFailure, AScanIsAskedAgainWhereAShardDoesNotAnswer) {
   const auto page = [](const rpc::Request& request, const std::string& key) {
     rpc::ScanReply reply;
     reply.items.push_back({key, {Epoch{1}, Seq{1}}, "v"});
-    return rpc::encode(rpc::Reply{request.request_id, std::move(reply)});
+    return rpc::encode(
+        rpc::Reply{request.request_id, std::move(reply), std::make_shared<Session>(Session{1, {}})});
   };
   std::atomic<int> refusals = 3;
   cluster.a.set_script(

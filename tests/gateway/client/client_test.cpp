@@ -293,7 +293,12 @@ TEST(Client, ShowsAKeyOnceWhoseSlotMovesDuringAScan) {
   cluster.a.set_script([&](const rpc::Request& request) {
     return ++asked == 1 ? page_by(request, 1, {"a", "moves"}) : page_by(request, 2, {"a"});
   });
-  cluster.b.set_script([&](const rpc::Request& request) { return page_by(request, 2, {"moves", "x"}); });
+  Topology moved = topology_of({&cluster.a, &cluster.b}, 2);
+  moved.slots[0] = ShardId{2};
+  cluster.b.set_script([&](const rpc::Request& request) {
+    cluster.b.set_topology(moved);
+    return page_by(request, 2, {"moves", "x"});
+  });
   Client client(seeded(cluster.a));
   const auto page = client.scan({});
   ASSERT_TRUE(page) << page.error().message;

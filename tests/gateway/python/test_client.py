@@ -91,7 +91,7 @@ class FakeNode:
         if grouping and not self.knows_groups:
             return [msgpack.packb([1, 0, request_id, [3, "the rpc request is malformed"]])]
         low, high = (end, start) if down else (start, end)
-        group_of = protocol.Scan(0, b"", b"", down, False, 1, *grouping).group_of
+        group_of = protocol.Scan(0, b"", b"", down, False, 1, *grouping[:2]).group_of
         items, ended, after = [], True, b""
         for key in sorted((key for key in self.records if low <= key and (not high or key < high)), reverse=down):
             group = group_of(key)
@@ -102,7 +102,11 @@ class FakeNode:
                 break
             items.append([group, 0, 0, b""] if group else
                          [key, *self.versions[key], b"" if keys_only else self.records[key]])
-        return [msgpack.packb([1, protocol.TYPE_SCAN, request_id, [0, ended, after, items]])]
+        return [self.page(request_id, [0, ended, after, items])]
+
+    def page(self, request_id, body):
+        """With the version of the node's topology."""
+        return msgpack.packb([1, protocol.TYPE_SCAN, request_id, body, [msgpack.unpackb(self.topology)[1], []]])
 
     def _execute(self, code, key, *more):
         condition = more[{protocol.GET: 0, protocol.REMOVE: 0, protocol.TOUCH: 1}.get(code, 2):][:1]
@@ -280,8 +284,8 @@ class ClientTest(unittest.TestCase):
                 self.assertEqual(client.get("k"), b"v")
 
     def test_reaches_a_node_by_ipv6(self):
-        self.assertTrue(self.client("[::1]:1")._cluster._socket("[::1]:1").ipv6)
-        self.assertFalse(self.client("127.0.0.1:1")._cluster._socket("127.0.0.1:1").ipv6)
+        self.assertTrue(self.client("[::1]:1")._cluster._connection("[::1]:1").socket.ipv6)
+        self.assertFalse(self.client("127.0.0.1:1")._cluster._connection("127.0.0.1:1").socket.ipv6)
         try:
             node = FakeNode(host="[::1]")
         except zmq.ZMQError:
@@ -585,8 +589,8 @@ class ClientTest(unittest.TestCase):
 
     def test_a_scan_tells_a_key_once_that_moves_meanwhile(self):
         giver, taker = nodes = [self.node(), self.node()]
-        for node in nodes:
-            node.topology = two_shards(nodes)
+        giver.topology = two_shards(nodes)
+        taker.topology = msgpack.packb([*msgpack.unpackb(two_shards(nodes, 2))[:-1], [[0, 99, 1], [100, 16383, 2]]])
 
         def by(version, keys):
             items = [[key, 1, 1, b"v"] for key in keys]
@@ -594,7 +598,7 @@ class ClientTest(unittest.TestCase):
         # Whose answer comes first knows nothing of the move yet.
         giver.scan_script = self.after(1, by(1, [b"gone", b"stays"]), by(2, [b"stays"]))
         taker.scan_script = by(2, [b"gone"])
-        self.assertEqual([item.key for item in self.client(*nodes).scan()], [b"gone", b"stays"])
+        self.assertEqual([item.key for item in self.client(giver).scan()], [b"gone", b"stays"])
         giver.scan_script = self.after(1, by(1, [b"stays"]), by(2, [b"came", b"stays"]))
         taker.scan_script = by(2, [])
         self.assertEqual([item.key for item in self.client(*nodes).scan()], [b"came", b"stays"])
@@ -604,7 +608,7 @@ class ClientTest(unittest.TestCase):
         client = self.client(node)
         client.execute([distrikv.put(f"k{i}", "v") for i in range(20)])
         self.assertEqual(len(list(client.scan(limit=2))), 2)
-        self.assertEqual(node.scans, [[0, 1, b"", b"", False, False, 2]])
+        self.assertEqual(node.scans, [[0, 1, b"", b"", False, False, 2, 0, b"", True]])
         self.assertEqual(next(client.scan("k", from_replica=True)).key, b"k0")
         self.assertEqual(node.scans[1:], [[1, 1, b"k", b"l", False, False, 1000]])
         self.assertEqual(list(client.scan("k", start="l")), [])
@@ -795,12 +799,22 @@ class ClientTest(unittest.TestCase):
             if len(turns) == 1:
                 return [msgpack.packb([1, protocol.TYPE_SCAN, request_id, moved])]
             answer = msgpack.unpackb(node.serve_scan(scan, request_id)[0], raw=True, use_list=True)
-            return [msgpack.packb([*answer, [1, [[1, 7, 10]]]])]
+            return [msgpack.packb([*answer[:4], [1, [[1, 7, 10]]]])]
         node.scan_script = script
         session = distrikv.Session("1;1:7-10")
         found = list(self.client(node).scan(from_replica=True, session=session))
         self.assertEqual([item.key for item in found], [b"a"])
         self.assertEqual(len(turns), 2)
+
+    def test_a_scan_needs_pages_that_cover_every_slot_once(self):
+        a, b = self.node(), self.node()
+        for node, key in (a, b"a"), (b, b"b"):
+            node.records, node.versions = {key: b"1"}, {key: (1, 1)}
+        a.topology, b.topology = two_shards([a, b], 2), two_shards([a, b], 1)
+        self.assertEqual(self.client(a).count(), 2, "an older topology with the same slots will do")
+        b.topology = msgpack.packb([*msgpack.unpackb(b.topology)[:-1], [[0, 8192, 1], [8193, 16383, 2]]])
+        with self.assertRaises(distrikv.Unavailable):
+            self.client(a, timeout=0.3).count()
 
     def test_many_calls_are_on_their_way_at_once(self):
         node = self.node()
@@ -888,7 +902,7 @@ class ClientTest(unittest.TestCase):
 
     def test_a_write_on_a_connection_that_is_lost_is_unknown_at_once(self):
         old, other = FakeNode(), self.node()
-        other.topology = one_shard(old)
+        old.topology = other.topology = one_shard(old)
         came = threading.Event()
         old.script = lambda operations, request_id: came.set() or []
         client = self.client(other)

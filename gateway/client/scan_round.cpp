@@ -1,0 +1,159 @@
+#include "gateway/client/scan_round.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "topology/codec.hpp"
+
+namespace dkv::client {
+
+namespace {
+
+/// Records that a shard is asked for beyond its share of a page.
+constexpr std::size_t kScanSlack = 8;
+constexpr std::chrono::milliseconds kScanTry{1'000};
+constexpr std::chrono::milliseconds kScanPause{25};
+
+bool is_worth_another_try(Errc code) { return code == Errc::unavailable || code == Errc::overloaded; }
+
+/// The primary, or each member in turn if replicas may answer.
+NodeId reader_of(const ShardInfo& shard, ReadMode read, std::size_t attempt) {
+  const std::size_t index = read == ReadMode::replica ? (attempt + 1) % (shard.replicas.size() + 1) : 0;
+  return index == 0 ? shard.primary : shard.replicas[index - 1];
+}
+
+bool has_same_slots(ShardId shard, const Topology& a, const Topology& b) {
+  return &a == &b || std::equal(a.slots.begin(), a.slots.end(), b.slots.begin(),
+                                [&](ShardId x, ShardId y) { return (x == shard) == (y == shard); });
+}
+
+}  // namespace
+
+Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
+  std::vector<ShardId> missing = missing_shards();
+  for (std::size_t attempt = 0;; ++attempt) {
+    const TopologyPtr before = dispatcher_.topology();
+    const auto asked = ask(missing, attempt);
+    if (!asked && !is_worth_another_try(asked.error().code)) return asked.error();
+    fetch_topologies();
+    if (missing_shards().empty()) break;
+    if (dispatcher_.topology() == before) {
+      dispatcher_.want_topology();
+      const Time next_try = std::min(until_, Clock::now() + kScanPause);
+      while (Clock::now() < next_try) dispatcher_.turn(next_try);
+    }
+    if (Clock::now() >= until_)
+      return asked ? Error{Errc::unavailable, "the shards disagree on who owns which slots; retry"}
+                   : asked.error();
+    missing = missing_shards();
+  }
+  // A shard without slots begins a later epoch when it gets some. A watch resumes there.
+  const TopologyPtr known = dispatcher_.topology();
+  for (const ShardInfo& shard : known->shards) {
+    if (!pages_.contains(shard.id)) session.take({0, {{shard.id, {Epoch{known->version + 1}, Seq{0}}}}});
+  }
+  std::vector<rpc::ScanReply> all;
+  for (auto& [shard, page] : pages_) {
+    session.take(*page.seen);
+    all.push_back(std::move(page.reply));
+  }
+  return all;
+}
+
+/// Drops the pages that do not fit the client's topology, and returns the shards whose slots are not covered.
+std::vector<ShardId> ScanRound::missing_shards() {
+  const TopologyPtr known = dispatcher_.topology();
+  topologies_[known->version] = known;
+  std::erase_if(pages_, [&](const auto& page) {
+    const auto read_under = topologies_.find(page.second.seen->topology_version);
+    return read_under == topologies_.end() || !has_same_slots(page.first, *read_under->second, *known);
+  });
+  std::vector<ShardId> missing;
+  for (const ShardInfo& shard : known->shards) {
+    if (pages_.contains(shard.id)) continue;
+    if (std::find(known->slots.begin(), known->slots.end(), shard.id) != known->slots.end())
+      missing.push_back(shard.id);
+  }
+  return missing;
+}
+
+/// Asks all at once, and repeats in an older form what a node refuses. Keeps the pages despite an error.
+Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t attempt) {
+  const TopologyPtr known = dispatcher_.topology();
+  Result<void> outcome;
+  for (std::vector<ShardId> open = shards; !open.empty();) {
+    std::vector<Dispatcher::Question> questions;
+    for (const ShardId shard : open) {
+      const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
+      questions.push_back({node.rpc, request_for(shard, forms_[node.rpc])});
+    }
+    open.clear();
+    auto answers = dispatcher_.ask_each(questions, attempt_deadline());
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+      const std::string& endpoint = questions[i].endpoint;
+      const rpc::Scan& scan = *questions[i].request.scan;
+      Result<rpc::Reply>& answer = answers[i];
+      const bool has_older_form = scan.checks_coverage || !scan.grouping.delimiter.empty();
+      auto* page = answer ? std::get_if<rpc::ScanReply>(&answer->body) : nullptr;
+      if (!answer && answer.error().code == Errc::bad_request && has_older_form) {
+        forms_[endpoint] = scan.checks_coverage ? Form::with_groups : Form::plain;
+        open.push_back(scan.shard);
+      } else if (!answer) {
+        outcome = answer.error();
+        if (!is_worth_another_try(answer.error().code)) return outcome;
+      } else if (page != nullptr && page->moved) {
+        outcome = Error{Errc::unavailable, "the shard kept being moved"};
+      } else if (page != nullptr && answer->session) {
+        pages_.emplace(scan.shard, Page{std::move(*page), answer->session, endpoint});
+      } else {
+        return Error{Errc::internal, endpoint + " did not answer with a page and its topology version"};
+      }
+    }
+  }
+  return outcome;
+}
+
+rpc::Request ScanRound::request_for(ShardId shard, Form form) const {
+  auto scan = std::make_shared<rpc::Scan>();
+  scan->shard = shard;
+  scan->from = options_.reverse ? range_.high : range_.low;
+  scan->to = options_.reverse ? range_.low : range_.high;
+  scan->down = options_.reverse;
+  scan->keys_only = options_.keys_only || options_.count_only;
+  // Keys are spread evenly, so a little more than an equal share is usually enough.
+  const std::size_t share = wanted_ / dispatcher_.topology()->shards.size();
+  scan->limit = std::min(kMaxScanItems, share + share / 4 + kScanSlack);
+  if (form != Form::plain && !options_.delimiter.empty()) scan->grouping = grouping_of(options_);
+  scan->checks_coverage = form == Form::current;
+  scan->with_types = scan->checks_coverage && !scan->keys_only;
+  rpc::Request request;
+  request.type = rpc::Type::scan;
+  request.read = options_.read;
+  request.scan = std::move(scan);
+  // Only the reply to a session has the topology version.
+  request.session = std::make_shared<const Session>(options_.session ? *options_.session : Session{});
+  return request;
+}
+
+/// Fetches each unknown topology version from a node that has used it.
+void ScanRound::fetch_topologies() {
+  std::set<std::uint64_t> versions{dispatcher_.topology()->version};
+  std::vector<Dispatcher::Question> questions;
+  rpc::Request request;
+  request.type = rpc::Type::topology;
+  for (const auto& [shard, page] : pages_) {
+    const std::uint64_t version = page.seen->topology_version;
+    if (!topologies_.contains(version) && versions.insert(version).second)
+      questions.push_back({page.endpoint, request});
+  }
+  for (const auto& answer : dispatcher_.ask_each(std::move(questions), attempt_deadline())) {
+    const auto* reply = answer ? std::get_if<rpc::TopologyReply>(&answer->body) : nullptr;
+    if (reply == nullptr || dispatcher_.on_topology(*reply) != Membership::confirmed) continue;
+    if (auto topology = decode_topology(reply->encoded))
+      topologies_.emplace(topology->version, std::make_shared<const Topology>(*topology));
+  }
+}
+
+Time ScanRound::attempt_deadline() const { return std::min(until_, Clock::now() + kScanTry); }
+
+}  // namespace dkv::client

@@ -1,0 +1,51 @@
+// One round of a scan: a page from every shard that has slots, with proof that they cover every slot once.
+//
+// A shard's reply names the topology version under which it was read. The page counts only if the shard has
+// exactly the same slots in that version as in the client's topology.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "gateway/client/dispatcher.hpp"
+#include "messages/scan.hpp"
+
+namespace dkv::client {
+
+class ScanRound {
+ public:
+  /// Reads about `wanted` items from the start of `range`. Requires a dispatcher that has a topology.
+  ScanRound(Dispatcher& dispatcher, const ScanOptions& options, const KeyRange& range, std::size_t wanted,
+            Time until)
+      : dispatcher_(dispatcher), options_(options), range_(range), wanted_(wanted), until_(until) {}
+
+  /// Advances `session` to what the pages show. Errors: unavailable if there is no proof by the deadline;
+  /// what a node answers.
+  Result<std::vector<rpc::ScanReply>> run(Session& session);
+
+ private:
+  /// Older releases refuse the newer requests.
+  enum class Form : std::uint8_t { current, with_groups, plain };
+  struct Page {
+    rpc::ScanReply reply;
+    std::shared_ptr<const Session> seen;
+    std::string endpoint;
+  };
+
+  std::vector<ShardId> missing_shards();
+  Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
+  rpc::Request request_for(ShardId shard, Form form) const;
+  void fetch_topologies();
+  Time attempt_deadline() const;
+
+  Dispatcher& dispatcher_;
+  const ScanOptions& options_;
+  const KeyRange& range_;
+  const std::size_t wanted_;
+  const Time until_;
+  std::map<ShardId, Page> pages_;
+  std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
+  std::map<std::string, Form> forms_;                // by endpoint
+};
+
+}  // namespace dkv::client

@@ -1,0 +1,30 @@
+// The HTTP endpoints through which a watch can continue, as the cluster changes.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "messages/result.hpp"
+#include "topology/lineage.hpp"
+
+namespace dkv::client {
+
+class WatchNodes {
+ public:
+  /// Without a `topology`, the first node that answers decides which cluster is watched.
+  WatchNodes(std::vector<std::string> given, const TopologyPtr& topology);
+
+  /// The given endpoints, which may be proxies, and then the cluster's other nodes.
+  const std::vector<std::string>& endpoints() const { return endpoints_; }
+  /// Takes a node's JSON description of its cluster. Errors: unavailable if that is not the watched one.
+  Result<void> learn(const std::string& sender, std::string_view text);
+
+ private:
+  std::vector<std::string> endpoints_;
+  const std::size_t given_;
+  std::optional<Lineage> lineage_;
+};
+
+}  // namespace dkv::client
