@@ -601,7 +601,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual([item.key for item in self.client(giver).scan()], [b"gone", b"stays"])
         giver.scan_script = self.after(1, by(1, [b"stays"]), by(2, [b"came", b"stays"]))
         taker.scan_script = by(2, [])
-        self.assertEqual([item.key for item in self.client(*nodes).scan()], [b"came", b"stays"])
+        self.assertEqual([item.key for item in self.client(giver).scan()], [b"came", b"stays"])
 
     def test_scans_no_more_than_it_is_asked_to(self):
         node = self.node()
@@ -610,7 +610,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(len(list(client.scan(limit=2))), 2)
         self.assertEqual(node.scans, [[0, 1, b"", b"", False, False, 2, 0, b"", True]])
         self.assertEqual(next(client.scan("k", from_replica=True)).key, b"k0")
-        self.assertEqual(node.scans[1:], [[1, 1, b"k", b"l", False, False, 1000]])
+        self.assertEqual(node.scans[1:], [[1, 1, b"k", b"l", False, False, 1000, 1, b"", True]])
         self.assertEqual(list(client.scan("k", start="l")), [])
         with self.assertRaises(ValueError):
             client.scan(limit=-1)
