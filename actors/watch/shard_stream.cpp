@@ -23,9 +23,10 @@ void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, st
   const auto [place, is_new] = followers_.emplace(watch, Follower{watch, std::move(prefixes)});
   DKV_ASSERT(is_new);
   Follower& follower = place->second;
-  if (from) {
+  if (from && !is_boundary(*from)) {
     this->place(follower, *from);
   } else {
+    follower.boundary = from.value_or(Position{});
     fresh_.emplace(watch, &follower);
   }
 }
@@ -54,7 +55,7 @@ void ShardStream::park(std::uint64_t watch) {
   Follower& follower = followers_.at(watch);
   // One that has not begun, or is held, is told nothing.
   if (follower.state == Follower::State::fresh || follower.state == Follower::State::held) return;
-  follower.from = position(watch);
+  follower.from = read_upto(follower);
   remove_from_place(follower);
   follower.state = Follower::State::parked;
 }
@@ -66,12 +67,23 @@ void ShardStream::resume(std::uint64_t watch) {
 
 Position ShardStream::position(std::uint64_t watch) const {
   const Follower& follower = followers_.at(watch);
+  return std::max(read_upto(follower), follower.boundary);
+}
+
+Position ShardStream::read_upto(const Follower& follower) const {
   return follower.state == Follower::State::following ? cursors_.at(follower.cursor).at : follower.from;
 }
 
 bool ShardStream::is_fresh(std::uint64_t watch) const {
   const Follower& follower = followers_.at(watch);
-  return follower.state == Follower::State::fresh && !follower.lost;
+  return follower.state == Follower::State::fresh && !follower.lost && follower.boundary == Position{};
+}
+
+void ShardStream::begin_at(std::uint64_t watch, Position boundary) {
+  Follower& follower = followers_.at(watch);
+  follower.boundary = boundary;
+  remove_from_place(follower);  // an answer that is under way may be older than the boundary
+  fresh_.emplace(watch, &follower);
 }
 
 void ShardStream::begin_anew(std::uint64_t watch) {
@@ -106,7 +118,7 @@ void ShardStream::remove_from_place(Follower& follower) {
   switch (follower.state) {
     case Follower::State::fresh:
       fresh_.erase(follower.watch);
-      asked_fresh_.erase(follower.watch);
+      if (asked_fresh_.erase(follower.watch) != 0 && asked_fresh_.empty()) fresh_question_ = {};
       break;
     case Follower::State::waiting: {
       auto [at, end] = waiting_.equal_range(follower.from);
@@ -189,11 +201,12 @@ TimePoint ShardStream::wake_at() const {
 
 // ---- answers
 
-ShardStream::News ShardStream::take(peer::ChangesReply reply, TimePoint now, const MayGoOn& may_go_on) {
+ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& topology, TimePoint now,
+                                    const MayGoOn& may_go_on) {
   News news;
   if (reply.process != process_ || reply.request == 0) return news;
   if (reply.request == fresh_question_.request) {
-    begin_fresh(reply, now, news);
+    begin_fresh(reply, topology, now, news);
     return news;
   }
   const auto cursor = std::find_if(cursors_.begin(), cursors_.end(), [&](const auto& one) {
@@ -219,13 +232,19 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, TimePoint now, con
   return news;
 }
 
-void ShardStream::begin_fresh(const peer::ChangesReply& reply, TimePoint now, News& news) {
+void ShardStream::begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now,
+                              News& news) {
   fresh_question_ = {};
   if (reply.outcome != peer::PullOutcome::ok) {
     fresh_question_.at = now + kRefusedPause;
     return;
   }
   for (const auto& [watch, follower] : std::exchange(asked_fresh_, {})) {
+    if (follower->boundary != Position{} && !follower->lost) {
+      leave_boundary(*follower, reply.upto, topology, now);
+      continue;
+    }
+    follower->boundary = {};
     place(*follower, reply.upto);
     if (const auto lost = std::exchange(follower->lost, std::nullopt)) {
       news.kind = *lost;  // of all in this answer: they are told that something was left out
@@ -234,6 +253,23 @@ void ShardStream::begin_fresh(const peer::ChangesReply& reply, TimePoint now, Ne
       news.begun.push_back(watch);
     }
   }
+}
+
+/// If the shard may have got slots since the boundary, its log is read from the start.
+void ShardStream::leave_boundary(Follower& follower, Position newest, const Topology& topology,
+                                 TimePoint now) {
+  if (follower.boundary > boundary_after(topology)) {
+    follower.ahead_since = std::min(follower.ahead_since, now);
+    if (now - follower.ahead_since >= kForeignPatience) follower.lost = WatchNews::Kind::diverged;
+    fresh_.emplace(follower.watch, &follower);
+    fresh_question_.at = now + kRefusedPause;
+    return;
+  }
+  const ShardInfo& shard = *topology.find_shard(shard_);
+  const bool got_no_slots = shard.gained < follower.boundary.epoch && newest.epoch <= shard.epoch;
+  if (newest > follower.boundary && !got_no_slots) return place(follower, {});
+  follower.boundary = {};
+  place(follower, newest);
 }
 
 /// What lies between is lost for those who are here, and that is what they are told.
@@ -253,7 +289,7 @@ void ShardStream::go_through(Cursors::iterator cursor, std::string frames, TimeP
   while (!left.empty()) {
     const std::size_t size = peek_frame_size(left, shard_);
     const auto frame = decode_frame(left.substr(0, size));
-    if (frame && !hold_back(cursor, *frame, may_go_on)) return;
+    if (frame && !hold_back(cursor, *frame, may_go_on, news)) return;
     if (!frame || !go_through(cursor->second, cursor->first, *frame, news)) {
       // No primary says so. Ask again, but not at once.
       cursor->second.question.at = now + kRefusedPause;
@@ -266,13 +302,19 @@ void ShardStream::go_through(Cursors::iterator cursor, std::string frames, TimeP
 
 /// Before an epoch that began with slots of another shard, those wait who have not been told all that
 /// happened to these there (M12). False: all do, and the cursor is no more.
-bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on) {
+bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on,
+                            News& news) {
   if (frame.events.empty() || frame.events[0].type != EventType::epoch_start) return true;
   const auto came = parse_slots_came(frame.events[0].value);
   if (!came || came->epoch <= cursor->second.at.epoch) return true;  // an older epoch has said so
   std::vector<Follower*> early;
   for (const auto& [watch, follower] : cursor->second.followers) {
-    if (!may_go_on(watch, *came)) early.push_back(follower);
+    if (came->epoch < follower->boundary.epoch) continue;
+    if (may_go_on(watch, *came)) {
+      news.passed_move.push_back(watch);
+    } else {
+      early.push_back(follower);
+    }
   }
   const bool are_all = early.size() == cursor->second.followers.size();
   for (const Follower* follower : early) hold(follower->watch, *came);
@@ -281,7 +323,7 @@ bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, co
 
 void ShardStream::hold(std::uint64_t watch, const SlotsCame& came) {
   Follower& follower = followers_.at(watch);
-  follower.from = position(watch);
+  follower.from = read_upto(follower);
   remove_from_place(follower);
   follower.state = Follower::State::held;
   follower.came = came;
@@ -305,6 +347,7 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
     cursor.at = at;
     if (!event.key.empty() && !is_reserved(event.key) && !event.is_of_move()) {
       cursor.index.visit(event.key, [&](Follower* follower) {
+        if (frame.epoch < follower->boundary.epoch) return;
         if (follower->told == 0) {
           news.told.push_back({follower->watch, {}});
           follower->told = news.told.size();

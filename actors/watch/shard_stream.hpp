@@ -18,6 +18,12 @@
 
 namespace dkv {
 
+/// Where a watch starts in a shard that has no slots in this topology. The shard need not be asked: it gets
+/// slots only with a new epoch (M5), and no key changes there before.
+inline Position boundary_after(const Topology& topology) { return {Epoch{topology.version + 1}, Seq{}}; }
+/// Whether it is the start of an epoch, and not an event.
+inline bool is_boundary(Position position) { return position.epoch != Epoch{} && position.seq == Seq{}; }
+
 /// One watch in one shard.
 struct Follower {
   enum class State : std::uint8_t {
@@ -33,6 +39,8 @@ struct Follower {
   Position from{};
   std::uint64_t cursor = 0;
   SlotsCame came{};
+  Position boundary{};             // zero, or see boundary_after(): earlier events are not reported
+  TimePoint ahead_since = kNever;  // its boundary is from a topology that this node does not have
   /// Fresh again, and to be told so: diverged, where it was is in no history of this shard; or too_old.
   std::optional<WatchNews::Kind> lost{};
   std::size_t told = 0;  // while an answer is taken: its place among those who are told something, from 1
@@ -57,6 +65,9 @@ class ShardStream {
   /// It is not known where it begins.
   bool is_fresh(std::uint64_t watch) const;
 
+  /// Requires is_fresh(), and ends it.
+  void begin_at(std::uint64_t watch, Position boundary);
+
   /// It begins at the newest event once more, and is told that what lies between was left out.
   void begin_anew(std::uint64_t watch);
 
@@ -76,13 +87,14 @@ class ShardStream {
   };
   struct News {
     std::vector<std::uint64_t> begun;  // no more fresh
+    std::vector<std::uint64_t> passed_move{};  // have entered an epoch that began with slots of another shard
     WatchNews::Kind kind = WatchNews::Kind::events;
     std::vector<Told> told;
     std::shared_ptr<const std::string> owner;  // of the events' bytes
   };
   /// Whether a watch may be told what happened after those slots came.
   using MayGoOn = std::function<bool(std::uint64_t watch, const SlotsCame&)>;
-  News take(peer::ChangesReply reply, TimePoint now, const MayGoOn& may_go_on);
+  News take(peer::ChangesReply reply, const Topology& topology, TimePoint now, const MayGoOn& may_go_on);
   /// It may not yet: it is told nothing more until let_go_on().
   void hold(std::uint64_t watch, const SlotsCame& came);
   /// Those who may not yet. They are asked about again, and let go on.
@@ -110,11 +122,13 @@ class ShardStream {
   void join(Follower& follower, std::uint64_t number, Cursor& cursor);
   void remove_from_place(Follower& follower);
   void begin_cursors();
-  void begin_fresh(const peer::ChangesReply& reply, TimePoint now, News& news);
+  Position read_upto(const Follower& follower) const;
+  void leave_boundary(Follower& follower, Position newest, const Topology& topology, TimePoint now);
+  void begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now, News& news);
   void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news);
   void go_through(Cursors::iterator cursor, std::string frames, TimePoint now, const MayGoOn& may_go_on,
                   News& news);
-  bool hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on);
+  bool hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on, News& news);
   bool go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, News& news);
   void let_join(Cursor& cursor, std::uint64_t number);
   bool meet(Cursors::iterator cursor);

@@ -27,6 +27,16 @@ std::optional<Position> beginning(const ShardPositions& from, const ShardInfo& s
   if (!from.empty() && shard.since != 0) return Position{};
   return std::nullopt;
 }
+
+std::vector<ShardId> shards_without_slots(const Topology& topology) {
+  std::vector<ShardId> empty;
+  if (topology.placement == 0) return empty;
+  for (const ShardInfo& shard : topology.shards) {
+    if (std::find(topology.slots.begin(), topology.slots.end(), shard.id) == topology.slots.end())
+      empty.push_back(shard.id);
+  }
+  return empty;
+}
 }  // namespace
 
 void WatchActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
@@ -36,8 +46,11 @@ void WatchActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
   if (topology_ && message.topology->version < topology_->version) return;
   learn_shards(std::exchange(topology_, std::move(message.topology)), out);
+  empty_shards_ = shards_without_slots(*topology_);
+  if (!subscriptions_.empty()) begin_in_empty_shards(kPort);
   for (auto& [number, watch] : watches_) {
     if (!watch.placed) place(number, watch);
+    watch.unbegun -= begin_in_empty_shards(number);
     open_if_begun(number, watch, out);
   }
 }
@@ -74,6 +87,7 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
       if (!watch.placed) continue;
       if (stream->second.is_fresh(number)) {
         --watch.unbegun;
+        watch.removed[stream->first] = boundary_after(*topology_);
       } else {
         watch.removed[stream->first] = stream->second.position(number);
       }
@@ -107,6 +121,31 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
   for (const auto& [shard, position] : watch.from) {
     if (!streams_.contains(shard)) watch.removed[shard] = position;
   }
+  watch.unbegun -= begin_in_empty_shards(number);
+  for (const auto& [shard, stream] : streams_) hold_if_ahead(number, shard);
+}
+
+/// A shard without slots may be down, and must not delay a watch. Returns in how many the watch has begun
+/// now.
+std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
+  std::size_t begun = 0;
+  for (const ShardId shard : empty_shards_) {
+    ShardStream& stream = streams_.at(shard);
+    if (!stream.is_fresh(number)) continue;
+    stream.begin_at(number, boundary_after(*topology_));
+    ++begun;
+  }
+  return begun;
+}
+
+/// M12: a watch may start in the destination after a move, and in the source before it.
+void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
+  const ShardInfo& info = *topology_->find_shard(shard);
+  ShardStream& stream = streams_.at(shard);
+  const Position at = stream.position(number);
+  if (!streams_.contains(info.gained_from) || at.epoch < info.gained || is_boundary(at)) return;
+  const SlotsCame came{info.gained, info.gained_from, info.gained_upto};
+  if (!may_go_on(number, came)) stream.hold(number, came);
 }
 
 void WatchActor::open_if_begun(std::uint64_t number, Watch& watch, Effects& out) {
@@ -161,6 +200,7 @@ void WatchActor::handle(WatchSubscription message, TimePoint, Effects&) {
       stream.remove_prefix(kPort, message.prefix);
     }
   }
+  if (!had_any) begin_in_empty_shards(kPort);
 }
 
 void WatchActor::handle(RegisterReach message, TimePoint, Effects&) { isolated_ = message.isolated; }
@@ -170,22 +210,21 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
   const auto stream = streams_.find(shard);
   if (stream == streams_.end()) return;
   ShardStream::News news = stream->second.take(
-      std::move(message), now,
+      std::move(message), *topology_, now,
       [this](std::uint64_t watch, const SlotsCame& came) { return may_go_on(watch, came); });
   for (const std::uint64_t number : news.begun) {
     const auto watch = watches_.find(number);
     if (watch == watches_.end()) continue;  // the port
-    // It may have begun here after slots came, and where they were before they went.
-    const ShardInfo& info = *topology_->find_shard(shard);
-    const SlotsCame came{info.gained, info.gained_from, info.gained_upto};
-    const bool is_after = info.gained != Epoch{} && stream->second.position(number).epoch >= info.gained;
-    if (is_after && streams_.contains(came.from) && !may_go_on(number, came))
-      stream->second.hold(number, came);
+    hold_if_ahead(number, shard);
     if (watch->second.parked) stream->second.park(number);
     --watch->second.unbegun;
     open_if_begun(number, watch->second, out);
   }
   for (ShardStream::Told& told : news.told) tell(news, shard, told, out);
+  // The resume token must show that nothing is missing of the source, which may be removed soon.
+  for (const std::uint64_t number : news.passed_move) {
+    if (number != kPort) tell_progress(number, out);
+  }
 }
 
 /// M12: whether it has been told all that happened to those slots where they were.
@@ -211,7 +250,7 @@ void WatchActor::tend_held(Effects& out) {
         if (!is_lost) continue;
         watches_.at(number).removed[came.from] = came.last;
         ShardStream::Told told{number, {}};
-        tell({{}, WatchNews::Kind::too_old, {}, {}}, id, told, out);
+        tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, id, told, out);
         // Where those slots were before that, nobody can say any more: what is older than this gap may still be
         // to come in any shard.
         for (auto& [other, one] : streams_) {
@@ -269,14 +308,16 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
 }
 
 void WatchActor::tell_progress(Effects& out) {
-  for (const auto& [number, watch] : watches_) {
-    WatchNews news;
-    news.watch = number;
-    news.kind = WatchNews::Kind::progress;
-    // Where it has not begun it has no position to go on from.
-    if (watch.opened) news.positions = positions(number);
-    send(std::move(news), out);
-  }
+  for (const auto& [number, watch] : watches_) tell_progress(number, out);
+}
+
+void WatchActor::tell_progress(std::uint64_t number, Effects& out) {
+  WatchNews news;
+  news.watch = number;
+  news.kind = WatchNews::Kind::progress;
+  // Where it has not begun it has no position to go on from.
+  if (watches_.at(number).opened) news.positions = positions(number);
+  send(std::move(news), out);
 }
 
 TimePoint WatchActor::wake_at() const {

@@ -53,11 +53,14 @@ class WatchActor : public Actor {
 
   void learn_shards(const TopologyPtr& before, Effects& out);
   void place(std::uint64_t number, Watch& watch);
+  std::size_t begin_in_empty_shards(std::uint64_t number);
+  void hold_if_ahead(std::uint64_t number, ShardId shard);
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
   void tell_progress(Effects& out);
+  void tell_progress(std::uint64_t number, Effects& out);
   ShardPositions positions(std::uint64_t number) const;
   void send(WatchNews news, Effects& out) const;
 
@@ -67,6 +70,7 @@ class WatchActor : public Actor {
   TopologyPtr topology_;
   bool isolated_ = true;
   std::map<ShardId, ShardStream> streams_;
+  std::vector<ShardId> empty_shards_;  // without slots
   std::map<std::uint64_t, Watch> watches_;
   std::set<std::string> subscriptions_;  // of the `watch` port
   TimePoint progress_at_ = kNever;

@@ -393,6 +393,7 @@ TEST_F(WatcherOfTwoShards, WhoIsNotBehindWaitsForNobody) {
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
   EXPECT_EQ(keys(2), Keys{"a"});
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}}));
   EXPECT_FALSE(world_.has_said<WatchNews>());
 }
 
@@ -484,6 +485,67 @@ TEST_F(WatcherOfTwoShards, GoesOnWhereItWasInAShardThatThisNodeHearsOfLater) {
   changed->shards.back().since = changed->version;
   learn(changed);
   EXPECT_EQ(asked_of(kAdded).from, at(10, 4));
+}
+
+TEST_F(WatcherOfTwoShards, ARemovedShardThatAWatchNeverSawIsAGap) {  // M16
+  auto changed = two_shards();
+  changed->shards.erase(changed->shards.begin());
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {{kTaker, at(4, 5)}}});
+  world_.said<WatchNews>();
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+}
+
+TEST_F(WatcherOfTwoShards, AWatchThatResumesAheadOfTheSourceWaitsForIt) {  // M12
+  auto changed = two_shards();
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kShard;
+  changed->shards[1].gained_upto = at(3, 12);
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
+  asked_of(kShard);
+  EXPECT_FALSE(questions_.contains(kTaker));
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+}
+
+TEST_F(WatcherOfTwoShards, AShardWithoutSlotsDelaysNoWatch) {
+  auto changed = two_shards();
+  changed->placement = 1;
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {}});
+  answer_for(kShard, at(3, 10));
+  const auto news = world_.said<WatchNews>();
+  EXPECT_EQ(news.kind, WatchNews::Kind::opened);
+  EXPECT_EQ(news.positions.back(), (std::pair{kTaker, at(10, 0)}));
+  answer_for(kTaker, at(9, 7));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 7)) << "its old log is not needed";
+}
+
+TEST_F(WatcherOfTwoShards, AWatchFromABoundaryGetsExactlyTheLaterEpochs) {
+  auto changed = two_shards();
+  changed->shards[1].gained = Epoch{9};
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {{kShard, at(3, 12)}, {kTaker, at(8, 0)}}});
+  world_.said<WatchNews>();
+  answer_for(kTaker, at(9, 4));
+  FramePacker earlier;
+  earlier.add({EventType::epoch_start, "", "4;7:2-5"});  // slots of a shard that is gone
+  earlier.add({EventType::put, "old", "v"});
+  answer_for(kTaker, at(9, 4), *earlier.finish(kTaker, Epoch{4}, {}, {}) + taken(at(4, 2)));
+  EXPECT_EQ(keys(1), Keys{"a"});
+}
+
+TEST_F(Watcher, ABoundaryOfAnotherClusterIsAGap) {
+  open(1, "", at(900, 0));
+  for (const Duration pause : {Duration{11s}, Duration{1s}}) {
+    answer(asked(), at(3, 10));
+    world_.forget();
+    world_.pass(pause);
+  }
+  answer(asked(), at(3, 10));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
 }
 
 }  // namespace
