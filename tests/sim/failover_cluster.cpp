@@ -266,6 +266,17 @@ void FailoverCluster::put(NodeId node, const std::string& key, const std::string
   ask(kOneClient + ++written_, Operation{OpCode::put, key, value, true}, node);
 }
 
+std::string FailoverCluster::put_new_key(Duration ttl) {
+  // It sorts before all other keys, so a move has usually copied past it.
+  std::string key = "a-" + std::to_string(new_keys_.size());
+  new_keys_.push_back(key);
+  const std::string value = new_value();
+  Operation operation{OpCode::put, key, value, true};
+  if (ttl != Duration{}) operation.ttl = {Ttl::Kind::limited, in_ms(ttl)};
+  ask(kOneClient + written_, operation, newest_of(newest()->owner_of(key)).primary);
+  return key;
+}
+
 void FailoverCluster::get(NodeId node, const std::string& key) {
   ask(kOneClient + ++written_, Operation{OpCode::get, key, {}}, node);
 }
@@ -301,12 +312,10 @@ void FailoverCluster::add_type(rpc::Request& request) const {
   operation.tells_type = operation.code == OpCode::get;
 }
 
-/// What came from another shard may lose its type a moment before its time is over.
 void FailoverCluster::check_type(std::string_view key, const OperationResult& result) {
   if (!has_types_ || result.code != Errc::ok || result.value.empty()) return;
   const std::string_view type = result.content_type ? std::string_view(*result.content_type) : "";
-  const bool may_have_none = type.empty() && over_by_.contains(result.value);
-  if (type != type_for(result.value) && !may_have_none)
+  if (type != type_for(result.value))
     violated(std::string(key) + " held '" + result.value + "' with the type '" + std::string(type) + "'");
   if (!type.empty()) ++result_.types_read;
 }
@@ -502,7 +511,7 @@ void FailoverCluster::start_scanners(std::size_t scanners, std::uint64_t seed, T
 
 /// That clients use.
 std::vector<std::string> FailoverCluster::all_keys() const {
-  std::vector<std::string> keys;
+  std::vector<std::string> keys = new_keys_;
   for (std::size_t i = 0; i < keys_; ++i) keys.push_back("key-" + std::to_string(i));
   for (std::size_t i = 0; i < kCounters; ++i) keys.push_back(counter(i));
   for (std::size_t i = 0; i < kBrief; ++i) keys.push_back(brief(i));
@@ -573,6 +582,12 @@ void FailoverCluster::move_all(ShardId from, ShardId to) {
   SlotMap goal = now->slots;
   std::replace(goal.begin(), goal.end(), from, to);
   place(goal, now->placement, now->keepers[0].node);
+}
+
+void FailoverCluster::set_goal(const SlotMap& goal, NodeId node) {
+  const TopologyPtr now = newest();
+  const auto exists = [&](ShardId shard) { return now->find_shard(shard) != nullptr; };
+  if (world_.is_up(node) && std::all_of(goal.begin(), goal.end(), exists)) place(goal, now->placement, node);
 }
 
 /// As an operator's command at that node does.
@@ -703,6 +718,19 @@ void FailoverCluster::judge_watchers() {
   for (const ShardInfo& shard : newest->shards) {
     const NodeId node = leader(shard.id);
     if (node != NodeId{}) watchers_->finish(shard.id, member(node, shard.id)->primary()->copy().last());
+  }
+  for (const auto& [version, topology] : topologies_) {
+    for (const ShardInfo& shard : topology->shards) {
+      if (shard.gained.value == version && newest->find_shard(shard.gained_from) == nullptr &&
+          !is_weak(shard.id))
+        watchers_->finish_removed({shard.gained, shard.gained_from, shard.gained_upto});
+    }
+  }
+  for (const std::string& key : all_keys()) {
+    const ShardId shard = newest->owner_of(key);
+    const NodeId node = leader(shard);
+    if (node == NodeId{} || is_weak(shard) || !lossy_.empty()) continue;
+    if (!member(node, shard)->primary()->copy().get(key)->has_value()) watchers_->finish_missing(key);
   }
   result_.watched = watchers_->events();
   result_.resumed = watchers_->resumed();

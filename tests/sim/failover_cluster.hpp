@@ -98,6 +98,7 @@ class FailoverCluster {
   void start_clients(std::size_t clients, std::size_t keys, TimePoint until);
   /// Clients who watch, until the end.
   void start_watchers(std::size_t watchers, std::uint64_t seed);
+  Watchers& watchers() { return *watchers_; }
   /// Values that they write have types from now on, which reads must tell.
   void give_types() { has_types_ = true; }
   /// Clients who send their writes until they are answered, until then.
@@ -108,6 +109,9 @@ class FailoverCluster {
   void put(NodeId node, const std::string& key, const std::string& value);
   void get(NodeId node, const std::string& key);
   void remove(NodeId node, const std::string& key);
+  /// Writes a key that is never written again, so that nothing hides its loss. Returns the key. `ttl`: zero
+  /// for none.
+  std::string put_new_key(Duration ttl = {});
 
   // What an operator does.
 
@@ -116,6 +120,9 @@ class FailoverCluster {
   /// Some slots of a shard are to go to another one that keeps its records alike; or all moves are to stop.
   void move_slots();
   void move_all(ShardId from, ShardId to);
+  /// Proposes where slots are to be, at that node. Does nothing if it is down, or `goal` names a removed
+  /// shard.
+  void set_goal(const SlotMap& goal, NodeId node);
   /// The last answer to either.
   const std::optional<ControlReport>& report() const { return report_; }
   /// From now on what was acknowledged may be lost, for an operator said so.
@@ -193,6 +200,7 @@ class FailoverCluster {
   std::set<ShardId> lossy_;
   std::optional<ControlReport> report_;
   std::size_t keys_ = 10;  // that are looked at in the end
+  std::vector<std::string> new_keys_;  // of put_new_key()
   TimePoint began_;
   TimePoint clients_end_{};
   std::uint64_t written_ = 0;

@@ -19,9 +19,12 @@ constexpr std::size_t kKeys = 10;
 constexpr std::size_t kWatchers = 5;
 constexpr std::size_t kRepeaters = 3;
 constexpr std::size_t kScanners = 2;
+constexpr int kKeysPerMove = 8;
 
 NodeOptions node_options(const FailoverOptions& options) {
   NodeOptions node = small_limits(options.seed);
+  // So that a watch can resume after a long pause.
+  if (options.watches && options.seed % 3 == 1) node.log_retain_bytes = 16 << 20;
   if (options.breaks) options.breaks(node);
   return node;
 }
@@ -54,6 +57,7 @@ FailoverResult Life::go() {
   if (options_.watches) cluster_.start_watchers(kWatchers, options_.seed);
   if (options_.causes_faults) world_.at(world_.now() + kCalmBefore, [this] { cause_troubles(); });
   if (options_.moves) world_.at(world_.now() + kCalmBefore, [this] { move_slots(); });
+  if (options_.watches && options_.causes_faults) world_.at(world_.now() + 1s, [this] { pause_watcher(); });
   world_.run_until(troubles_end_);
   cluster_.finish(rest_);
   return cluster_.result();
@@ -88,7 +92,46 @@ void Life::cause_troubles() {
 void Life::move_slots() {
   if (is_over()) return;
   cluster_.move_slots();
+  if (options_.causes_faults && random().chance(500'000))
+    world_.at(world_.now() + random().between(Duration{5ms}, Duration{30ms}), [this] { disturb_move(); });
   world_.at(world_.now() + random().between(Duration{200ms}, Duration{6s}), [this] { move_slots(); });
+}
+
+/// Keys are written and expire during a move, which is restarted or whose destination freezes.
+void Life::disturb_move() {
+  const TopologyPtr newest = cluster_.newest();
+  const auto [from, to] = std::mismatch(newest->slots.begin(), newest->slots.end(), newest->goal.begin());
+  if (is_over() || newest->placement == 0 || from == newest->slots.end()) return;
+  for (int i = 0; i < kKeysPerMove; ++i) {
+    const Duration ttl = i % 2 == 0 ? Duration{} : random().between(Duration{1ms}, Duration{300ms});
+    world_.at(world_.now() + random().between(Duration{1ms}, Duration{100ms}),
+              [this, ttl] { cluster_.put_new_key(ttl); });
+  }
+  const NodeId destination = newest->find_shard(*to)->primary;
+  if (random().chance(600'000)) return restart_move(*newest, *newest->find_shard(*from), destination);
+  if (random().chance(300'000)) freeze(destination);
+}
+
+/// As `rebalance --stop` and `rebalance` do. The source is slow to answer, and the destination may miss the
+/// stop.
+void Life::restart_move(const Topology& topology, const ShardInfo& source, NodeId destination) {
+  const TimePoint stop = world_.now() + random().between(Duration{30ms}, Duration{120ms});
+  const TimePoint restart = stop + random().between(Duration{20ms}, Duration{300ms});
+  world_.stall_disk(source.primary, source.id, random().between(Duration{10ms}, Duration{60ms}));
+  if (random().chance(800'000)) world_.hide_topologies(destination, restart);
+  world_.at(stop, [this, node = source.primary] { cluster_.set_goal(cluster_.newest()->slots, node); });
+  world_.at(restart, [this, node = source.primary, shard = source.id, goal = topology.goal] {
+    world_.stall_disk(node, shard, {});
+    cluster_.set_goal(goal, node);
+  });
+}
+
+/// Some pauses are long enough for a shard to be added and removed.
+void Life::pause_watcher() {
+  if (is_over()) return;
+  const TimePoint until = std::min(world_.now() + setup_.between(Duration{1s}, Duration{40s}), troubles_end_);
+  cluster_.watchers().pause(setup_.below(kWatchers), until);
+  world_.at(world_.now() + setup_.between(Duration{1s}, Duration{20s}), [this] { pause_watcher(); });
 }
 
 NodeId Life::any_node() {

@@ -62,6 +62,9 @@ class Life {
   void set_clocks();
   void cause_troubles();
   void move_slots();
+  void disturb_move();
+  void restart_move(const Topology& topology, const ShardInfo& source, NodeId destination);
+  void pause_watcher();
 
   FailoverOptions options_;
   Random setup_;

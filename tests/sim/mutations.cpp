@@ -103,6 +103,20 @@ const std::vector<Mutation>& mutations() {
       {"M12 last-told",
        "watchers are told of a moved key before they have heard all that happened to it elsewhere",
        [](NodeOptions& o) { o.primary.moves.last_told = false; }, 1, nullptr, false, false, true},
+      {"M13 same-placement", "the source answers a request after its move was stopped",
+       [](NodeOptions& o) { o.primary.moves.same_placement = false; }, 0, "move-is-restarted"},
+      {"M13 same-placement", "the same, in random runs",
+       [](NodeOptions& o) { o.primary.moves.same_placement = false; }, 60},
+      {"M14 owner-expires", "the destination expires records that it does not own yet",
+       [](NodeOptions& o) { o.primary.moves.owner_expires = false; }, 0, "keys-expire-during-a-move"},
+      {"M14 owner-expires", "the same, in random runs",
+       [](NodeOptions& o) { o.primary.moves.owner_expires = false; }, 14, nullptr, false, false, true},
+      {"M15 same-expiry", "a time to live counts from when the reply is read",
+       [](NodeOptions& o) { o.primary.moves.same_expiry = false; }, 0, "destination-freezes"},
+      {"M16 unseen-is-gap", "a watch skips a removed shard that it never saw",
+       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = false; }, 0, "paused-watch-misses-a-shard"},
+      {"M16 unseen-is-gap", "the same, in random runs",
+       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = false; }, 22, nullptr, false, false, true, true},
   };
   return kAll;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/watch/shard_stream.hpp"
 #include "messages/once.hpp"
 
 namespace dkv::sim {
@@ -87,9 +88,10 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
 std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, const std::string& prefix,
                                     Position from, const std::vector<WatchedEvent>& events, Position upto) {
   const auto& history = histories_[shard];
+  if (is_boundary(upto) && upto == from && events.empty()) return {};
   if (upto != Position{}) shown_[shard].emplace(upto, name);
   auto told = events.rbegin();
-  for (Position at = upto; at != from;) {
+  for (Position at = upto; is_boundary(from) ? at > from : at != from;) {
     const auto change = history.find(at);
     if (change == history.end() || at.seq < from.seq)
       return name + " was told of " + to_string(upto) + " after " + to_string(from) +

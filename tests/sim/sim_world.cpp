@@ -510,7 +510,7 @@ void SimWorld::send_over_network(const Address& from, const Address& to, Message
   through_network(from.node, to.node, true, [this, from, to, bytes](bool corrupt) {
     auto received = peer::decode(corrupt ? with_flipped_bit(*bytes) : *bytes);
     DKV_ASSERT(received.has_value() != corrupt);
-    if (corrupt) return;
+    if (corrupt || (to.role == Role::registrar && now_ < nodes_.at(to.node).uninformed_until)) return;
     std::visit(
         [&](auto& body) {
           if constexpr (std::is_constructible_v<Message, decltype(std::move(body))>)

@@ -80,6 +80,8 @@ class SimWorld {
   void delay(NodeId from, NodeId to, Duration extra) { delays_[{from, to}] = extra; }
   /// Nothing passes from one to the other (one way) while cut.
   void cut(NodeId from, NodeId to, bool is_cut);
+  /// Until then the node hears nothing of the register from other nodes.
+  void hide_topologies(NodeId node, TimePoint until) { nodes_.at(node).uninformed_until = until; }
   void set_faults(const NetworkFaults& faults) { faults_ = faults; }
   /// Each of the node's folders takes only so many bytes more.
   void limit_disks(NodeId node, std::size_t room);
@@ -153,6 +155,7 @@ class SimWorld {
     TimePoint started_at{};
     std::uint64_t crashes = 0;  // of processes in a row that did not last
     TimePoint frozen_until{};
+    TimePoint uninformed_until{};
     // Its clock, since `clock_set` in true time.
     TimePoint clock_set{};
     TimePoint clock_at{};

@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "tests/sim/failover_run.hpp"
+#include "tests/sim/layout_run.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {
@@ -34,6 +35,13 @@ TEST(WatchSeeds, WatchersAreToldExactlyWhatWasCommittedInItsOrder) {
   }
   std::cout << seeds << " seeds: " << total.watched << " events told, " << total.resumed
             << " watches resumed, " << total.gaps << " gaps told\n";
+}
+
+TEST(WatchSeeds, WatchesStayExactWhileShardsComeAndGo) {
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 50, 1); ++seed) {
+    ASSERT_EQ(all_of(run_layout({.seed = seed, .watches = true}).violations), "")
+        << "distrikv-sim --layout --watches --seed " << seed;
+  }
 }
 
 TEST(WatchSeeds, ItIsNoticedWhenWatchersAreToldWhatIsNotCommitted) {  // R17

@@ -33,12 +33,14 @@ void Watchers::look_after(std::size_t index) {
   const bool has_node = watcher.node != NodeId{} && world_.is_up(watcher.node) &&
                         newest_().find_node(watcher.node) != nullptr &&
                         world_.generation(watcher.node) == watcher.generation;
-  if (has_node && !random_.chance(kMovesPerMillion)) return;
+  const bool is_paused = world_.now() < watcher.paused_until;
+  if (has_node && !is_paused && !random_.chance(kMovesPerMillion)) return;
   if (has_node) {
     const Address to{watcher.node, Role::watcher, {}};
     world_.tell({watcher.node, Role::client, {}}, to, CloseWatch{watcher.watch});
   }
   watcher.node = {};
+  if (is_paused) return;
   const auto& nodes = world_.topology().nodes;
   const NodeId node = nodes[random_.below(nodes.size())].id;
   if (!world_.is_up(node) || newest_().find_node(node) == nullptr) return;
@@ -50,6 +52,11 @@ void Watchers::look_after(std::size_t index) {
 void Watchers::open(Watcher& watcher) {
   watcher.watch = ++last_watch_;
   watcher.opened = false;
+  if (watcher.first_opened_in == 0) {  // it has no resume token yet
+    watcher.at.clear();
+    watcher.versions.clear();
+    watcher.present.clear();
+  }
   if (!watcher.at.empty()) ++resumed_;
   OpenWatch open{watcher.watch, watcher.prefix, {}};
   for (const auto& [shard, position] : watcher.at) open.from.emplace_back(shard, position);
@@ -62,11 +69,12 @@ void Watchers::take(NodeId node, const WatchNews& news) {
     switch (news.kind) {
       case WatchNews::Kind::opened:
         watcher.opened = true;
+        if (watcher.first_opened_in == 0) watcher.first_opened_in = newest_().version;
         for (const auto& [shard, position] : news.positions) watcher.at.try_emplace(shard, position);
         break;
       case WatchNews::Kind::progress:
         for (const auto& [shard, position] : news.positions) {
-          if (watcher.has_gap &&
+          if (watcher.last_gap_in != 0 &&
               newest_().find_shard(shard) == nullptr) {  // what was there and is gone is part of the gap
             watcher.at[shard] = position;
             continue;
@@ -86,7 +94,7 @@ void Watchers::take(NodeId node, const WatchNews& news) {
                     " is not in the history");
         }
         watcher.at[news.shard] = news.upto;
-        watcher.has_gap = true;
+        watcher.last_gap_in = newest_().version;
         watcher.unordered_before = std::max(watcher.unordered_before, news.upto.epoch);
         watcher.versions.clear();
         break;
@@ -123,6 +131,11 @@ void Watchers::take_events(Watcher& watcher, const WatchNews& news) {
                 to_string(event.position) + " after " + to_string(version));
     }
     version = event.position;
+    if (event.type == EventType::put) {
+      watcher.present.emplace(event.key);
+    } else {
+      watcher.present.erase(std::string(event.key));
+    }
   }
 }
 
@@ -147,6 +160,25 @@ void Watchers::finish(ShardId shard, Position last) {
     if (auto problem = history_.problem_of(watcher.name, shard, watcher.prefix, told, {}, last);
         !problem.empty())
       violated_("in the end " + problem);
+  }
+}
+
+void Watchers::finish_removed(const SlotsCame& move) {
+  for (Watcher& watcher : watchers_) {
+    const Position told = watcher.at[move.from];
+    const bool is_excused =
+        watcher.first_opened_in >= move.epoch.value || watcher.last_gap_in >= move.epoch.value;
+    if (is_excused || told >= move.last) continue;
+    if (auto problem = history_.problem_of(watcher.name, move.from, watcher.prefix, told, {}, move.last);
+        !problem.empty())
+      violated_("of a removed shard " + problem);
+  }
+}
+
+void Watchers::finish_missing(const std::string& key) {
+  for (const Watcher& watcher : watchers_) {
+    if (watcher.last_gap_in == 0 && watcher.present.contains(key))
+      violated_(watcher.name + " never saw the removal of " + key);
   }
 }
 

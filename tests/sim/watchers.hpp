@@ -6,9 +6,11 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "messages/slots_came.hpp"
 #include "tests/sim/prefix_check.hpp"
 #include "tests/sim/sim_world.hpp"
 
@@ -24,6 +26,14 @@ class Watchers {
   /// Everybody must have been told of all that happened up to `last`.
   void finish(ShardId shard, Position last);
 
+  /// The same for a shard that was removed after this move of its slots, or they must have got a gap.
+  void finish_removed(const SlotsCame& move);
+  /// Whoever has seen this key written, and got no gap, must have seen it removed.
+  void finish_missing(const std::string& key);
+
+  /// One of them disconnects, and resumes at that time.
+  void pause(std::size_t index, TimePoint until) { watchers_.at(index).paused_until = until; }
+
   std::uint64_t events() const { return events_; }
   std::uint64_t resumed() const { return resumed_; }
   std::uint64_t gaps() const { return gaps_; }
@@ -36,10 +46,13 @@ class Watchers {
     std::uint64_t generation = 0;
     std::uint64_t watch = 0;
     bool opened = false;
-    bool has_gap = false;            // it was told of one
     Epoch unordered_before{};        // older events may be told after what follows a gap in another shard
     std::map<ShardId, Position> at;  // told up to here
     std::map<std::string, Position> versions{};  // of keys, as told last
+    std::set<std::string> present{};             // keys whose last event was a put
+    std::uint64_t first_opened_in = 0;           // topology version; 0: never
+    std::uint64_t last_gap_in = 0;               // likewise
+    TimePoint paused_until{};
   };
 
   void look_after(std::size_t index);

@@ -14,6 +14,7 @@ class CountingStore : public MemoryStore {
  public:
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes) override {
     ++look_ups;
+    if (types_are_damaged && is_type_key(key)) return Error{Errc::corrupt, "wrong checksum"};
     return MemoryStore::get(key, most_bytes);
   }
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override {
@@ -21,6 +22,7 @@ class CountingStore : public MemoryStore {
     return MemoryStore::head_of(key, check);
   }
   std::size_t look_ups = 0;
+  bool types_are_damaged = false;
 };
 
 class ContentTypes : public Shard {
@@ -215,6 +217,15 @@ TEST_F(ContentTypes, AWriteOfAnOlderPrimaryMakesThemVoid) {
   const Position next{version.epoch, Seq{version.seq.value + 1}};
   shard_.copy().apply({EventType::put, "k", "by one that knows of no types"}, next);
   EXPECT_EQ(*shard_.copy().type_of("k", next), nullptr);
+}
+
+TEST_F(ContentTypes, OneThatCannotBeReadIsAnError) {
+  told({{OpCode::put, "k", "v"}, typed("other", "v", kHtml)});
+  store_->types_are_damaged = true;
+  EXPECT_EQ(told({read("k")}).front().code, Errc::corrupt);
+  EXPECT_EQ(told({touch("k", 1'000)}).front().code, Errc::corrupt) << "it would drop the type";
+  told({typed("k", "v", kHtml)});
+  EXPECT_EQ(type_of("k"), kHtml);
 }
 
 TEST_F(ContentTypes, WhereNoValueHasOneNobodyLooksForThem) {

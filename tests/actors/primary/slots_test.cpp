@@ -25,19 +25,19 @@ std::shared_ptr<Topology> two_shards(ShardId here) {
   return topology;
 }
 
+struct StoreWithRoom : MemoryStore {
+  std::uint64_t room() const override { return bytes; }
+  std::uint64_t bytes = UINT64_MAX;
+};
+
 /// The primary of one of them, which serves, with nobody else's disk to wait for.
 class MovingSlots : public testing::Test {
  protected:
   explicit MovingSlots(ShardId here)
       : topology_(two_shards(here)),
         shard_({kPrimaryNode, Role::member, here},
-               {ShardCopy({kPrimaryNode, Role::member, here}, std::make_shared<MemoryStore>(), {}),
-                {},
-                {},
-                {},
-                {},
-                topology_},
-               {}, Epoch{9}, {}, made_),
+               {ShardCopy({kPrimaryNode, Role::member, here}, store_, {}), {}, {}, {}, {}, topology_}, {},
+               Epoch{9}, {}, made_),
         world_(shard_, std::move(made_)) {
     shard_.set_lease(kNever);
     world_.end_turn();
@@ -63,6 +63,7 @@ class MovingSlots : public testing::Test {
   }
 
   Effects made_;
+  std::shared_ptr<StoreWithRoom> store_ = std::make_shared<StoreWithRoom>();
   std::shared_ptr<const Topology> topology_;
   PrimaryActor shard_;
   Conversation world_;
@@ -188,6 +189,22 @@ TEST_F(Giver, RemovesWhatItHasGivenAndTellsNobody) {
   EXPECT_NE(SlotsNote::of(events[2].value).only, "") << "the shard has nothing but its own slots";
 }
 
+TEST_F(Giver, RefusesAPendingRequestWhenThePlacementChanges) {  // M13
+  write(put("moves", "1"));
+  world_.tell(
+      peer::SlotsRequest{
+          kShard, 7, 1, kOther, kPlacement, peer::SlotsWanted::changes, {Epoch{9}, Seq{1}}, "", 1 << 20},
+      kTaker);
+  const std::uint64_t token = world_.said<ReadLog>().token;
+  learn([](Topology& next) {
+    ++next.placement;
+    next.goal = next.slots;
+  });
+  world_.tell(LogRead{token, LogReach::found, {}, log_});
+  EXPECT_EQ(world_.said<peer::SlotsReply>().outcome, peer::PullOutcome::refused);
+  EXPECT_FALSE(world_.has_said<peer::SlotsReply>());
+}
+
 class Taker : public MovingSlots {
  protected:
   Taker() : MovingSlots(kOther) {
@@ -223,6 +240,22 @@ class Taker : public MovingSlots {
       commit();
       answer(question(), {}, {Epoch{5}, Seq{502}}, held);
     }
+  }
+  std::string problem() {
+    world_.tell(StatusQuery{1});
+    return world_.said<StatusReport>().status.problem;
+  }
+  bool has_copied() { return shard_.copy().get("moves")->has_value(); }
+  void expect_removal_once_owned() {
+    world_.pass(1s);
+    EXPECT_TRUE(has_copied());
+    world_.forget();
+    learn([](Topology& next) {
+      next.slots = next.goal;
+      next.shards[1].gained = Epoch{next.version};
+    });
+    world_.pass(200ms);
+    EXPECT_FALSE(has_copied());
   }
   /// In the epoch that begins with them.
   ShardInfo shard_with_slots() const {
@@ -318,6 +351,82 @@ TEST_F(Taker, GivesRecordsAsLongToLiveAsTheyHadLeft) {
          {Epoch{5}, Seq{501}});
   const auto event = decode_frame(*world_.said<AppendFrame>().bytes)->events.at(0);
   EXPECT_EQ(event.expires_ms, 1'000'000 + 20 + left) << "by this shard's clock";
+}
+
+TEST_F(Taker, ALateReplyDoesNotExtendATtl) {  // M15
+  answer(question(), {}, {Epoch{5}, Seq{501}});
+  const auto asked = question();
+  world_.pass(8s);
+  answer(asked, {{EventType::put, "moves", "1", 31'000, {Epoch{5}, Seq{502}}}}, {Epoch{5}, Seq{502}});
+  EXPECT_EQ(shard_.copy().ttl_ms(shard_.copy().get("moves")->value().expires_ms, world_.now()), 22'000U);
+}
+
+TEST_F(Taker, ASlowLinkDoesNotStopAMove) {  // M15
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_FALSE(has_copied());
+    const auto asked = question();
+    world_.pass(300ms);
+    answer(asked, {{EventType::put, "moves", "1", 0, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
+  }
+  EXPECT_TRUE(has_copied());
+}
+
+TEST_F(Taker, ExpiresARecordOnlyWhenItOwnsIt) {  // M14
+  answer(question(), {{EventType::put, "moves", "1", 1'100, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
+  expect_removal_once_owned();
+}
+
+TEST_F(Taker, ExpiresACheckpointedRecordOnlyWhenItOwnsIt) {  // M14
+  answer(question(), {{EventType::put, "moves", "1", 1'100, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
+  commit();
+  world_.pass(1s);
+  store_->bytes = 1;  // causes a checkpoint
+  world_.pass(1s);
+  const auto [memtable, last] = world_.said<WriteCheckpoint>();
+  ASSERT_TRUE(store_->write(*memtable, last).has_value());
+  store_->bytes = UINT64_MAX;
+  world_.tell(CheckpointWritten{last});
+  expect_removal_once_owned();
+}
+
+TEST_F(Taker, RestartsWhenItMayHaveMissedAPlacement) {  // M13
+  take_all();
+  learn([](Topology& next) {
+    ++next.version;
+    ++next.placement;
+  });
+  world_.pass(40ms);
+  EXPECT_FALSE(has_copied());
+  EXPECT_EQ(question().wanted, peer::SlotsWanted::records);
+}
+
+TEST_F(Taker, PausesWhileItsDiskIsNearlyFull) {
+  store_->bytes = 3 << 20;
+  world_.pass(200ms);
+  answer(question(), {{EventType::put, "moves", "1", 0, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
+  world_.pass(2s);
+  EXPECT_FALSE(has_copied());
+  EXPECT_FALSE(world_.has_said<peer::SlotsRequest>());
+  EXPECT_NE(problem().find("node alpha is nearly full"), std::string::npos);
+  EXPECT_EQ(ask(put("own", "1")).code, Errc::ok);
+  store_->bytes = UINT64_MAX;
+  world_.pass(400ms);
+  world_.end_turn();
+  world_.pass(400ms);
+  EXPECT_TRUE(world_.has_said<peer::SlotsRequest>());
+  EXPECT_EQ(problem(), "");
+}
+
+TEST_F(Taker, PausesUntilAReplicaNoLongerReportsAFullDisk) {
+  learn([](Topology& next) { next.shards[1].replicas = {kReplicaNode}; });
+  world_.tell(peer::ReplicaRoom{kOther, 0}, kTaker);
+  world_.forget();
+  world_.pass(5s);
+  EXPECT_FALSE(world_.has_said<peer::SlotsRequest>());
+  EXPECT_NE(problem().find("node beta is nearly full"), std::string::npos);
+  world_.tell(peer::ReplicaAck{kOther, Epoch{9}, {}}, kTaker);
+  world_.pass(200ms);
+  EXPECT_TRUE(world_.has_said<peer::SlotsRequest>());
 }
 
 TEST_F(Taker, BeginsAnewWhenTheGiversLogNoLongerReachesBack) {

@@ -1,0 +1,96 @@
+"""Records move between shards: what watches see, and what happens when a disk is too small."""
+
+import http.client
+import json
+import pathlib
+import shutil
+import subprocess
+from collections.abc import Iterator
+
+from nodes import PATIENCE_S, Cluster, eventually
+from system_test import SystemTest
+
+# Runs the rest of the command line with a private disk of 48 MiB at the folder that follows.
+SMALL_DISK = ["unshare", "--mount", "sh", "-c", 'mount -n -t tmpfs -o size=48m none "$0" && exec "$@"']
+
+
+class Moves(SystemTest):
+    def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
+        """Yields the fields of each event. Ends after several heartbeats in a row."""
+        connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
+        connection.request("GET", "/v1/watch", headers={"Last-Event-ID": after} if after else {})
+        fields: dict[str, str] = {}
+        heartbeats = 0
+        for line in self.enterContext(connection.getresponse()):
+            name, _, value = line.decode().strip().partition(": ")
+            heartbeats += name == ":"
+            if name:
+                fields[name] = value
+            elif "event" in fields:
+                yield fields
+                fields, heartbeats = {}, 0
+            elif heartbeats > 6:
+                return
+
+    def put(self, cluster: Cluster, keys: list[str], value: str = "v") -> None:
+        records = "".join(json.dumps({"key": key, "value": value}) + "\n" for key in keys)
+        self.succeeds(cluster.cli("import", "-", text=records))
+
+    def expect_puts(self, events: Iterator[dict[str, str]], keys: list[str]) -> None:
+        self.assertCountEqual([json.loads(next(events)["data"]).get("key") for _ in keys], keys)
+
+    def test_only_a_watch_that_missed_a_removed_shard_gets_a_gap(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        current = self.watch(cluster)
+        token = next(current)["id"]
+        keys = [f"k{i}" for i in range(40)]
+        for command in (["add", "s2", "a"], ["remove", "s2"]):
+            self.succeeds(cluster.cli("shard", *command))
+            self.put(cluster, keys)
+            self.expect_puts(current, keys)
+        self.assertIn("gap", (event["event"] for event in self.watch(cluster, token)))
+
+    def test_a_shard_without_slots_blocks_no_watch(self) -> None:
+        cluster = self.cluster({"s1": ["a"]})
+        self.succeeds(cluster.cli("shard", "add-copy", "s1", "b"))
+        cluster.kill("c")
+        adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", "c")))
+        self.addCleanup(adding.kill)
+        eventually(lambda: b'"s2"' in cluster.http("a", "GET", "/v1/topology").body, "s2 is added")
+        events = self.watch(cluster)
+        token = next(events)["id"]
+        cluster.start("c")
+        self.assertEqual(adding.wait(2 * PATIENCE_S), 0)
+        keys = [f"k{i}" for i in range(40)]
+        self.put(cluster, keys)
+        self.expect_puts(events, keys)
+        resumed = self.watch(cluster, token)
+        self.assertEqual(next(resumed)["event"], "open")
+        self.expect_puts(resumed, keys)
+
+    def test_a_move_pauses_before_the_disk_of_the_primary_is_full(self) -> None:
+        self.move_to_small_disk("c", "b")
+
+    def test_a_move_pauses_before_the_disk_of_a_replica_is_full(self) -> None:
+        self.move_to_small_disk("b", "c")
+
+    def move_to_small_disk(self, *members: str) -> None:
+        cluster = self.cluster({"s1": ["a"]}, start=False)
+        if subprocess.run([*SMALL_DISK, cluster.folder, "true"], check=False).returncode != 0:
+            self.skipTest("this user may not mount a file system")
+        cluster.start("a", "b")
+        cluster.launcher = lambda node: [*SMALL_DISK, str(cluster.data(node).parent)]
+        cluster.start("c")
+        cluster.wait_ready("a", "b", "c")
+        disk = pathlib.Path(f"/proc/{cluster.processes['c'].pid}/root{cluster.data('c').parent}")
+        (disk / "ballast").write_bytes(bytes(36 << 20))
+        for i in range(300):
+            self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/k{i}", bytes(100_000)).status, 201)
+        adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", *members)))
+        self.addCleanup(adding.kill)
+        eventually(lambda: "the disk of node c is nearly full" in cluster.cli("status").stdout, "the move pauses")
+        self.assertGreater(shutil.disk_usage(disk).free, 3 << 20, "the reserve is a 16th of the disk")
+        self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "300")
+        (disk / "ballast").unlink()
+        self.assertEqual(adding.wait(2 * PATIENCE_S), 0)
+        self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "300")
