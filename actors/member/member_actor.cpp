@@ -175,7 +175,13 @@ void MemberActor::reconsider(TimePoint now, Effects& out) {
 
 /// When this member is to try to be primary, by what the register says and what it has heard.
 TimePoint MemberActor::leads_at() const {
-  if (stopping_ || shard_ == nullptr || !is_member(*shard_, self_.node)) return kNever;
+  if (shard_ == nullptr || !is_member(*shard_, self_.node)) return kNever;
+  if (stopping_) {
+    // An epoch that nobody begins needs all copies to restart (R22). So a stopping heir still begins it, and
+    // a stopping primary takes its shard back from an heir that has died.
+    if (handed_over_at_) return begins_at();
+    return stopping_->awaits_heir ? take_over_at() : kNever;
+  }
   return std::min({begins_at(), begins_empty_at(), take_over_at(), leads_unnamed_at()});
 }
 
@@ -407,17 +413,25 @@ bool MemberActor::handle(PartRequest& message, const Address&, TimePoint, Effect
 }
 
 bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out) {
-  if (replica_) {
-    MemberStatus told = replica_->status(now);
-    if (!explain_wait(told)) return false;
-    out.send(from, StatusReport{message.token, std::move(told)});
-    return true;
-  }
-  if (part() != nullptr) return false;
   MemberStatus status;
-  status.shard = self_.shard;
-  status.state = "starting";
-  status.problem = "waiting for a majority of the cluster's keepers";
+  if (primary_) {
+    status = primary_->status(now);
+  } else if (replica_) {
+    status = replica_->status(now);
+    // Ready means that it could take over, so that a rolling restart may go on to the next node.
+    if (!explain_wait(status) && status.ready && !is_named()) {
+      status.ready = false;
+      status.state = "joining";
+    }
+  } else {
+    status.shard = self_.shard;
+    status.state = "starting";
+    status.problem = "waiting for a majority of the cluster's keepers";
+  }
+  if (stopping_) {
+    status.ready = false;
+    status.state = has_stopped(now) ? kStoppedState : "stopping";
+  }
   out.send(from, StatusReport{message.token, std::move(status)});
   return true;
 }

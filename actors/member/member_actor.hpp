@@ -38,6 +38,9 @@ LeaseTiming timing_of(Failover failover);
 /// Who can hear nobody's heartbeat yet, or has slept, gives this many of them time to come.
 inline constexpr int kHeartbeatsToHear = 3;
 
+/// MemberStatus::state once MemberActor::has_stopped() holds.
+inline constexpr const char* kStoppedState = "stopped";
+
 struct MemberOptions {
   CopyOptions copy;
   PrimaryOptions primary;
@@ -59,6 +62,9 @@ class MemberActor final : public Actor {
   void on_wake(TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
+
+  /// After Stopping: nothing is left to hand over or to wait for. The caller bounds its wait for this.
+  bool has_stopped(TimePoint now) const;
 
   /// For tests.
   ReplicaActor* replica() const { return replica_.get(); }
@@ -95,9 +101,15 @@ class MemberActor final : public Actor {
   };
   /// A hand-over: from its beginning on no request is taken (R16).
   struct HandingOver {
-    std::optional<Wish> wish;  // nobody's, where the node is to be removed
+    std::optional<Wish> wish;  // nobody's, where the node is to be removed or stopped
     NodeId to;
     TimePoint until;  // not proposed by then, it is given up
+  };
+  /// A planned stop.
+  struct Stop {
+    TimePoint since;
+    TimePoint follows_until;   // how long a replica waits to be dropped
+    bool awaits_heir = false;  // it has proposed a hand-over, and the new primary has sent no heartbeat yet
   };
 
   bool handle(TopologyChanged& message, const Address& from, TimePoint now, Effects& out);
@@ -166,6 +178,11 @@ class MemberActor final : public Actor {
   void propose_to_own(SlotTaker::Arrived arrived, Effects& out);
   bool has_gained_slots() const;
 
+  // A planned stop.
+  void say_farewell(const peer::Heartbeat& heartbeat, const Address& primary, TimePoint now, Effects& out);
+  std::optional<NodeId> live_heir(TimePoint now) const;
+  void hand_over_before_stop(TimePoint now);
+
   // What operators want.
   void report(const Wish& wish, Errc code, std::string text, Effects& out) const;
   std::optional<NodeId> heir(NodeId wanted, TimePoint now) const;
@@ -203,7 +220,7 @@ class MemberActor final : public Actor {
   };
   std::map<std::uint64_t, Question> questions_;  // of others, by the token that this log was asked with
 
-  bool stopping_ = false;
+  std::optional<Stop> stopping_;
   /// What it says when it is stopped, and to whom.
   std::optional<std::pair<Address, peer::LeaseGrant>> farewell_;
 

@@ -21,13 +21,8 @@ TimePoint from_ns(std::uint64_t ns) { return TimePoint{} + Duration{static_cast<
 
 }  // namespace
 
-bool MemberActor::handle(Stopping&, const Address&, TimePoint, Effects& out) {
-  stopping_ = true;
-  if (replica_ && farewell_) out.send(farewell_->first, farewell_->second);
-  return true;
-}
-
 bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoint now, Effects& out) {
+  if (stopping_) say_farewell(message, from, now, out);
   if (!replica_ || shard_ == nullptr) return true;
   if (taking() && options_.rules.silence) return true;
   if (message.epoch < std::max(heard_epoch_, shard_->epoch) && options_.rules.fence) return true;  // R4
@@ -36,10 +31,7 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   heard_epoch_ = std::max(heard_epoch_, message.epoch);
   quiet_since_ = now;
   farewell_ = {from, {message.shard, message.epoch, message.process, 0, options_.incarnation}};
-  if (stopping_) {
-    out.send(from, farewell_->second);
-    return true;
-  }
+  if (stopping_) return true;
   // Who counts may lead next, and has to go on with the shard's time then.
   if (!options_.copy.clock->is_known() && now - heard_epoch_since_ < kTellsTimeWithin) return true;
   if (!replica_->makes_progress(now) && options_.rules.quiet) return true;  // R18
@@ -90,7 +82,7 @@ void MemberActor::tend_followers(TimePoint now, Effects& out) {
   if (now < lease_ends_at(now) && primary_->moves(now)) able_at_ = now;
   if (now >= heartbeat_due_) send_heartbeats(now, out);
   judge_followers(now, out);
-  leave(now);
+  stopping_ ? hand_over_before_stop(now) : leave(now);
   tend_hand_over(now, out);
   primary_->set_lease(lease_ends_at(now));
   primary_->set_handing_over(handing_over_.has_value());
@@ -128,7 +120,8 @@ void MemberActor::update_counted() {
 
 /// Who is silent is dropped from the in-sync set; who has caught up is counted, then admitted.
 void MemberActor::judge_followers(TimePoint now, Effects& out) {
-  if (pending_ || stopping_) return;
+  // A stopping primary must not become the only copy that can lead.
+  if (pending_ || (stopping_ && !live_heir(now))) return;
   // R18: its own disk stands still, so it may have gone quiet itself: who is silent then is who can take
   // over.
   if (!primary_->moves(now) && primary_->waits_for_own_log() && options_.rules.quiet) return;
@@ -162,6 +155,7 @@ void MemberActor::judge_followers(TimePoint now, Effects& out) {
   for (const NodeId node : shard_->replicas) {
     if (admitting_ || contains(shard_->in_sync, node) || !is_close(node) || now >= lease_.until(node))
       continue;
+    if (followers_[node].leaves) continue;
     admitting_ = node;  // R15: in commit and in lease from now on
     admit_from_ = primary_->published().seq;
     update_counted();

@@ -40,6 +40,7 @@ std::optional<NodeId> MemberActor::heir(NodeId wanted, TimePoint now) const {
   std::optional<NodeId> best;
   for (const NodeId node : shard_->in_sync) {
     if (now >= lease_.until(node) || (wanted != NodeId{} && node != wanted)) continue;
+    if (const auto known = followers_.find(node); known != followers_.end() && known->second.leaves) continue;
     if (!best || primary_->durable_on(node) > primary_->durable_on(*best)) best = node;
   }
   return best;
@@ -68,6 +69,8 @@ void MemberActor::tend_hand_over(TimePoint now, Effects& out) {
   if (!contains(shard_->in_sync, to)) {
     return end_hand_over(Errc::unavailable, name + " is no longer in sync: this node serves on", out);
   }
+  if (followers_[to].leaves)
+    return end_hand_over(Errc::unavailable, name + " is stopping; the primary is unchanged", out);
   if (now >= handing_over_->until) {
     return end_hand_over(Errc::unavailable,
                          name + " did not get everything on its disk within 5 s: this node serves on", out);
@@ -80,6 +83,7 @@ void MemberActor::tend_hand_over(TimePoint now, Effects& out) {
     nodes->push_back(self_.node);
   }
   next.primary = to;
+  if (stopping_) stopping_->awaits_heir = true;
   propose(Pending::Kind::hand_over, std::move(next), true, to, out);
 }
 

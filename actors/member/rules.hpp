@@ -19,6 +19,7 @@ struct MemberRules {
   bool let_go_first = true;        // R18: a primary that crashes in a loop lets another lead
   bool vouched_first = true;       // R22: a restarted member leads only after others have told what they have
   bool contains_all = true;        // R22: a copy that the register does not name has all that the others have
+  bool live_heir = true;           // a stopping primary hands over only to a replica that has answered since
 };
 
 }  // namespace dkv

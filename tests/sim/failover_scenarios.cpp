@@ -110,11 +110,79 @@ void power_failure(FailoverCluster& cluster) {
   wait_for_leader(cluster, kA);
 }
 
+void announce_stop(FailoverCluster& cluster, NodeId node) {
+  cluster.world().tell({node, Role::router, {}}, {node, Role::member, kShard}, Stopping{});
+}
+
+/// Ends each process once its member has stopped, or after 3 s, as a node does. Returns the last primary.
+NodeId end_when_stopped(FailoverCluster& cluster, std::vector<NodeId> nodes) {
+  const TimePoint deadline = cluster.world().now() + 3s;
+  NodeId primary;
+  while (!nodes.empty()) {
+    cluster.run_for(10ms);
+    primary = cluster.newest_of(kShard).primary;
+    const TimePoint now = cluster.world().now();
+    std::erase_if(nodes, [&](NodeId node) {
+      if (now < deadline && !cluster.member(node, kShard)->has_stopped(cluster.world().now_at(node)))
+        return false;
+      cluster.crash(node);
+      return true;
+    });
+  }
+  return primary;
+}
+
 void stop_as_planned(FailoverCluster& cluster, const std::vector<NodeId>& nodes) {
-  for (const NodeId node : nodes)
-    cluster.world().tell({node, Role::router, {}}, {node, Role::member, kShard}, Stopping{});
-  cluster.run_for(50ms);
-  for (const NodeId node : nodes) cluster.world().crash(node);
+  for (const NodeId node : nodes) announce_stop(cluster, node);
+  end_when_stopped(cluster, nodes);
+}
+
+/// Whichever member is stopped, another one serves by the time that its process ends.
+void rolling_restart(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.start_clients(4, 10, cluster.world().now() + 8s);
+  for (const NodeId node : {kA, kA, kB, kA, kB}) {
+    stop_as_planned(cluster, {node});
+    cluster.run_for(20ms);
+    if (cluster.leader(kShard) == NodeId{} || in_sync(cluster, node))
+      cluster.violated("the shard waits for a stopped node");
+    cluster.world().start(node);
+    cluster.run_until("it is in sync again", 5s, [&] { return in_sync(cluster, node); });
+  }
+  if (cluster.result().unknown_outcomes > 0)
+    cluster.violated("a planned stop left a write's outcome unknown");
+}
+
+/// The replica has died, but its lease still runs when the primary is stopped.
+void stop_beside_a_dead_replica(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kB);
+  announce_stop(cluster, kA);
+  cluster.run_for(500ms);
+  cluster.crash(kA);
+  cluster.world().start(kA);
+  wait_for_leader(cluster, kA, 8s);
+}
+
+/// The heir dies or is stopped at any moment of the hand-over. The registered primary can then restart alone.
+void heir_ends_during_a_stop(FailoverCluster& cluster) {
+  settle(cluster);
+  for (int step = 0; step < 40; ++step) {
+    const NodeId primary = cluster.newest_of(kShard).primary;
+    const NodeId heir = primary == kA ? kB : kA;
+    cluster.put(primary, "key-0", "step-" + std::to_string(step));
+    announce_stop(cluster, primary);
+    cluster.run_for(90ms + step * 2ms);
+    const bool dies = step % 2 == 0;
+    dies ? cluster.crash(heir) : announce_stop(cluster, heir);
+    const NodeId last = end_when_stopped(cluster, dies ? std::vector{primary} : std::vector{primary, heir});
+    cluster.world().start(last);
+    wait_for_leader(cluster, last, 8s);
+    const NodeId other = last == kA ? kB : kA;
+    cluster.world().start(other);
+    cluster.run_until("both are in sync", 5s, [&] { return in_sync(cluster, other); });
+    cluster.run_for(300ms);
+  }
 }
 
 /// A replica that is stopped is dropped before its lease would have run out. When both members are stopped at
@@ -468,6 +536,10 @@ const std::vector<Scenario>& scenarios() {
       {"deposed-primary-asks-again", deposed_primary_asks_again, 3},
       {"change-made-from-an-old-state", change_made_from_an_old_state},
       {"admitted-unknown-to-its-primary", admitted_unknown_to_its_primary},
+      {"rolling-restart", rolling_restart},
+      {"rolling-restart-of-three", rolling_restart, 3},
+      {"stop-beside-a-dead-replica", stop_beside_a_dead_replica},
+      {"heir-ends-during-a-stop", heir_ends_during_a_stop},
       {"hand-over-under-load", hand_over_under_load},
       {"hand-over-to-one-that-dies", hand_over_to_one_that_dies},
       {"hand-over-of-unknown-outcome", hand_over_of_unknown_outcome},

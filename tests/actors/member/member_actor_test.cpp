@@ -420,6 +420,19 @@ TEST_F(Following, ServesAtOnceWhenItsPrimaryHandsOver) {
   EXPECT_TRUE(member_.holds_lease(world_.now()));
 }
 
+TEST_F(Following, IsReadyOnlyWhileInSync) {
+  world_.tell(StatusQuery{1});
+  EXPECT_TRUE(world_.said<StatusReport>().status.ready);
+  ShardInfo dropped = shard();
+  dropped.in_sync.clear();
+  chosen(dropped, 101);
+  learn();
+  world_.tell(StatusQuery{2});
+  const MemberStatus status = world_.said<StatusReport>().status;
+  EXPECT_FALSE(status.ready);
+  EXPECT_EQ(status.state, "joining");
+}
+
 TEST_F(Following, TakesItsLeaseBackWhenItIsStopped) {
   hear_heartbeat();
   EXPECT_EQ(world_.said<peer::LeaseGrant>().sent_ns, 1U);
