@@ -38,10 +38,12 @@ struct KeeperFile::Found {
   bool whole = false;
   bool empty = false;
   std::uint64_t generation = 0;
+  std::uint64_t cluster = 0;
+  NodeId node;
   KeeperState state;
 };
 
-Result<KeeperFile::Found> KeeperFile::read(const File& file) const {
+Result<KeeperFile::Found> KeeperFile::read(const File& file) {
   Found found;
   found.empty = file.size() == 0;
   const auto bytes = file.read(0, kHeaderBytes + kMaxBodyBytes);
@@ -58,8 +60,8 @@ Result<KeeperFile::Found> KeeperFile::read(const File& file) const {
                      ", and this program knows 1 only; start the version that wrote them"};
   }
   found.generation = in.uint();
-  const std::uint64_t cluster = in.uint();
-  const std::uint64_t node = in.uint();
+  found.cluster = in.uint();
+  found.node = NodeId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
   found.state.incarnation = in.uint();
   found.state.since = in.uint();
   found.state.promised = read_ballot(in);
@@ -67,10 +69,20 @@ Result<KeeperFile::Found> KeeperFile::read(const File& file) const {
   found.state.topology = std::string(in.bytes(kMaxTopologyBytes));
   // Its checksum is right: whoever wrote this was not us.
   if (!in.done()) return Error{Errc::corrupt, "keeper: a file with a right checksum makes no sense"};
-  if (cluster != cluster_ || node != node_.value)
-    return Error{Errc::in_use, "keeper: its files belong to another node or cluster"};
   found.whole = true;
   return found;
+}
+
+std::optional<KeeperFile::Contents> KeeperFile::peek(Disk& disk) {
+  Found newest;
+  for (const char* name : kNames) {
+    const auto file = disk.open(name, false);
+    if (!file) continue;
+    auto found = read(**file);
+    if (found && found->whole && found->generation > newest.generation) newest = std::move(*found);
+  }
+  if (!newest.whole) return std::nullopt;
+  return Contents{newest.node, std::move(newest.state)};
 }
 
 Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
@@ -81,6 +93,8 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
     if (!file) return file.error();
     auto read_one = read(**file);
     if (!read_one) return read_one.error();
+    if (read_one->whole && (read_one->cluster != cluster_ || read_one->node != node_))
+      return Error{Errc::in_use, "keeper: its files belong to another node or cluster"};
     files_[i] = std::move(*file);
     found[i] = std::move(*read_one);
   }

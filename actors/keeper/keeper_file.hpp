@@ -15,6 +15,7 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "actors/runtime/disk.hpp"
@@ -51,10 +52,17 @@ class KeeperFile {
   /// A file was found damaged by open(), or cut short.
   bool was_repaired() const { return repaired_; }
 
+  struct Contents {
+    NodeId node;
+    KeeperState state;
+  };
+  /// The newest readable state in a folder, if any. Writes nothing.
+  static std::optional<Contents> peek(Disk& disk);
+
  private:
   struct Found;
 
-  Result<Found> read(const File& file) const;
+  static Result<Found> read(const File& file);
   Result<void> write(File& file, const std::string& bytes);
   std::string pack(const KeeperState& state) const;
 

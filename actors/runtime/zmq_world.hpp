@@ -46,6 +46,11 @@ struct ZmqWorldOptions {
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
   /// Takes each topology that the world is told of, on the main thread: it must not wait.
   std::function<void(const TopologyPtr&)> on_topology{};
+  /// Takes the topology with which another node opens a connection, if its layout differs from this node's.
+  /// Called on the main thread: it must not wait.
+  std::function<void(const TopologyPtr&)> on_introduction{};
+  /// A newer topology that this node's keeper has accepted, or null. Its nodes are reachable from the start.
+  TopologyPtr accepted{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

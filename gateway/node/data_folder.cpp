@@ -26,7 +26,9 @@ constexpr std::uint64_t kFormat = 2;
 constexpr std::string_view kShardPrefix = "shard-";
 constexpr const char* kLockFile = "lock";
 constexpr const char* kIdentityFile = "node.json";
-constexpr const char* kKeeperFolder = "keeper";
+constexpr std::string_view kRemovedPrefix = "removed-";
+/// In the root of every ext4 volume.
+constexpr const char* kLostAndFound = "lost+found";
 constexpr const char* kIncarnationFile = "incarnation";
 constexpr const char* kStartsFile = "starts";
 
@@ -44,10 +46,19 @@ Result<bool> is_somebody_elses(const std::string& path) {
        entry.increment(code)) {
     const std::string name = entry->path().filename().string();
     if (name == kIdentityFile) return false;
-    foreign = foreign || (name != kLockFile && name != new_name(kIdentityFile));
+    foreign = foreign || (name != kLockFile && name != kLostAndFound && name != new_name(kIdentityFile));
   }
   if (code) return system_error(code.value(), "cannot list folder", path);
   return foreign;
+}
+
+/// Checks the folder, or its nearest ancestor that exists.
+Result<void> check_writable(const std::string& path, const char* what) {
+  std::error_code code;
+  auto folder = std::filesystem::absolute(path, code);
+  while (folder.has_relative_path() && !std::filesystem::exists(folder, code)) folder = folder.parent_path();
+  if (::eaccess((folder / ".").c_str(), W_OK) != 0) return system_error(errno, what, path);
+  return {};
 }
 
 /// Makes a folder whose name is durable, unless it is there; likewise those above it.
@@ -149,10 +160,11 @@ DataFolder::~DataFolder() {
   if (lock_ >= 0) ::close(lock_);
 }
 
-Result<DataFolder> DataFolder::take(const std::string& wanted_path, const std::string& node,
-                                    std::uint64_t cluster_id) {
+Result<void> DataFolder::check(const std::string& wanted_path, const std::string& node,
+                               std::optional<std::uint64_t> cluster_id) {
   const std::string path = without_trailing_slashes(wanted_path);
-  if (auto made = make_folder(path); !made) return made.error();
+  if (std::error_code code; !std::filesystem::is_directory(path, code))
+    return check_writable(path, "cannot create folder");
   const auto foreign = is_somebody_elses(path);
   if (!foreign) return foreign.error();
   if (*foreign) {
@@ -160,6 +172,17 @@ Result<DataFolder> DataFolder::take(const std::string& wanted_path, const std::s
                                    " holds other files and no node.json: it is not a data folder; give "
                                    "an empty or new folder"};
   }
+  const auto identity = read_small_file(path + "/" + kIdentityFile);
+  if (!identity) return identity.error();
+  if (!*identity) return check_writable(path, "cannot write to folder");
+  return DataFolder(path, -1).check_identity(**identity, node, cluster_id);
+}
+
+Result<DataFolder> DataFolder::take(const std::string& wanted_path, const std::string& node,
+                                    std::uint64_t cluster_id) {
+  const std::string path = without_trailing_slashes(wanted_path);
+  if (auto usable = check(path, node, cluster_id); !usable) return usable.error();
+  if (auto made = make_folder(path); !made) return made.error();
   const auto locked = lock(path, false);
   if (!locked) return locked.error();
   DataFolder folder(path, *locked);
@@ -216,7 +239,7 @@ Result<DataFolder> DataFolder::inspect(const std::string& wanted_path) {
 }
 
 Result<void> DataFolder::check_identity(const std::string& text, const std::string& node,
-                                        std::uint64_t cluster_id) {
+                                        std::optional<std::uint64_t> cluster_id) {
   const std::string file = path_ + "/" + kIdentityFile;
   const auto json = parse_identity(text, file);
   if (!json) return json.error();
@@ -225,11 +248,11 @@ Result<void> DataFolder::check_identity(const std::string& text, const std::stri
     return Error{Errc::in_use, "the data folder " + path_ + " belongs to node '" + text_of("node") +
                                    "', not to '" + node + "'; nothing was changed"};
   }
-  if (text_of("cluster") != to_hex(cluster_id)) {
+  if (cluster_id && text_of("cluster") != to_hex(*cluster_id)) {
     return Error{
         Errc::in_use,
         "the data folder " + path_ + " belongs to another cluster (" + text_of("cluster") +
-            ", the topology file describes " + to_hex(cluster_id) +
+            ", the given topology describes " + to_hex(*cluster_id) +
             "); its name, node names, shards and keepers must be those that the folder was made with: use "
             "that file, or another folder; nothing was changed"};
   }
@@ -266,7 +289,7 @@ Result<std::string> DataFolder::set_aside(const std::string& shard_name) const {
 /// Another name first: half of a shard's folder would be a damaged one.
 Result<void> DataFolder::remove_shard(const std::string& shard_name) const {
   const std::string from = shard_paths(shard_name).log;
-  const std::string to = path_ + "/removed-" + shard_name;
+  const std::string to = path_ + "/" + std::string(kRemovedPrefix) + shard_name;
   std::error_code code;
   std::filesystem::remove_all(to, code);
   std::filesystem::rename(from, to, code);
@@ -275,6 +298,36 @@ Result<void> DataFolder::remove_shard(const std::string& shard_name) const {
   std::filesystem::remove_all(to, code);
   if (code) return system_error(code.value(), "cannot remove", to);
   return {};
+}
+
+void DataFolder::finish_removals() const {
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(path_, code), end; !code && entry != end;
+       entry.increment(code)) {
+    if (entry->path().filename().string().starts_with(kRemovedPrefix))
+      std::filesystem::remove_all(entry->path(), code);
+  }
+}
+
+Result<std::string> DataFolder::set_all_aside() const {
+  auto names = shard_names();
+  if (!names) return names.error();
+  for (std::string& name : *names) name.insert(0, kShardPrefix);
+  // The keeper's state goes last: after a crash it shows that the rest must go too.
+  names->emplace_back(kTopologyFile);
+  names->emplace_back(kKeeperFolder);
+  std::error_code code;
+  const std::filesystem::path from = path_;
+  std::filesystem::path to;
+  for (int number = 1; to.empty() || std::filesystem::exists(to, code); ++number)
+    to = from / ("split-" + std::to_string(number));
+  if (auto made = make_folder(to); !made) return made.error();
+  for (const std::string& name : *names) {
+    std::filesystem::rename(from / name, to / name, code);
+    if (code && code.value() != ENOENT) return system_error(code.value(), "cannot rename", from / name);
+    if (auto synced = sync_folder(path_); !synced) return synced.error();
+  }
+  return to.string();
 }
 
 Result<std::string> DataFolder::keeper_folder() const {

@@ -8,11 +8,13 @@
 //                environment
 //   topology     the cluster's newest, once a command has changed its layout
 //   damaged-NAME-1  what was left of such a folder when a part of it was missing
+//   split-1      the data of a second cluster that this node bootstrapped by mistake
 // LMDB and the log both break when two processes open them, and would serve anything that a wrong folder
 // holds: so both are checked before anything is opened, and a refusal changes nothing.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +24,12 @@ namespace dkv {
 
 class DataFolder {
  public:
+  static constexpr const char* kKeeperFolder = "keeper";
+  static constexpr const char* kTopologyFile = "topology";
+
+  /// The errors of take() that can be found without changing or locking anything.
+  static Result<void> check(const std::string& path, const std::string& node,
+                            std::optional<std::uint64_t> cluster_id);
   /// Makes the folder if it is missing, locks it, and makes or checks its identity. Errors: in_use (another
   /// process has it, or it belongs to another node or cluster, or to somebody else altogether),
   /// wrong_version, io_error, disk_full (it cannot be written to).
@@ -59,6 +67,10 @@ class DataFolder {
   Result<std::string> set_aside(const std::string& shard_name) const;
   /// Of a copy that this node has no more.
   Result<void> remove_shard(const std::string& shard_name) const;
+  /// Deletes what an interrupted remove_shard() has left.
+  void finish_removals() const;
+  /// Moves the shards, the topology and the keeper's state into a new subfolder, and returns its path.
+  Result<std::string> set_all_aside() const;
   /// The keeper's; made durably if missing.
   Result<std::string> keeper_folder() const;
   /// The same, made or not.
@@ -72,7 +84,8 @@ class DataFolder {
   DataFolder(std::string path, int lock) : path_(std::move(path)), lock_(lock) {}
 
   Result<void> claim(const std::string& node, std::uint64_t cluster_id);
-  Result<void> check_identity(const std::string& text, const std::string& node, std::uint64_t cluster_id);
+  Result<void> check_identity(const std::string& text, const std::string& node,
+                              std::optional<std::uint64_t> cluster_id);
   Result<void> write_pid() const;
   Result<void> write_identity(const std::string& node, std::uint64_t cluster_id);
   void count_start();

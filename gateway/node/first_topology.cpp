@@ -1,142 +1,103 @@
 #include "gateway/node/first_topology.hpp"
 
-#include <chrono>
-#include <thread>
-
-#include "gateway/client/client.hpp"
 #include "gateway/node/data_folder.hpp"
-#include "gateway/node/layout.hpp"
-#include "topology/inner.hpp"
+#include "gateway/node/discovery.hpp"
+#include "gateway/node/saved_state.hpp"
 #include "topology/toml.hpp"
 
 namespace dkv {
 
 namespace {
 
-using namespace std::chrono_literals;
-
-/// What one node answers at once, and how long all of it may take.
-constexpr std::chrono::milliseconds kAnswersWithin = 5s;
-constexpr std::chrono::seconds kJoinsWithin{30};
-/// Of nodes that may all be starting now.
-constexpr std::chrono::milliseconds kOthersAnswerWithin = 1s;
-constexpr std::chrono::milliseconds kPause = 200ms;
-constexpr const char* kCluster = "the cluster";
-
-std::string names_of(const std::vector<NodeInfo>& nodes) {
-  std::string names;
-  for (const NodeInfo& node : nodes) names += (names.empty() ? "" : ", ") + node.name;
-  return names;
+Result<TopologyPtr> from_file(const TopologySources& sources) {
+  if (sources.file.empty())
+    return Error{Errc::bad_request, "give --topology FILE, or --join HOST:PORT of a node"};
+  auto file = load_topology(sources.file);
+  if (!file) return file.error();
+  return std::make_shared<const Topology>(std::move(*file));
 }
 
-Result<Topology> ask(Client& client, const std::string& endpoint) {
-  auto whole = client.whole_topology_of(endpoint);
-  if (whole || whole.error().code != Errc::bad_request) return whole;
-  const auto told = client.topology_of(endpoint);  // an older release, which has no more to tell
-  if (!told) return told.error();
-  return **told;
-}
-
-/// An older release knows no changes of the cluster.
-bool is_old(Client& client, const std::string& endpoint) {
-  const auto known = client.whole_topology_of(endpoint);
-  return !known && known.error().code == Errc::bad_request;
-}
-
-/// The newest that any of them knows.
-Result<Topology> ask(Client& client, const std::vector<std::string>& endpoints) {
-  std::uint64_t version = 0;
-  const std::string* newest = nullptr;
-  Error why{Errc::unavailable, "no node was named"};
-  const auto statuses = client.status(endpoints);
-  for (std::size_t i = 0; i < endpoints.size(); ++i) {
-    if (!statuses[i]) {
-      why = statuses[i].error();
-    } else if (newest == nullptr || statuses[i]->topology_version > version) {
-      newest = &endpoints[i];
-      version = statuses[i]->topology_version;
-    }
+/// For a folder that knows no changed cluster, or none at all in the case of --join.
+Result<TopologyPtr> from_options(const TopologySources& sources, const SavedState& saved) {
+  if (!sources.join.empty()) {
+    // A used folder never adds its node: that node was removed, or belongs to another cluster.
+    if (sources.host.empty() || DataFolder::is_taken(sources.data))
+      return join_cluster(sources.join, sources.node, {});
+    const auto addresses = node_addresses(sources.host, sources.clients);
+    if (!addresses) return addresses.error();
+    return join_cluster(sources.join, sources.node, *addresses);
   }
-  if (newest == nullptr) return why;
-  return ask(client, *newest);
+  auto file = from_file(sources);
+  if (!file) return file;
+  if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
+  // A single node needs nobody's consent to bootstrap a cluster.
+  if (saved.accepted || (*file)->nodes.size() > 1) return file;
+  const TopologyPtr grown = listen_for_cluster(*file);
+  if (!grown) return file;
+  sources.say("the cluster has grown since " + sources.file + " was written; rejoining it");
+  return grown;
 }
 
-/// Asks the cluster, and has it take this node in if it is new and says where it is.
-Result<Topology> join(const TopologySources& sources) {
-  Result<std::vector<std::string>> addresses = std::vector<std::string>();
-  if (!sources.host.empty()) addresses = node_addresses(sources.host, sources.clients);
-  if (!addresses) return addresses.error();
-  Client client({.seeds = sources.join, .deadline = kAnswersWithin});
-  const auto until = std::chrono::steady_clock::now() + kJoinsWithin;
-  while (true) {
-    auto topology = ask(client, sources.join);
-    // Whose folder is no new one has been removed, and does not add itself again.
-    if (topology && (topology->find_node(sources.node) != nullptr || DataFolder::is_taken(sources.data)))
-      return topology;
-    Error why = topology ? Error{Errc::bad_request, "the cluster has no node \"" + sources.node +
-                                                        "\"; it has " + names_of(topology->nodes) +
-                                                        ". To add it, say where it "
-                                                        "can be reached: --host ADDRESS"}
-                         : topology.error();
-    if (topology && addresses->empty()) return why;
-    if (topology) {
-      const auto added = client.control(sources.join.front(),
-                                        {rpc::ControlAction::add_node, "", sources.node, *addresses, 0});
-      if (added) continue;
-      why = added.error();
-      if (why.code == Errc::bad_request) {
-        if (is_old(client, sources.join.front()))
-          why.message =
-              sources.join.front() + " is of an older release, which adds no nodes: upgrade it first";
-        return why;
-      }
-    }
-    if (std::chrono::steady_clock::now() >= until) return why;
-    std::this_thread::sleep_for(kPause);
+/// The topology to restart from if no other node answers. Null: the options decide.
+TopologyPtr restart_point(const TopologySources& sources, const SavedState& saved) {
+  if (saved.chosen || !saved.accepted) return saved.chosen;
+  if (!sources.join.empty()) return saved.accepted;
+  if (!saved.accepted->is_changed()) return nullptr;
+  // The file is the safer start, since `accepted` may never be chosen.
+  const auto file = from_file(sources);
+  return file && (*file)->id == saved.accepted->id && (*file)->find_node(sources.node) != nullptr
+             ? *file
+             : saved.accepted;
+}
+
+/// If the file describes another cluster, returns the file's topology.
+Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologySources& sources,
+                                       const SavedState& saved) {
+  TopologyPtr told;
+  if (!sources.join.empty()) {
+    const auto asked = ask_for_topology(sources.join, known->id);
+    if (asked) told = *asked;
+    if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
+  } else if (const auto file = from_file(sources)) {
+    if ((*file)->id != known->id) return *file;
+    sources.say("commands have changed the cluster's layout since " + sources.file +
+                ": that no longer counts");
   }
+  if (!told) told = ask_other_nodes(*known, sources.node);
+  if (!told) return known;
+  if (has_split_from(saved, *told)) return told;
+  // A node that was wiped may be running a second cluster from the original file. It will be called back.
+  if (told->id == known->id && told->layout == 0 && known->layout != 0) return known;
+  if (is_foreign(*told, *known))
+    return Error{Errc::in_use,
+                 "the data folder " + sources.data +
+                     " belongs to another cluster than the nodes of --join; nothing was changed"};
+  return told->version >= known->version ? told : known;
 }
 
 }  // namespace
 
-Topology caught_up(const Topology& known, const std::string& node) {
-  std::vector<std::string> others;
-  for (const NodeInfo& one : known.nodes) {
-    if (one.name != node) others.push_back(inner_addresses(one).rpc);
+Result<FirstTopology> first_topology(const TopologySources& sources) {
+  const auto saved = read_saved_state(sources.data);
+  if (!saved) return saved.error();
+  Result<TopologyPtr> found = sources.discovered;
+  if (!sources.discovered) {
+    const TopologyPtr known = restart_point(sources, *saved);
+    found = known ? brought_up_to_date(known, sources, *saved) : from_options(sources, *saved);
   }
-  if (others.empty()) return known;
-  Client client({.seeds = others, .deadline = kOthersAnswerWithin});
-  auto told = ask(client, others);
-  return told && told->id == known.id && told->version > known.version ? std::move(*told) : known;
-}
-
-Result<Topology> first_topology(const TopologySources& sources) {
-  auto remembered = remembered_topology(sources.data);
-  if (!remembered) return remembered.error();
-  Result<Topology> found = Error{Errc::bad_request, "give --topology FILE, or --join HOST:PORT of a node"};
-  std::string source = sources.file;
-  if (!sources.join.empty()) {
-    found = join(sources);
-    source = kCluster;
-    if (!found && found.error().code == Errc::bad_request) return found;
-    if (!found && *remembered)
-      sources.say(found.error().message + ": going on with what the data folder knows");
-  } else if (!sources.file.empty()) {
-    found = load_topology(sources.file);
-  }
-  if (*remembered &&
-      (!found || (found->id == (*remembered)->id && found->version <= (*remembered)->version))) {
-    if (found && sources.join.empty())
-      sources.say("commands have changed the cluster's layout since " + sources.file +
-                  ": that no longer counts");
-    found = caught_up(**remembered, sources.node);
-    source = kCluster;
-  }
-  if (!found || found->find_node(sources.node) != nullptr) return found;
-  const std::string way = source == kCluster && DataFolder::is_taken(sources.data)
-                              ? ". To add it again, start it with an empty data folder"
-                              : "";
-  return Error{Errc::bad_request,
-               source + " has no node '" + sources.node + "'; it has " + names_of(found->nodes) + way};
+  if (!found) return found.error();
+  FirstTopology first{*found};
+  const Topology& topology = *first.topology;
+  if (auto ours = DataFolder::check(sources.data, sources.node, topology.id); !ours) return ours.error();
+  const NodeInfo* self = topology.find_node(sources.node);
+  const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
+  // A folder that never took part has only guessed its id from the file.
+  first.starts_empty = has_split_from(*saved, topology) || (has_other_id && !saved->accepted);
+  first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
+  if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
+      saved->accepted->version > topology.version)
+    first.accepted = saved->accepted;
+  return first;
 }
 
 }  // namespace dkv

@@ -19,14 +19,18 @@ struct TopologySources {
   std::string host;               // of this node, if it is to be added; may be empty
   std::string clients;            // where clients reach it, if that is another host
   std::function<void(const std::string&)> say;
+  TopologyPtr discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
 };
 
-/// Has the node `sources.node`. Errors: bad_request, unavailable (nobody answers), corrupt, and those of the
-/// file.
-Result<Topology> first_topology(const TopologySources& sources);
+struct FirstTopology {
+  TopologyPtr topology;
+  TopologyPtr accepted{};     // see ZmqWorldOptions
+  bool is_removed = false;    // the cluster has removed the node that owns the data folder
+  bool starts_empty = false;  // the folder's contents are not this cluster's and must be set aside
+};
 
-/// For a node that has been away: what the others say, where that is newer than what it knows. Asks them all
-/// at once, for a second or two at most.
-Topology caught_up(const Topology& known, const std::string& node);
+/// Writes nothing to disk. Errors: bad_request, unavailable (nobody answers), in_use (an address, or the
+/// folder belongs to another cluster), corrupt, and those of the file.
+Result<FirstTopology> first_topology(const TopologySources& sources);
 
 }  // namespace dkv

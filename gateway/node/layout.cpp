@@ -2,33 +2,19 @@
 
 #include <algorithm>
 
-#include "gateway/node/small_file.hpp"
-#include "topology/codec.hpp"
+#include "gateway/node/saved_state.hpp"
 
 namespace dkv {
 
 namespace {
 
-constexpr const char* kFile = "/topology";
 /// By then a shard's primary has heard that it is not to wait for this copy any more.
 constexpr Duration kEndsAfter = 3s;
 
 }  // namespace
 
-Result<std::optional<Topology>> remembered_topology(const std::string& data) {
-  const auto bytes = read_small_file(data + kFile);
-  if (!bytes) return bytes.error();
-  if (!*bytes) return std::optional<Topology>();
-  auto topology = decode_topology(**bytes);
-  if (!topology) {
-    return Error{Errc::corrupt, data + kFile + " cannot be understood (" + topology.error().message +
-                                    "): remove it, and start this node with --join"};
-  }
-  return std::optional(std::move(*topology));
-}
-
-Layout::Layout(std::string data, NodeId self, const Topology& begins_with, Actions actions)
-    : data_(std::move(data)), self_(self), actions_(std::move(actions)) {
+Layout::Layout(const DataFolder& data, NodeId self, const Topology& begins_with, Actions actions)
+    : data_(data), self_(self), actions_(std::move(actions)) {
   for (const ShardInfo& shard : begins_with.shards) {
     if (is_member(shard, self_)) copies_.emplace(shard.id, Copy{shard.name});
   }
@@ -39,25 +25,54 @@ void Layout::learn(const TopologyPtr& topology) {
   newest_ = topology;
 }
 
-bool Layout::follow(TimePoint now) {
-  TopologyPtr newest;
-  {
-    const std::lock_guard lock(mutex_);
-    newest = newest_;
+TopologyPtr Layout::newest() {
+  const std::lock_guard lock(mutex_);
+  return newest_;
+}
+
+bool Layout::save(const Topology& topology) {
+  if (!topology.is_changed() || topology.version == remembered_) return true;
+  if (auto written = save_topology(data_.path(), topology); !written) {
+    actions_.warn("the topology was not written down: " + written.error().message);
+    return false;
   }
-  if (newest == nullptr || !newest->is_changed()) return true;
-  const bool is_removed = newest->find_node(self_) == nullptr;
-  if (newest->version != remembered_) {
-    if (auto written = write_small_file(data_ + kFile, encode(*newest)); !written) {
-      actions_.warn("the topology was not written down: " + written.error().message);
-      return !is_removed;  // no copy begins that the next process would not know of
-    }
-    remembered_ = newest->version;
-  }
-  if (is_removed) return false;
-  start_copies(*newest);
-  end_copies(*newest, now);
+  remembered_ = topology.version;
   return true;
+}
+
+bool Layout::follow(TimePoint now) {
+  const TopologyPtr topology = newest();
+  if (topology == nullptr || !topology->is_changed()) return true;
+  const bool is_saved = save(*topology);
+  if (topology->find_node(self_) == nullptr) return false;
+  // Also on a full disk, where this makes room.
+  end_copies(*topology, now);
+  if (may_have_unused_folders_) delete_unused_folders(*topology);
+  if (is_saved) start_copies(*topology);  // no copy begins that the next process would not know of
+  return true;
+}
+
+/// Those of copies that were removed while the node was down, or could not be deleted before.
+void Layout::delete_unused_folders(const Topology& topology) {
+  data_.finish_removals();
+  const auto names = data_.shard_names();
+  if (!names) return actions_.warn(names.error().message);
+  may_have_unused_folders_ = false;
+  for (const std::string& name : *names) {
+    const ShardInfo* shard = topology.find_shard(name);
+    const bool is_placed_here =
+        shard != nullptr && is_member(*shard, self_) && shard->store != StoreKind::memory;
+    if (is_placed_here || runs_copy_named(name)) continue;
+    if (auto removed = data_.remove_shard(name); !removed) {
+      actions_.warn(removed.error().message);
+      may_have_unused_folders_ = true;
+    }
+  }
+}
+
+bool Layout::runs_copy_named(const std::string& shard) const {
+  return std::any_of(copies_.begin(), copies_.end(),
+                     [&](const auto& one) { return one.second.shard == shard; });
 }
 
 /// One that cannot be started, for lack of room say, is tried again the next time.
@@ -65,9 +80,7 @@ void Layout::start_copies(const Topology& topology) {
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, self_) || copies_.contains(shard.id)) continue;
     // Of a shard that was removed, whose folder this one is to have.
-    const bool is_taken = std::any_of(copies_.begin(), copies_.end(),
-                                      [&](const auto& one) { return one.second.shard == shard.name; });
-    if (is_taken) continue;
+    if (runs_copy_named(shard.name)) continue;
     if (auto started = actions_.start(shard); !started) {
       actions_.warn("cannot start a copy of shard " + shard.name + ": " + started.error().message);
     } else {
@@ -91,6 +104,8 @@ void Layout::end_copies(const Topology& topology, TimePoint now) {
       continue;
     }
     actions_.end(at->first, at->second.shard);
+    // At once, because a new shard of the same name may be waiting for the folder. A failure is retried.
+    if (!data_.remove_shard(at->second.shard)) may_have_unused_folders_ = true;
     at = copies_.erase(at);
   }
 }

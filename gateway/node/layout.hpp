@@ -6,18 +6,14 @@
 #include <functional>
 #include <map>
 #include <mutex>
-#include <optional>
 #include <string>
 
 #include "actors/runtime/time.hpp"
+#include "gateway/node/data_folder.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
-
-/// What a data folder remembers of its cluster; nothing as long as no command has changed the layout. Errors:
-/// corrupt, io_error.
-Result<std::optional<Topology>> remembered_topology(const std::string& data);
 
 class Layout {
  public:
@@ -28,23 +24,30 @@ class Layout {
   };
 
   /// `begins_with`: whose copies run already.
-  Layout(std::string data, NodeId self, const Topology& begins_with, Actions actions);
+  Layout(const DataFolder& data, NodeId self, const Topology& begins_with, Actions actions);
 
   /// From any thread, without waiting.
   void learn(const TopologyPtr& topology);
+  /// From any thread. Null until the node has read the register.
+  TopologyPtr newest();
+  /// Saves the topology if commands have changed it. False if that fails.
+  bool save(const Topology& topology);
   /// Every second or so: waits for disks. False: the cluster has removed this node.
   bool follow(TimePoint now);
 
  private:
   void start_copies(const Topology& topology);
   void end_copies(const Topology& topology, TimePoint now);
+  bool runs_copy_named(const std::string& shard) const;
+  void delete_unused_folders(const Topology& topology);
 
-  std::string data_;
+  const DataFolder& data_;
   NodeId self_;
   Actions actions_;
   std::mutex mutex_;
   TopologyPtr newest_;  // under the mutex
   std::uint64_t remembered_ = 0;
+  bool may_have_unused_folders_ = true;
   struct Copy {
     std::string shard;
     TimePoint ends_at = kNever;

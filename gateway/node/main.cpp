@@ -7,6 +7,7 @@
 #include <cstring>
 #include <malloc.h>
 #include <memory>
+#include <optional>
 #include <pthread.h>
 #include <signal.h>
 #include <spdlog/sinks/stdout_sinks.h>
@@ -14,10 +15,13 @@
 #include <string>
 #include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "gateway/node/data_folder.hpp"
 #include "gateway/node/first_topology.hpp"
 #include "gateway/node/machine_memory.hpp"
 #include "gateway/node/node.hpp"
+#include "gateway/node/saved_state.hpp"
 #include "gateway/node/unreadable_page.hpp"
 #include "gateway/standard_streams.hpp"
 #include "messages/limits.hpp"
@@ -33,6 +37,8 @@ constexpr int kNotOurs = 3;  // a port or data folder in use, of another node, n
 
 /// How often a node looks whether it still has something to serve.
 constexpr timespec kHealthInterval{1, 0};
+/// Other threads send this to end that interval early.
+constexpr int kWakeSignal = SIGURG;
 
 struct Options {
   std::string topology;
@@ -54,7 +60,7 @@ constexpr std::uint64_t kMiB = 1 << 20;
 sigset_t block_signals() {
   sigset_t taken;
   sigemptyset(&taken);
-  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}) sigaddset(&taken, number);
+  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kWakeSignal}) sigaddset(&taken, number);
   pthread_sigmask(SIG_BLOCK, &taken, nullptr);
   signal(SIGPIPE, SIG_IGN);
   end_on_unreadable_page(kInternalFailure);
@@ -104,21 +110,29 @@ int exit_code(const Node::Failure& failure) {
   return failure.error.code == Errc::bad_request ? kUsage : kInternalFailure;
 }
 
-/// Until a signal to stop, or until nothing is left to serve.
-int wait_for_end(Node& node, const sigset_t& taken) {
+int end_as_removed() {
+  log_line(LogLevel::info,
+           "the cluster has removed this node; ending. To add it again, start it with an empty data folder, "
+           "--join and --host");
+  return kClean;
+}
+
+/// Until a signal to stop, or until nothing is left to serve. No exit code: the node must restart.
+std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
   for (;;) {
     const int number = sigtimedwait(&taken, nullptr, &kHealthInterval);
-    if (number > 0) {
+    if (number > 0 && number != kWakeSignal) {
       const std::string name = std::string("SIG") + sigabbrev_np(number);
       if (number == SIGTERM || number == SIGINT) {
         log_line(LogLevel::info, "stopping on " + name);
+        node.drain();
         return kClean;
       }
       log_line(LogLevel::info,
                name + " changes nothing: options and the topology file are read at the start only");
       continue;
     }
-    if (errno != EAGAIN) continue;
+    if (number < 0 && errno != EAGAIN) continue;
     switch (node.tend()) {
       case Node::State::serves:
         break;
@@ -126,10 +140,39 @@ int wait_for_end(Node& node, const sigset_t& taken) {
         log_line(LogLevel::error, "every copy on this node has failed, see above; ending");
         return kInternalFailure;
       case Node::State::removed:
-        log_line(LogLevel::info, "the cluster has removed this node; ending");
-        return kClean;
+        return end_as_removed();
+      case Node::State::outdated:
+        log_line(LogLevel::warning,
+                 "the cluster has changed without this node; restarting with its topology");
+        return std::nullopt;
     }
   }
+}
+
+/// The search can take 30 s. It writes nothing, so a stop signal ends the process at once.
+Result<FirstTopology> find_topology(const Options& options, TopologyPtr discovered) {
+  sigset_t stops;
+  sigemptyset(&stops);
+  for (const int number : {SIGTERM, SIGINT}) {
+    sigaddset(&stops, number);
+    signal(number, [](int) { _exit(kClean); });
+  }
+  pthread_sigmask(SIG_UNBLOCK, &stops, nullptr);
+  auto first = first_topology({.node = options.node,
+                               .data = options.data,
+                               .file = options.topology,
+                               .join = options.join,
+                               .host = options.host,
+                               .clients = options.clients,
+                               .say = [](const std::string& text) { log_line(LogLevel::info, text); },
+                               .discovered = std::move(discovered)});
+  pthread_sigmask(SIG_BLOCK, &stops, nullptr);
+  return first;
+}
+
+int fail(const Error& error, int code) {
+  log_line(LogLevel::error, error.message);
+  return code;
 }
 
 int run(const Options& options) {
@@ -137,30 +180,32 @@ int run(const Options& options) {
   const sigset_t taken = block_signals();
   raise_descriptor_limit();
   set_up_logging(options.log_level);
-  auto topology = first_topology({.node = options.node,
-                                  .data = options.data,
-                                  .file = options.topology,
-                                  .join = options.join,
-                                  .host = options.host,
-                                  .clients = options.clients,
-                                  .say = [](const std::string& text) { log_line(LogLevel::info, text); }});
-  if (!topology) {
-    log_line(LogLevel::error, topology.error().message);
-    return kUsage;
+  // Before --join can add the node to a cluster.
+  if (auto usable = DataFolder::check(options.data, options.node, std::nullopt); !usable)
+    return fail(usable.error(), kNotOurs);
+  TopologyPtr discovered;
+  std::optional<int> code;
+  while (!code) {
+    const auto first = find_topology(options, discovered);
+    if (!first) return fail(first.error(), first.error().code == Errc::in_use ? kNotOurs : kUsage);
+    if (first->is_removed) {
+      // The next start then knows it without asking.
+      if (const auto locked = DataFolder::inspect(options.data))
+        (void)save_topology(options.data, *first->topology);
+      return end_as_removed();
+    }
+    Node::Failure failure;
+    const auto node = Node::start({first->topology, options.node, options.data, options.limits,
+                                   options.forwards, options.allowed_origins, log_line,
+                                   [] { kill(getpid(), kWakeSignal); }, first->accepted, first->starts_empty},
+                                  failure);
+    if (node == nullptr) return fail(failure.error, exit_code(failure));
+    log_line(LogLevel::info, "ready: " + node->description());
+    code = wait_for_end(*node, taken);
+    discovered = node->discovered();
   }
-  Node::Failure failure;
-  auto node = Node::start({std::make_shared<const Topology>(std::move(*topology)), options.node, options.data,
-                           options.limits, options.forwards, options.allowed_origins, log_line},
-                          failure);
-  if (node == nullptr) {
-    log_line(LogLevel::error, failure.error.message);
-    return exit_code(failure);
-  }
-  log_line(LogLevel::info, "ready: " + node->description());
-  const int code = wait_for_end(*node, taken);
-  node.reset();
   log_line(LogLevel::info, "stopped");
-  return code;
+  return *code;
 }
 
 template <class Bytes>

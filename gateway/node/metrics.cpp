@@ -154,6 +154,22 @@ void add_members(const NodeStatus& status, Page& page) {
          [](const auto& one) { return one.primary ? 0U : one.lag_events; });
 }
 
+/// Only a shard's primary reports these.
+void add_replication(const NodeStatus& status, Page& page) {
+  const auto family = [&](const char* name, const char* help, const auto& counts) {
+    page.family(name, "gauge", help);
+    for (const MemberStatus& member : status.members) {
+      const auto count = std::count_if(member.replicas.begin(), member.replicas.end(), counts);
+      if (member.primary) page.sample(shard_label(member.shard_name), static_cast<std::uint64_t>(count));
+    }
+  };
+  family("distrikv_replicas", "At the primary: replicas of the shard.",
+         [](const ReplicaStatus&) { return true; });
+  family("distrikv_replicas_in_sync",
+         "At the primary: replicas that could take over. 0: writes reach one disk only.",
+         [](const ReplicaStatus& one) { return one.in_sync; });
+}
+
 void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   const auto one = [&](const char* name, const char* type, const char* help, auto value) {
     page.family(name, type, help);
@@ -164,6 +180,11 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   one("distrikv_ready", "gauge", "1: every copy of this node serves.", std::uint64_t{status.ready});
   one("distrikv_isolated", "gauge", "1: this node reaches no majority of the keepers.",
       std::uint64_t{status.isolated});
+  const auto reached = std::count_if(status.keepers.begin(), status.keepers.end(),
+                                     [](const KeeperStatus& keeper) { return keeper.reached; });
+  one("distrikv_keepers", "gauge", "Keepers of the cluster.", std::uint64_t{status.keepers.size()});
+  one("distrikv_keepers_reached", "gauge", "Keepers that answer this node. Failover needs a majority.",
+      static_cast<std::uint64_t>(reached));
   one("distrikv_topology_version", "gauge", "The newest topology that this node knows.",
       status.topology_version);
   one("distrikv_http_connections", "gauge", "Open HTTP connections.", levels.http_connections);
@@ -213,6 +234,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   Page page;
   add_node(status, levels, page);
   add_members(status, page);
+  add_replication(status, page);
   add_measures(measures, page);
   add_folders(levels, page);
   add_requests(measures, page);

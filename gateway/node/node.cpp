@@ -1,8 +1,11 @@
 #include "gateway/node/node.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
+#include <mutex>
 #include <optional>
+#include <thread>
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/posix_disk.hpp"
@@ -13,10 +16,11 @@
 #include "gateway/node/client_pool.hpp"
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/data_folder.hpp"
-#include "gateway/node/first_topology.hpp"
+#include "gateway/node/discovery.hpp"
 #include "gateway/node/forwarder.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/metrics.hpp"
+#include "gateway/node/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
@@ -28,18 +32,21 @@ namespace {
 /// For the status that has_failed() asks for; a node that is busy for so long has not failed.
 constexpr std::chrono::milliseconds kStatusTimeout{1'000};
 constexpr std::chrono::seconds kAsksOthersAfter{10};
+constexpr std::chrono::seconds kFirstAsksOthersAfter{3};
+/// Enough to hand a shard over and, if the new primary dies, to take it back.
+constexpr std::chrono::seconds kDrainTimeout{3};
+constexpr std::chrono::milliseconds kDrainStep{10};
+/// After a hand-over the node redirects for this long, so that busy clients have left before it closes.
+constexpr std::chrono::milliseconds kRedirectTime{300};
 
 /// Clients that requests for other nodes' keys share.
 constexpr std::size_t kMostClients = 16;
 
-/// This node first, then all others.
-ClientOptions client_options(const Topology& topology, const NodeInfo& self) {
+/// The only seed is this node: another cluster may be running at the address of any other.
+ClientOptions client_options(const NodeInfo& self) {
   ClientOptions options;
   options.is_among_nodes = true;
   options.seeds.push_back(inner_addresses(self).rpc);
-  for (const NodeInfo& node : topology.nodes) {
-    if (node.id != self.id) options.seeds.push_back(inner_addresses(node).rpc);
-  }
   return options;
 }
 
@@ -47,14 +54,18 @@ ClientOptions client_options(const Topology& topology, const NodeInfo& self) {
 class NodeBackend final : public Backend {
  public:
   using Metrics = std::function<std::string()>;
-  NodeBackend(ZmqWorld& world, const ClientOptions& options, Metrics metrics,
+  using AmendStatus = std::function<void(NodeStatus&)>;
+  NodeBackend(ZmqWorld& world, const ClientOptions& options, Metrics metrics, AmendStatus amend_status,
               Forwarder::TakeReplies take_replies)
       : world_(world),
         metrics_(std::move(metrics)),
+        amend_status_(std::move(amend_status)),
         clients_(options, kMostClients, kMaxReplyValueBytes),
         forwarder_(options, std::move(take_replies)) {}
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) override {
-    return world_.call(std::move(request), timeout);
+    rpc::Reply reply = world_.call(std::move(request), timeout);
+    if (auto* status = std::get_if<NodeStatus>(&reply.body)) amend_status_(*status);
+    return reply;
   }
   void submit(std::vector<rpc::Request> requests) override { world_.submit(std::move(requests)); }
   void pass_on(std::vector<rpc::Request> requests) override { forwarder_.pass_on(std::move(requests)); }
@@ -75,6 +86,7 @@ class NodeBackend final : public Backend {
  private:
   ZmqWorld& world_;
   const Metrics metrics_;
+  const AmendStatus amend_status_;
   ClientPool clients_;
   Forwarder forwarder_;
 };
@@ -107,7 +119,7 @@ class Node::Impl {
       : setup_(setup),
         self_(*setup.topology->find_node(setup.name)),
         data_(std::move(data)),
-        layout_(data_.path(), self_.id, *setup.topology,
+        layout_(data_, self_.id, *setup.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
@@ -117,16 +129,45 @@ class Node::Impl {
                 .on_news = [this](const WatchNews& news) { tell(news); },
                 .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                 .measures = options_.measures,
-                .on_topology = [this](const TopologyPtr& topology) { layout_.learn(topology); }}),
+                .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
+                .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
+                .accepted = setup.accepted}),
         backend_(
-            world_, client_options(*setup.topology, self_), [this] { return metrics(); },
+            world_, client_options(self_), [this] { return metrics(); },
+            [this](NodeStatus& status) { amend(status); },
             [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); }) {}
 
   Result<void> start() {
+    if (setup_.starts_empty) {
+      const auto aside = data_.set_all_aside();
+      if (!aside) return aside.error();
+      setup_.log(LogLevel::error,
+                 "this node was started from an outdated topology file, apart from its cluster. It rejoins "
+                 "the cluster empty; anything that it stored meanwhile is in " +
+                     *aside);
+    }
+    layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
     http_.emplace(http_options(self_, setup_), backend_);
-    return http_->start();
+    auto started = http_->start();
+    serves_http_ = started.has_value();
+    return started;
+  }
+
+  void drain() {
+    const TopologyPtr before = known();
+    world_.announce_stop();
+    const auto deadline = std::chrono::steady_clock::now() + kDrainTimeout;
+    while (!have_members_stopped() && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::sleep_for(kDrainStep);
+    const TopologyPtr after = known();
+    const bool handed_over =
+        std::any_of(before->shards.begin(), before->shards.end(), [&](const ShardInfo& shard) {
+          const ShardInfo* now = after->find_shard(shard.id);
+          return shard.primary == self_.id && now != nullptr && now->primary != self_.id;
+        });
+    if (handed_over) std::this_thread::sleep_for(kRedirectTime);
   }
 
   void stop() {
@@ -137,18 +178,22 @@ class Node::Impl {
     if (http_) http_->stop();
     backend_.end();
     world_.stop();
+    if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
     http_.reset();
   }
 
   State tend() {
+    if (is_outdated_by(introduced(), false)) return State::outdated;
     clocks_.keep();
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
     if (!status) return State::serves;
-    if (was_removed(status->isolated)) return State::removed;
+    if (has_lost_its_cluster(status->isolated)) return State::outdated;
     return has_failed(status->members) ? State::failed : State::serves;
   }
+
+  TopologyPtr discovered() const { return discovered_; }
 
   std::string description() const {
     std::string copies;
@@ -179,12 +224,75 @@ class Node::Impl {
     return failed_;
   }
 
-  /// While it was cut off: nobody tells it, so it asks.
-  bool was_removed(bool is_isolated) {
+  /// The router knows only the copies that run. A node is ready once it has read the register and runs all.
+  void amend(NodeStatus& status) {
+    const TopologyPtr topology = layout_.newest();
+    if (topology == nullptr || topology->find_node(self_.id) == nullptr) {
+      status.ready = false;
+      return;
+    }
+    for (const ShardInfo& shard : topology->shards) {
+      const auto is_of_shard = [&](const MemberStatus& member) { return member.shard == shard.id; };
+      if (!is_member(shard, self_.id) ||
+          std::any_of(status.members.begin(), status.members.end(), is_of_shard))
+        continue;
+      MemberStatus& missing = status.members.emplace_back();
+      missing.shard = shard.id;
+      missing.shard_name = shard.name;
+      missing.state = "starting";
+      status.ready = false;
+    }
+  }
+
+  bool have_members_stopped() {
+    const auto status = this->status();
+    return status && std::all_of(status->members.begin(), status->members.end(),
+                                 [](const MemberStatus& member) { return member.state == kStoppedState; });
+  }
+
+  void learn(const TopologyPtr& topology) {
+    layout_.learn(topology);
+    if (serves_http_) http_->announce(*topology);
+  }
+
+  TopologyPtr known() {
+    const TopologyPtr newest = layout_.newest();
+    return newest ? newest : setup_.topology;
+  }
+
+  void take_introduction(const TopologyPtr& topology) {
+    {
+      const std::lock_guard lock(introduced_mutex_);
+      if (!introduced_ || topology->version > introduced_->version) introduced_ = topology;
+    }
+    if (known()->layout == 0) setup_.wake();  // this node may be serving a second cluster
+  }
+
+  TopologyPtr introduced() {
+    const std::lock_guard lock(introduced_mutex_);
+    return introduced_;
+  }
+
+  /// A node that reads the register learns of changes from there, and needs no restart.
+  bool is_outdated_by(const TopologyPtr& other, bool is_cut_off) {
+    if (other == nullptr || other->layout == 0) return false;
+    discovered_ = other;
+    const TopologyPtr own = known();
+    if (own->layout == 0) {
+      const auto saved = read_saved_state(data_.path());
+      if (saved && has_split_from(*saved, *other)) return true;
+    }
+    return (is_cut_off || !layout_.newest()) && other->version > own->version && other->nodes != own->nodes &&
+           !is_foreign(*other, *own);
+  }
+
+  /// Nobody calls a node that was removed or moved while it was cut off, so it asks.
+  bool has_lost_its_cluster(bool is_isolated) {
     const auto now = std::chrono::steady_clock::now();
     if (is_isolated && now < asks_others_at_) return false;
     asks_others_at_ = now + kAsksOthersAfter;
-    return is_isolated && caught_up(*setup_.topology, self_.name).find_node(self_.name) == nullptr;
+    return is_isolated && (is_outdated_by(introduced(), true) ||
+                           is_outdated_by(ask_other_nodes(*known(), self_.name), true));
   }
 
   Result<void> start_copy(const ShardInfo& shard) {
@@ -204,8 +312,6 @@ class Node::Impl {
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     options_.measures->forget(name);
     setup_.log(LogLevel::info, "shard " + name + ": this node has no copy any more");
-    if (auto removed = data_.remove_shard(name); !removed)
-      setup_.log(LogLevel::warning, removed.error().message);
   }
 
   /// Only those of the HTTP server watch, and it lives as long as the world runs.
@@ -218,7 +324,8 @@ class Node::Impl {
 
   /// Also while the actors are too busy to give a status.
   std::string metrics() {
-    const auto status = this->status();
+    auto status = this->status();
+    if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.start_time = began_;
     levels.http_connections = http_->open().connections;
@@ -265,13 +372,17 @@ class Node::Impl {
   DataFolder data_;
   ClockFiles clocks_;
   Layout layout_;
+  std::mutex introduced_mutex_;
+  TopologyPtr introduced_;  // the newest introduction; under the mutex
+  TopologyPtr discovered_;
+  std::atomic<bool> serves_http_ = false;
   ZmqWorld world_;
   NodeBackend backend_;
   std::optional<HttpServer> http_;
   const double began_ =
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
   std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point asks_others_at_ = started_ + kAsksOthersAfter;
+  std::chrono::steady_clock::time_point asks_others_at_ = started_ + kFirstAsksOthersAfter;
   bool lasts_ = false;
   bool failed_ = false;
 };
@@ -300,6 +411,8 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
 Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Node::~Node() { impl_->stop(); }
 Node::State Node::tend() { return impl_->tend(); }
+TopologyPtr Node::discovered() const { return impl_->discovered(); }
+void Node::drain() { impl_->drain(); }
 std::string Node::description() const { return impl_->description(); }
 
 }  // namespace dkv

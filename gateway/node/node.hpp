@@ -22,6 +22,9 @@ struct NodeSetup {
   bool forwards = false;                                // HTTP requests for other nodes' keys
   std::vector<std::string> allowed_origins{};           // of pages in browsers
   std::function<void(LogLevel, std::string_view)> log;  // from any thread
+  std::function<void()> wake{};                         // from any thread: Node::tend() should be called now
+  TopologyPtr accepted{};                               // see FirstTopology
+  bool starts_empty = false;                            // likewise
 };
 
 class Node {
@@ -40,11 +43,16 @@ class Node {
 
   enum class State {
     serves,
-    failed,   ///< every local copy has, for good: nothing here will serve again
-    removed,  ///< the cluster has removed this node
+    failed,    ///< every local copy has, for good: nothing here will serve again
+    removed,   ///< the cluster has removed this node
+    outdated,  ///< it cannot reach its cluster as it is, and must restart from discovered()
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
   State tend();
+  TopologyPtr discovered() const;
+  /// Before a planned stop: hands the node's shards over and takes its replicas out of the in-sync sets,
+  /// where other nodes stay to take over. Returns within about 3 s.
+  void drain();
   /// For people.
   std::string description() const;
 

@@ -95,9 +95,9 @@ void ActorThread::run() {
 }
 
 void ActorThread::finish() {
+  ports_.reset();  // first: freeing the actors takes time, and clients must not send requests meanwhile
   residents_.clear();
   queue_.clear();
-  ports_.reset();
   watch_port_.reset();
 }
 

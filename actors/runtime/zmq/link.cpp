@@ -34,6 +34,16 @@ void Link::open(TimePoint now) {
   reach(now);
 }
 
+bool Link::is_connected() const {
+  const Connection* found = nodes_.find(connection_);
+  return found != nullptr && found->is_greeted();
+}
+
+void Link::call_now(TimePoint now) {
+  calls_again_at_ = used_at_ = now;
+  is_open_ ? void(reach(now)) : open(now);
+}
+
 /// The connection, which may be on its way yet; nullptr: there is none, and it is too early to call again.
 const Connection* Link::reach(TimePoint now) {
   const Connection* found = nodes_.find(connection_);
@@ -47,6 +57,7 @@ const Connection* Link::reach(TimePoint now) {
   calls_again_at_ = now + pause_;
   connection_ = nodes_.connect(endpoint_, ZmtpPeer(kMostHeardBytes, SocketType::dealer));
   if (connection_ == 0) return nullptr;
+  if (!introduction_.empty()) nodes_.send(connection_, introduction_);
   for (const std::string& message : waiting_) nodes_.send(connection_, message);
   return nodes_.find(connection_);
 }

@@ -21,12 +21,17 @@ namespace dkv::runtime {
 class Link {
  public:
   /// `endpoint`: the other node's `peer`.
-  Link(Connections& nodes, std::string endpoint) : nodes_(nodes), endpoint_(std::move(endpoint)) {}
+  /// `introduction` must outlive the link. Unless empty, it is the first message on each connection.
+  Link(Connections& nodes, std::string endpoint, const std::string& introduction)
+      : nodes_(nodes), endpoint_(std::move(endpoint)), introduction_(introduction) {}
 
   const std::string& endpoint() const { return endpoint_; }
   bool is_open() const { return is_open_; }
   void open(TimePoint now);
   void close();
+  bool is_connected() const;
+  /// Connects at once if there is no connection, whatever earlier calls came to.
+  void call_now(TimePoint now);
 
   /// Never waits. False when it is lost: the node is away, or does not read.
   bool send(std::string bytes, TimePoint now);
@@ -46,6 +51,7 @@ class Link {
 
   Connections& nodes_;
   std::string endpoint_;
+  const std::string& introduction_;
   Connections::Number connection_ = 0;
   bool is_open_ = false;
   TimePoint waits_until_{};           // for the first connection

@@ -6,6 +6,7 @@
 
 #include "messages/limits.hpp"
 #include "messages/peer.hpp"
+#include "topology/codec.hpp"
 
 namespace dkv::runtime {
 
@@ -17,6 +18,7 @@ constexpr std::chrono::milliseconds kUnread{2'000};
 constexpr std::chrono::milliseconds kLinger{200};
 /// So few nodes greet each other at once: the first message between any two finds an open link.
 constexpr std::size_t kFewNodes = 8;
+constexpr NodeId kFirstNode{1};
 
 /// The body that crosses the network, if this is such a message.
 std::optional<peer::Body> to_body(Message message) {
@@ -147,20 +149,48 @@ Result<void> PeerPort::bind() {
 }
 
 void PeerPort::learn(const Topology& topology) {
-  for (auto one = outgoing_.begin(); one != outgoing_.end();) {
-    const NodeInfo* node = topology.find_node(one->first);
-    const auto next = std::next(one);
-    if (node == nullptr || node->peer != one->second.endpoint()) {
-      one->second.close();
-      outgoing_.erase(one);
+  layout_ = topology.layout;
+  introduction_ = layout_ == 0 ? "" : encode(peer::RegisterChosen{{}, dkv::encode(topology)});
+  for (auto& [node, link] : outgoing_) {
+    if (topology.find_node(node) == nullptr) link.close();
+  }
+  std::erase_if(outgoing_, [&](const auto& one) { return topology.find_node(one.first) == nullptr; });
+  link_to(topology.nodes);
+  const TopologyPtr& accepted = shared_.options.accepted;
+  if (accepted && accepted->version > topology.version) link_to(accepted->nodes);
+  const auto is_keeper = [&](NodeId node) {
+    return std::any_of(topology.keepers.begin(), topology.keepers.end(),
+                       [&](const Keeper& one) { return one.node == node; });
+  };
+  always_called_.clear();
+  for (const auto& [node, link] : outgoing_) {
+    if (layout_ != 0 && (is_keeper(shared_.options.self) || is_keeper(node))) always_called_.push_back(node);
+  }
+}
+
+void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
+  for (const NodeInfo& node : nodes) {
+    if (node.id == shared_.options.self) continue;
+    if (const auto known = outgoing_.find(node.id); known != outgoing_.end()) {
+      if (known->second.endpoint() == node.peer) continue;
+      known->second.close();
+      outgoing_.erase(known);
     }
-    one = next;
+    Link& link = outgoing_.try_emplace(node.id, nodes_, node.peer, introduction_).first->second;
+    if (nodes.size() <= kFewNodes) link.open(boot_now());
   }
-  for (const NodeInfo& node : topology.nodes) {
-    if (node.id == shared_.options.self || outgoing_.contains(node.id)) continue;
-    Link& link = outgoing_.try_emplace(node.id, nodes_, node.peer).first->second;
-    if (topology.nodes.size() <= kFewNodes) link.open(boot_now());
-  }
+}
+
+bool PeerPort::misses_first_node() const {
+  return !always_called_.empty() && always_called_.front() == kFirstNode &&
+         !outgoing_.at(kFirstNode).is_connected();
+}
+
+void PeerPort::report_introduction(const std::string& bytes) const {
+  if (!shared_.options.on_introduction) return;
+  auto topology = decode_topology(bytes);
+  if (topology && topology->id == shared_.options.topology->id && topology->layout != layout_)
+    shared_.options.on_introduction(std::make_shared<const Topology>(std::move(*topology)));
 }
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
@@ -173,12 +203,21 @@ void PeerPort::drain(std::vector<Envelope>& arrived) {
 void PeerPort::take(Connections::Number connection, std::string_view bytes, std::vector<Envelope>& arrived) {
   auto message = open(bytes);
   if (!message) return;
+  if (const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body)) {
+    const bool is_stranger = !outgoing_.contains(message->from);
+    // A node with the file's layout may be in a second cluster. It checks its folder before it believes a
+    // stranger.
+    if (chosen->ballot == Ballot{} || (is_stranger && layout_ == 0))
+      return report_introduction(chosen->topology);
+    if (is_stranger) return deliver(std::move(*message), arrived);
+  }
   Link& link = outgoing_.at(message->from);
+  const TimePoint now = boot_now();
   if (link.greeting.heard_through(connection)) {
+    if (link.is_open()) link.call_now(now);  // it may have restarted
     link.pieces.clear();
     link.arriving.clear();
   }
-  const TimePoint now = boot_now();
   link.heard(now);
   if (const auto* hello = std::get_if<peer::Hello>(&message->body)) {
     link.greeting.got(*hello, now);
@@ -207,7 +246,8 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
     refuse(message.error().message);
   } else if (message->topology_id != shared_.options.topology->id) {
     refuse("it came from another cluster");
-  } else if (!outgoing_.contains(message->from)) {
+  } else if (!outgoing_.contains(message->from) &&
+             !std::holds_alternative<peer::RegisterChosen>(message->body)) {
     refuse("its sender, node " + std::to_string(message->from.value) + ", is not in the topology");
   } else {
     return std::move(*message);
@@ -271,6 +311,10 @@ void PeerPort::greet(Link& link, TimePoint now) {
 
 void PeerPort::tidy() {
   const TimePoint now = boot_now();
+  for (const NodeId node : always_called_) {
+    Link& link = outgoing_.at(node);
+    if (node == kFirstNode || !link.is_open()) link.call_now(now);
+  }
   for (auto& [node, link] : outgoing_) {
     link.tidy(now);
     if (!link.is_open()) continue;

@@ -30,11 +30,16 @@ class PeerPort {
   void tidy();
   /// A node that has not answered yet.
   bool calls(TimePoint now) const;
+  /// The first node of a changed cluster is down. It may return with an empty folder and a topology file that
+  /// names only itself, so it must be called before it bootstraps a second cluster.
+  bool misses_first_node() const;
 
  private:
+  void link_to(const std::vector<NodeInfo>& nodes);
+  void report_introduction(const std::string& bytes) const;
   void take(Connections::Number connection, std::string_view bytes, std::vector<Envelope>& arrived);
   void take(Link& link, const peer::Piece& piece, TimePoint now, std::vector<Envelope>& arrived);
-  /// Of a node of this cluster; or it is refused.
+  /// Refuses messages of other clusters, and all but a chosen topology from unknown nodes.
   std::optional<peer::Message> open(std::string_view bytes);
   void deliver(peer::Message message, std::vector<Envelope>& arrived);
   void refuse(const std::string& why);
@@ -52,6 +57,10 @@ class PeerPort {
   Shared& shared_;
   Connections nodes_;
   std::vector<Connections::Arrival> messages_;  // of one burst
+  std::uint64_t layout_ = 0;
+  /// The topology, once commands have changed the layout. It lets a node with an empty or old folder find us.
+  std::string introduction_;
+  std::vector<NodeId> always_called_;  // so that every node gets an introduction
   std::map<NodeId, Link> outgoing_;
   Complaint refused_;
 };

@@ -28,11 +28,12 @@ void Ports::drain(std::vector<Envelope>& arrived) {
 }
 
 void Ports::tidy(TimePoint now) {
+  if (tidy_at_ > now + kCallInterval && peer_.misses_first_node()) tidy_at_ = now;
   if (now < tidy_at_) return;
   for (Connections* one : connections_) one->tidy(now);
   peer_.tidy();
   events_.tidy();
-  tidy_at_ = now + (peer_.calls(now) ? kCallInterval : kTidyInterval);
+  tidy_at_ = now + (peer_.calls(now) || peer_.misses_first_node() ? kCallInterval : kTidyInterval);
 }
 
 void Ports::end_turn() {

@@ -71,6 +71,11 @@ class DataFolderTest : public ::testing::Test {
   std::string path_;
 };
 
+TEST_F(DataFolderTest, TakesAFreshVolumeWithLostAndFound) {
+  std::filesystem::create_directories(path_ + "/lost+found");
+  EXPECT_TRUE(take());
+}
+
 TEST_F(DataFolderTest, MakesAMissingFolderAndKnowsItAgain) {
   std::string incarnation;
   {

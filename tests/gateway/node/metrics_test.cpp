@@ -45,6 +45,20 @@ TEST_F(Metrics, CountOperationsByDoorKindAndOutcome) {
   EXPECT_FALSE(shows("distrikv_operations_total{door=\"http\",operation=\"get\",outcome=\"ok\"} 0"));
 }
 
+TEST_F(Metrics, ShowWhetherAFailoverIsPossible) {
+  MemberStatus& primary = status_.members.emplace_back();
+  primary.shard_name = "delhi";
+  primary.primary = true;
+  primary.replicas.resize(2);
+  status_.keepers = {{"a", true, 0}, {"b", false, 0}, {"c", false, 0}};
+  EXPECT_TRUE(shows("distrikv_replicas{shard=\"delhi\"} 2"));
+  EXPECT_TRUE(shows("distrikv_replicas_in_sync{shard=\"delhi\"} 0"));
+  EXPECT_TRUE(shows("distrikv_keepers 3"));
+  EXPECT_TRUE(shows("distrikv_keepers_reached 1"));
+  primary.replicas.back().in_sync = true;
+  EXPECT_TRUE(shows("distrikv_replicas_in_sync{shard=\"delhi\"} 1"));
+}
+
 TEST_F(Metrics, ShowEachCopyOfAShard) {
   MemberStatus replica;
   replica.shard_name = "delhi";

@@ -1,0 +1,171 @@
+#include "gateway/node/discovery.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <thread>
+
+#include "actors/runtime/zmq/peer_port.hpp"
+#include "gateway/client/client.hpp"
+#include "gateway/node/addresses.hpp"
+#include "gateway/node/saved_state.hpp"
+#include "topology/inner.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Short, because the other nodes may all be starting too.
+constexpr std::chrono::milliseconds kDiscoveryTimeout{1'000};
+/// Longer than a node works on a command before it answers.
+constexpr std::chrono::milliseconds kAddTimeout{5'000};
+constexpr std::chrono::seconds kJoinTimeout{30};
+constexpr std::chrono::milliseconds kJoinPause{200};
+/// A cluster calls its first node every 100 ms while that node is down.
+constexpr std::chrono::milliseconds kListenTime{300};
+constexpr std::chrono::milliseconds kListenStep{5};
+
+/// The endpoints that answer: the newest topology first, and among equals the isolated nodes last.
+Result<std::vector<std::string>> live_endpoints(const std::vector<std::string>& endpoints,
+                                                std::chrono::milliseconds timeout) {
+  if (endpoints.empty()) return Error{Errc::unavailable, "there is no other node to ask"};
+  const auto statuses = Client({.seeds = endpoints, .deadline = timeout}).status(endpoints);
+  std::vector<std::size_t> order(endpoints.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  std::erase_if(order, [&](std::size_t i) { return !statuses[i]; });
+  if (order.empty()) return statuses.front().error();
+  const auto rank = [&](std::size_t i) {
+    return std::pair(statuses[i]->topology_version, !statuses[i]->isolated);
+  };
+  std::sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) { return rank(a) > rank(b); });
+  std::vector<std::string> live;
+  live.reserve(order.size());
+  for (const std::size_t i : order) live.push_back(endpoints[i]);
+  return live;
+}
+
+Result<TopologyPtr> topology_among(const std::vector<std::string>& live, std::uint64_t cluster,
+                                   std::chrono::milliseconds timeout) {
+  Result<TopologyPtr> found = Error{Errc::unavailable, "no node sent its topology"};
+  for (const std::string& endpoint : live) {
+    Client client({.seeds = {endpoint}, .deadline = timeout});
+    if (auto whole = client.whole_topology_of(endpoint)) {
+      found = std::make_shared<const Topology>(std::move(*whole));
+    } else if (whole.error().code == Errc::bad_request) {  // an older release
+      found = client.topology_of(endpoint);
+    }
+    if (found && (cluster == 0 || (*found)->id == cluster)) break;
+  }
+  return found;
+}
+
+void add_endpoints(const Topology& topology, const std::string& self, std::vector<std::string>& endpoints) {
+  for (const NodeInfo& node : topology.nodes) {
+    std::string endpoint = inner_addresses(node).rpc;
+    if (node.name != self && std::find(endpoints.begin(), endpoints.end(), endpoint) == endpoints.end())
+      endpoints.push_back(std::move(endpoint));
+  }
+}
+
+Result<void> add_node_through(const std::string& endpoint, std::uint64_t cluster, const std::string& node,
+                              const std::vector<std::string>& addresses) {
+  Client client({.seeds = {endpoint}, .deadline = kAddTimeout});
+  const auto known = client.whole_topology_of(endpoint);
+  if (!known && known.error().code == Errc::bad_request)
+    return Error{Errc::bad_request,
+                 endpoint + " is of an older release, which adds no nodes: upgrade it first"};
+  if (!known) return known.error();
+  if (known->id != cluster) return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
+  const auto added = client.control(endpoint, {rpc::ControlAction::add_node, "", node, addresses, 0});
+  if (!added) return added.error();
+  return {};
+}
+
+/// A node that could not start must not be added.
+Result<void> check_new_node(const Topology& cluster, const std::string& node,
+                            const std::vector<std::string>& at) {
+  if (!at.empty()) return check_addresses(inner_addresses({{}, node, at[0], at[1], at[2], at[3], at[4]}));
+  Error unknown = unknown_node("the cluster", cluster, node);
+  unknown.message += ". To add it, say where it can be reached: --host ADDRESS";
+  return unknown;
+}
+
+}  // namespace
+
+Error unknown_node(const std::string& source, const Topology& topology, const std::string& node) {
+  std::string names;
+  for (const NodeInfo& one : topology.nodes) names += (names.empty() ? "" : ", ") + one.name;
+  return {Errc::bad_request, source + " has no node '" + node + "'; it has " + names};
+}
+
+Result<TopologyPtr> ask_for_topology(const std::vector<std::string>& endpoints, std::uint64_t cluster) {
+  const auto live = live_endpoints(endpoints, kDiscoveryTimeout);
+  if (!live) return live.error();
+  return topology_among(*live, cluster, kDiscoveryTimeout);
+}
+
+TopologyPtr ask_other_nodes(const Topology& known, const std::string& self) {
+  std::vector<std::string> others;
+  add_endpoints(known, self, others);
+  const auto told = ask_for_topology(others, known.id);
+  return told && !is_foreign(**told, known) ? *told : nullptr;
+}
+
+TopologyPtr listen_for_cluster(const TopologyPtr& file) {
+  TopologyPtr heard;
+  runtime::Shared shared;
+  shared.options.self = file->nodes.front().id;
+  shared.options.topology = file;
+  shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
+  runtime::PeerPort port(shared);
+  if (!port.bind()) return nullptr;  // the node's start reports why
+  std::vector<Envelope> ignored;
+  for (auto left = kListenTime; !heard && left > 0ms; left -= kListenStep) {
+    std::this_thread::sleep_for(kListenStep);
+    port.drain(ignored);
+    port.nodes().end_turn();
+  }
+  return heard;
+}
+
+Result<TopologyPtr> join_cluster(std::vector<std::string> endpoints, const std::string& node,
+                                 const std::vector<std::string>& addresses) {
+  const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
+  auto timeout = kDiscoveryTimeout;
+  std::uint64_t cluster = 0;
+  std::vector<std::string> failed;
+  Error why{Errc::unavailable, "no node of the cluster answers"};
+  while (std::chrono::steady_clock::now() < deadline) {
+    auto live = live_endpoints(endpoints, timeout);
+    auto topology = live ? topology_among(*live, cluster, timeout) : Result<TopologyPtr>(live.error());
+    if (!topology || (cluster != 0 && (*topology)->id != cluster)) {
+      if (!topology) why = topology.error();
+      timeout = std::min(2 * timeout, kAddTimeout);
+      std::this_thread::sleep_for(kJoinPause);
+      continue;
+    }
+    if ((*topology)->find_node(node) != nullptr) return topology;
+    const bool is_first_answer = std::exchange(cluster, (*topology)->id) == 0;
+    // The node that answered may be isolated, and know neither this node nor a way to add it.
+    if (addresses.empty() && is_first_answer) {
+      add_endpoints(**topology, node, endpoints);
+      continue;
+    }
+    if (auto possible = check_new_node(**topology, node, addresses); !possible) return possible.error();
+    const auto failures = [&](const std::string& one) {
+      return std::count(failed.begin(), failed.end(), one);
+    };
+    const std::string& through = *std::min_element(
+        live->begin(), live->end(), [&](const auto& a, const auto& b) { return failures(a) < failures(b); });
+    const auto added = add_node_through(through, cluster, node, addresses);
+    if (!added && added.error().code == Errc::bad_request) return added.error();
+    if (added) topology = topology_among({through}, cluster, kAddTimeout);
+    if (topology && (*topology)->find_node(node) != nullptr) return topology;
+    if (!added) why = added.error();
+    failed.push_back(through);
+    add_endpoints(**topology, node, endpoints);
+    std::this_thread::sleep_for(kJoinPause);
+  }
+  return why;
+}
+
+}  // namespace dkv

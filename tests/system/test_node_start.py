@@ -1,0 +1,117 @@
+"""A node finds its cluster at the start, whatever its data folder and its options say."""
+
+import shutil
+import socket
+
+from nodes import PATIENCE_S, Cluster, eventually
+from system_test import SystemTest
+
+
+class NodeStart(SystemTest):
+    def grown(self, *nodes: str) -> Cluster:
+        """A cluster that began with node a alone and holds one key."""
+        cluster: Cluster = self.cluster({"s1": ["a"]}, ["a"])
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/key", b"kept").status, 201)
+        for node in nodes:
+            cluster.join(node, "a")
+        cluster.wait_ready(*nodes)
+        return cluster
+
+    def exit_code(self, cluster: Cluster, node: str) -> int:
+        return cluster.processes[node].wait(PATIENCE_S)
+
+    def wait_for_key(self, cluster: Cluster, node: str) -> None:
+        eventually(lambda: cluster.http(node, "GET", "/v1/kv/key").body == b"kept", f"{node} serves the key")
+
+    def test_a_wiped_first_node_rejoins_from_its_original_file(self) -> None:
+        cluster = self.grown("b", "c")
+        self.succeeds(cluster.cli("node", "keepers", "a", "b", "c"))
+        self.succeeds(cluster.cli("shard", "add-copy", "s1", "b"))
+        cluster.wait_healthy()
+        cluster.stop("a")
+        cluster.wipe("a")
+        cluster.start("a")
+        self.wait_for_key(cluster, "a")
+        cluster.wait_healthy()
+
+        # While its cluster is down it cannot know better. It gives way when the cluster returns.
+        cluster.stop("a")
+        cluster.kill("b", "c")
+        cluster.wipe("a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/key", b"stray").status, 201)
+        cluster.start("b", "c")
+        self.wait_for_key(cluster, "a")
+        cluster.wait_healthy()
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv/key?read=replica").body, b"kept")
+        self.assertTrue((cluster.data("a") / "split-1/shard-s1").is_dir())
+
+    def test_nodes_restart_from_the_last_change_that_they_voted_for(self) -> None:
+        cluster = self.grown("b")
+        self.succeeds(cluster.cli("node", "keepers", "b"))
+        cluster.kill("a", "b")
+        (cluster.data("a") / "topology").unlink(missing_ok=True)  # as if killed before it was saved
+        cluster.start("b")
+        eventually(lambda: cluster.http("b", "GET", "/healthz").status == 200, "b runs without a peer")
+        cluster.start("a")
+        self.wait_for_key(cluster, "a")
+
+    def test_a_removed_node_exits_with_0_even_if_its_name_is_reused(self) -> None:
+        cluster = self.grown("b")
+        cluster.freeze("b")
+        old_folder = shutil.copytree(cluster.data("b"), cluster.folder / "old")
+        cluster.thaw("b")
+        self.succeeds(cluster.cli("node", "remove", "b", through=["a"]))
+        eventually(lambda: cluster.processes["b"].poll() is not None or not cluster.http("b", "GET", "/readyz"),
+                   "b ends while /readyz is polled")
+        self.assertEqual(self.exit_code(cluster, "b"), 0)
+        cluster.start("b")
+        self.assertEqual(self.exit_code(cluster, "b"), 0)
+
+        self.succeeds(cluster.cli("node", "add", "b", "--host", cluster.hosts["b"]))
+        cluster.wipe("b")
+        old_folder.rename(cluster.data("b"))
+        cluster.start("b")
+        self.assertEqual(self.exit_code(cluster, "b"), 0)
+
+    def test_a_copy_that_was_removed_while_its_node_was_down_is_deleted(self) -> None:
+        cluster: Cluster = self.cluster({"s1": ["a", "b"]}, ["a"])
+        cluster.stop("b")
+        self.succeeds(cluster.cli("shard", "remove-copy", "s1", "b", "--copies", "1"))
+        cluster.start("b", source=["--join", cluster.rpc("a")])
+        eventually(lambda: not list(cluster.data("b").glob("*-s1")), "the files are deleted")
+
+    def test_a_copy_is_deleted_even_if_the_topology_cannot_be_saved(self) -> None:
+        cluster: Cluster = self.cluster({"s1": ["a", "b"]}, ["a"])
+        (cluster.data("b") / "topology.new").mkdir()  # makes the write fail, as a full disk does
+        self.succeeds(cluster.cli("shard", "remove-copy", "s1", "b", "--copies", "1"))
+        eventually(lambda: not list(cluster.data("b").glob("*-s1")), "the files are deleted")
+
+    def test_join_uses_another_node_if_the_first_is_down(self) -> None:
+        cluster = self.grown()
+        cluster.new_host("down")
+        cluster.join("b", "down", "a")
+        self.wait_for_key(cluster, "b")
+
+    def test_a_refused_join_changes_nothing(self) -> None:
+        cluster = self.grown()
+        cluster.data("files").mkdir(parents=True)
+        (cluster.data("files") / "notes.txt").touch()
+        other = self.cluster({"s1": ["foreign"]}, ["foreign"])
+        other.kill("foreign")
+        shutil.copytree(other.data("foreign"), cluster.data("foreign"))
+        self.enterContext(socket.create_server((cluster.new_host("port"), 8080)))
+        for node in ("files", "foreign", "port"):
+            cluster.join(node, "a")
+            self.assertEqual(self.exit_code(cluster, node), 3, node)
+        self.assertEqual(len(cluster.http("a", "GET", "/v1/topology").json()["nodes"]), 1)
+
+    def test_sigterm_ends_a_join_that_gets_no_answer(self) -> None:
+        cluster: Cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        silent = self.enterContext(socket.create_server((cluster.hosts["a"], 7001)))
+        silent.settimeout(PATIENCE_S)
+        cluster.join("b", "a")
+        self.enterContext(silent.accept()[0])
+        self.assertEqual(cluster.stop("b"), 0)
+        self.assertFalse(cluster.data("b").exists())
