@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -14,14 +15,29 @@ using Problems = std::vector<std::string>;
 
 // ---- nodes and their copies
 
+/// Empty unless the cluster could remove the node as it is now.
+std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
+  const auto& shards = view.topology->shards;
+  const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
+    return is_member(shard, node.id) && view.server_of(shard.id) == nullptr;
+  });
+  if (is_needed || !view.has_register_majority()) return {};
+  return " If it is lost for good, join a new node, then run: distrikv node remove " + node.name;
+}
+
 void add_node_problems(const ClusterView& view, const Answer& answer, Problems& problems) {
   const std::string& name = answer.node->name;
+  if (!answer.status && answer.status.error().code == Errc::in_use) {
+    problems.push_back(name + " is down: " + answer.status.error().message +
+                       ". Stop that process and start " + name + ".");
+    return;
+  }
   if (!answer.status) {
     const std::string duties = duties_of(*view.topology, answer.node->id);
     problems.push_back(name + " does not answer at " + answer.node->rpc +
                        (duties.empty() ? "" : " (" + duties + ")") +
                        ". Start it if it is down (distrikvd --node " + name +
-                       " …), or see its log and the network between.");
+                       " …), or see its log and the network between." + way_to_replace(view, *answer.node));
     return;
   }
   if (answer.status->isolated) {
@@ -45,6 +61,9 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
   const std::string where =
       node + ", " + (member.primary ? "primary" : "replica") + " of shard " + member.shard_name + ": ";
   if (is_read_only(member)) {
+    const bool has_heir = std::any_of(member.replicas.begin(), member.replicas.end(),
+                                      [](const ReplicaStatus& one) { return one.in_sync; });
+    if (!has_heir) return where + member.problem + ". Make room on that disk, or delete keys.";
     return where + member.problem +
            ". Make room on that disk, or delete keys; or let a replica that has room lead: distrikv "
            "failover " +
@@ -121,8 +140,9 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
       continue;
     }
     copies.compare = copies.compare || copy->state == "comparing";
-    if (contains(shard.in_sync, node) && !waits_for_operator(*copy))
-      copies.heirs.push_back(answer.node->name);
+    // One that compares may be waiting for a node that never returns.
+    const bool can_lead = !waits_for_operator(*copy) && copy->state != "comparing" && copy->state != "failed";
+    if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
     const bool is_whole = copy->state != "copying" && copy->state != "failed";
     if (is_whole && (copies.best == nullptr || copy->durable > copies.most->durable)) {
       copies.best = answer.node;
@@ -137,7 +157,8 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
   const Copies copies = copies_of(view, shard);
   const std::string promote = promote_command(view, shard);
   const std::string then =
-      promote.empty() ? "." : ": " + promote + " says what would be lost by going on with that copy.";
+      promote.empty() ? "."
+                      : ": " + promote + " says what would be lost, and promotes that copy once you confirm.";
   const MemberStatus* primary = view.member(shard.primary, shard.id);
   if (primary != nullptr && !waits_for_operator(*primary) && primary->state != "comparing")
     return view.has_register_majority() ? "until its primary " + view.name_of(shard.primary) + " is ready."
@@ -164,12 +185,20 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
 }
 
 void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Problems& problems) {
+  for (const Answer& answer : view.answers) {
+    const bool is_current = answer.status && answer.status->topology_version == view.topology->version;
+    if (is_current && is_member(shard, answer.node->id) && view.member(answer.node->id, shard.id) == nullptr)
+      problems.push_back(answer.node->name + " has not started its copy of shard " + shard.name +
+                         ". If that lasts, see its log.");
+  }
   const NodeInfo* server = view.server_of(shard.id);
   if (server == nullptr) {
     const std::string what = view.slots_of(shard.id) > 0
                                  ? " is not served: its keys can be neither read nor written "
                                  : " has no slots, and can get none ";
-    problems.push_back("shard " + shard.name + what + way_back(view, shard));
+    const bool can_go = view.slots_of(shard.id) == 0 && !view.answers_at(shard.primary);
+    problems.push_back("shard " + shard.name + what + way_back(view, shard) +
+                       (can_go ? " To give it up: distrikv shard remove " + shard.name : ""));
     return;
   }
   add_replica_problems(view, shard, *view.member(server->id, shard.id), problems);
@@ -217,8 +246,9 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
     return;
   }
   const std::vector<std::string> silent = view.silent_nodes();
-  std::string way = who + ": " + count +
-                    " are no majority, so nothing in "
+  std::string way = who + ": " +
+                    (alive > keepers.size() / 2 ? "no node reaches a majority" : count + " are no majority") +
+                    ", so nothing in "
                     "the topology can change: shards are served as they are, and no replica can take over. ";
   if (silent.empty()) {
     way +=
@@ -233,10 +263,21 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
     if (with_copy != shards.end()) {
       way += " Only if " + std::string(silent.size() == 1 ? "it is" : "they are") +
              " lost for good: " + promote_command(view, *with_copy) +
-             " says what going on without would lose.";
+             " says what would be lost, and goes ahead once you confirm.";
     }
   }
   problems.push_back(std::move(way));
+}
+
+/// Replaces the status of each node that belongs to another cluster with the error in_use.
+void reject_foreign_nodes(Client& client, const Topology& known, std::vector<Result<NodeStatus>>& statuses) {
+  for (std::size_t i = 0; i < statuses.size(); ++i) {
+    if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
+    const std::string& endpoint = known.nodes[i].rpc;
+    const auto other = client.whole_topology_of(endpoint);
+    if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
+      statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
+  }
 }
 
 /// Who told the client its topology may have been behind, and clients are not told all of it.
@@ -325,7 +366,11 @@ bool ClusterView::has_register_majority() const {
   const auto reached = std::count_if(keepers.begin(), keepers.end(), [&](const Keeper& keeper) {
     return is_reached(*this, name_of(keeper.node));
   });
-  return static_cast<std::size_t>(reached) > keepers.size() / 2;
+  // Each keeper may reach only itself.
+  const bool one_reaches_enough = std::any_of(answers.begin(), answers.end(), [](const Answer& answer) {
+    return answer.status && !answer.status->isolated;
+  });
+  return one_reaches_enough && static_cast<std::size_t>(reached) > keepers.size() / 2;
 }
 
 std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
@@ -333,7 +378,7 @@ std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
   const NodeInfo* best = server != nullptr ? server : copies_of(view, shard).best;
   if (best == nullptr) return {};
   return "distrikv promote " + shard.name + " --to " + best->name +
-         (view.has_register_majority() ? "" : " --give-up-missing");
+         (view.has_register_majority() ? "" : " --give-up-missing") + " --force";
 }
 
 Result<ClusterView> look_at_cluster(Client& client) {
@@ -343,6 +388,7 @@ Result<ClusterView> look_at_cluster(Client& client) {
     std::vector<std::string> endpoints;
     for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
     auto statuses = client.status(endpoints);
+    reject_foreign_nodes(client, **known, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
     const bool are_its_nodes = newest->nodes == (*known)->nodes;
     known = std::move(newest);

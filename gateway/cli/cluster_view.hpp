@@ -43,8 +43,8 @@ std::string duties_of(const Topology& topology, NodeId node);
 /// Asks every node, all at once. Errors: unavailable when none tells a topology.
 Result<ClusterView> look_at_cluster(Client& client);
 
-/// For a shard that cannot be led otherwise: what says what its best copy lacks, and makes it primary with
-/// --force. Empty when no copy answers that could be.
+/// For a shard that cannot be led otherwise: the command that promotes its best copy, after a confirmation.
+/// Empty when no copy answers that could be.
 std::string promote_command(const ClusterView& view, const ShardInfo& shard);
 
 /// What is wrong with the whole, in words, and what to do about it; empty when nothing is.

@@ -113,7 +113,12 @@ void print_unweighed(const ClusterView& view, const ShardInfo& shard) {
   const bool keeps_some = std::find(goal.begin(), goal.end(), shard.id) != goal.end();
   std::string text = "Shard " + name;
   if (slots == 0) {
-    text += " has no slots: it is being added or removed. If that command was interrupted, give it again.";
+    text +=
+        " has no slots: it is being added or removed. If that command was interrupted, give it again: "
+        "distrikv shard remove " +
+        name + ", or distrikv shard add " + name + " " + view.name_of(shard.primary);
+    for (const NodeId replica : shard.replicas) text += " " + view.name_of(replica);
+    if (shard.store == StoreKind::memory) text += " --volatile";
   } else if (!keeps_some) {
     text += " is being removed, and has " + shown(slots) + " slots yet. distrikv shard remove " + name +
             " waits for that.";

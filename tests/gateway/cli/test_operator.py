@@ -44,12 +44,12 @@ class OperatorTest(ScriptedTest):
                              for name in NAMES}
         self.cluster.leaderless = True
         self.expect(self.distrikv("status"), 3, "until an operator decides", "each copy lacks what another has",
-                    "distrikv promote city --to alpha says")
+                    "distrikv promote city --to alpha --force says")
         self.cluster.said["beta"] = (False, "comparing", "it leads only once it knows what alpha has")
         self.expect(self.distrikv("status"), 3, "which takes some seconds")
         self.cluster.said = {name: (False, "empty", "this copy is empty") for name in NAMES}
         self.cluster.durable = {name: 0 for name in NAMES}
-        self.expect(self.distrikv("status"), 3, "all its copies are empty", "distrikv promote city --to alpha says")
+        self.expect(self.distrikv("status"), 3, "all its copies are empty", "distrikv promote city --to alpha --force says")
 
     def test_status_says_who_takes_over_from_a_dead_primary(self):
         self.cluster.down = {"alpha"}
@@ -60,6 +60,17 @@ class OperatorTest(ScriptedTest):
         self.cluster.down = {"alpha", "beta"}
         self.expect(self.distrikv("status", timeout="1"), 3, "start alpha and beta",
                     "distrikv promote city --to gamma --give-up-missing", "1 of 3 are no majority")
+
+    def test_status_names_a_command_when_an_in_sync_replica_waits_for_a_dead_node(self):
+        self.cluster.down = {"alpha"}
+        self.cluster.said = {"beta": (False, "comparing", "it leads only once it knows what alpha has")}
+        self.expect(self.distrikv("status", timeout="1"), 3, "start alpha", "distrikv promote city --to beta --force")
+
+    def test_status_claims_no_majority_while_every_node_is_isolated(self):
+        self.cluster.down = {"gamma"}
+        self.expect(self.distrikv("status", timeout="1"), 0, "2 of 3, and needs 2", "distrikv node remove gamma")
+        self.cluster.isolated = {"alpha", "beta"}
+        self.expect(self.distrikv("status", timeout="1"), 0, "no replica can take over", "--give-up-missing --force")
 
     def test_status_names_isolated_nodes_and_those_that_are_behind(self):
         self.cluster.isolated = {"beta"}
