@@ -47,6 +47,8 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.member_rules.count_first = false; }, 0, "admitted-unknown-to-its-primary"},
       {"R16 stop-first", "who hands over goes on serving",
        [](NodeOptions& o) { o.member_rules.stop_first = false; }, 0, "hand-over-under-load"},
+      {"R16 live heir", "a stopping primary hands over on the strength of an old lease",
+       [](NodeOptions& o) { o.member_rules.live_heir = false; }, 0, "stop-beside-a-dead-replica"},
       {"R17 committed-only", "a replica shows what is on its own disk alone",
        [](NodeOptions& o) { o.replica_rules.committed_only = false; }, 1},
       {"R18 quiet", "who makes no progress gives leases, and goes on with heartbeats",
