@@ -132,7 +132,15 @@ Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoi
         scan.grouping.delimiter.empty() ? is_here : ShardCopy::Passer(is_wanted));
     if (!scanned) return scanned.error();
   } while (page.goes_on(from));
-  return page.finish();
+  rpc::ScanReply reply = page.finish();
+  if (!scan.with_types || !copy.has_types()) return reply;
+  for (rpc::ScanItem& item : reply.items) {
+    if (item.is_group()) continue;
+    const auto type = copy.type_of(item.key, item.version);
+    if (!type) return type.error();
+    if (*type) item.content_type = **type;
+  }
+  return reply;
 }
 
 }  // namespace dkv

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/content_type.hpp"
 #include "messages/limits.hpp"
 #include "messages/once.hpp"
 
@@ -17,6 +18,14 @@ constexpr Duration kRefusedPause = 50ms;
 // A primary refuses who has seen a later epoch than its own. In this time every node that is not cut off has
 // heard of the newest.
 constexpr Duration kForeignPatience = 10s;
+
+/// A value's type is the event directly before it in its frame. Empty if it has none.
+std::string_view content_type_in(const FrameView& frame, const Event& event) {
+  if (event.type != EventType::put || &event == frame.events.data()) return {};
+  const Event& before = *(&event - 1);
+  const bool is_type = before.type == EventType::put && !before.is_of_move() && is_type_key(before.key);
+  return is_type ? before.value : std::string_view();
+}
 }  // namespace
 
 void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from) {
@@ -355,7 +364,7 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
         std::vector<WatchedEvent>& events = news.told[follower->told - 1].events;
         // By another of its prefixes it has it already.
         if (!events.empty() && events.back().position == at) return;
-        events.push_back({at, event.type, event.key, event.value});
+        events.push_back({at, event.type, event.key, event.value, content_type_in(frame, event)});
       });
     }
     if (!waiting_.empty()) let_join(cursor, number);

@@ -14,7 +14,8 @@ constexpr std::uint64_t kEventBytes = 64;
 
 std::uint64_t bytes_of(const std::vector<WatchedEvent>& events) {
   std::uint64_t bytes = 0;
-  for (const WatchedEvent& event : events) bytes += kEventBytes + event.key.size() + event.value.size();
+  for (const WatchedEvent& event : events)
+    bytes += kEventBytes + event.key.size() + event.value.size() + event.content_type.size();
   return bytes;
 }
 

@@ -37,7 +37,7 @@ struct Options {
 int get(const Options& options, const std::string& key, bool from_replica);
 /// The value "-" stands for all of stdin.
 int set(const Options& options, const std::string& key, const std::string& value, const Condition& condition,
-        const Ttl& ttl);
+        const Ttl& ttl, const std::string& content_type);
 int del(const Options& options, const std::string& key, const Condition& condition);
 /// Prints what is left of the record's time to live, "forever" where nothing ends it.
 int show_ttl(const Options& options, const std::string& key);

@@ -62,6 +62,7 @@ Json line_of(const rpc::ScanItem& item, bool keys_only) {
   if (!keys_only) set_bytes(json, "value", item.value);
   json["version"] = to_string(item.version);
   if (item.ttl_ms != 0) json["ttl_ms"] = item.ttl_ms;
+  if (!item.content_type.empty()) json["content_type"] = item.content_type;
   return json;
 }
 
@@ -78,8 +79,9 @@ void print_line(const rpc::ScanItem& item, bool keys_only, bool as_json) {
 void print_packed(const rpc::ScanItem& item) {
   std::string bytes;
   Packer out(bytes);
-  out.array(kPackedFields).bytes(item.key).bytes(item.value);
+  out.array(kPackedFields + (item.content_type.empty() ? 0 : 1)).bytes(item.key).bytes(item.value);
   out.uint(item.version.epoch.value).uint(item.version.seq.value).uint(item.ttl_ms);
+  if (!item.content_type.empty()) out.text(item.content_type);
   std::fwrite(bytes.data(), 1, bytes.size(), stdout);
 }
 

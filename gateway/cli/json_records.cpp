@@ -78,7 +78,7 @@ class JsonConverter {
     if (object.contains("Key") && object.contains("Flags") && object.contains("ModifyIndex"))
       return Format::consul;
     if (!object.contains("flags")) return Format::json;
-    const bool is_export = container == Container::array && object["flags"].is_number_unsigned() &&
+    const bool is_export = container == Container::array && object["flags"].is_number() &&
                            object.size() == 3 + object.count("namespace") + object.count("partition");
     if (!is_export) return ambiguous("consul");
     sink_.warn("this is a Consul export: its values are base64 (--format json: they are not)");

@@ -47,7 +47,7 @@ int report_change(const Result<Changed>& changed, const Options& options, const 
 int get(const Options& options, const std::string& key, bool from_replica) {
   const ReadMode read = from_replica ? ReadMode::replica : ReadMode::linearizable;
   return with_call(options, read, [&](Client& client, const CallOptions& call) {
-    const auto got = client.get(key, call);
+    const auto got = client.get_record(key, call);
     if (!got && got.error().code == Errc::not_found) return report_missing(key, options.json, "found");
     if (!got) return report(got.error(), options.json);
     if (options.json) {
@@ -56,6 +56,7 @@ int get(const Options& options, const std::string& key, bool from_replica) {
       set_bytes(answer, "value", got->value);
       answer["version"] = to_string(got->version);
       if (got->ttl_ms != 0) answer["ttl_ms"] = got->ttl_ms;
+      if (!got->content_type.empty()) answer["content_type"] = got->content_type;
       print(answer);
       return kOk;
     }
@@ -67,12 +68,12 @@ int get(const Options& options, const std::string& key, bool from_replica) {
 }
 
 int set(const Options& options, const std::string& key, const std::string& value, const Condition& condition,
-        const Ttl& ttl) {
+        const Ttl& ttl, const std::string& content_type) {
   // Before there is a client, whose first socket would be stdin where that was closed.
   const Result<std::string> bytes = value == "-" ? read_stdin(kMaxValueBytes) : value;
   if (!bytes) return report(bytes.error(), options.json);
   return with_call(options, {}, [&](Client& client, const CallOptions& call) {
-    const auto put = client.put(key, *bytes, condition, ttl, call);
+    const auto put = client.put(key, *bytes, condition, ttl, call, content_type);
     if (!put) return report(put.error(), options.json);
     if (options.json) {
       Json answer = answer_about(key);

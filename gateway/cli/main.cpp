@@ -26,6 +26,7 @@ struct Arguments {
   Options options;
   std::string key;
   std::string value;
+  std::string content_type;
   bool from_replica = false;
   Ttl ttl{};
   std::string ttl_text;
@@ -196,6 +197,8 @@ void add_key_commands(CLI::App& app, Arguments& arguments, int& result) {
   add_ttl(*set_command->add_option("--ttl", arguments.ttl_text,
                                    "remove it after so long, like 30s or 7d; or keep what is left"),
           arguments.ttl);
+  set_command->add_option("--content-type", arguments.content_type, "the value's type, like text/css")
+      ->type_name("TYPE");
   add_conditions(*set_command, arguments.condition, true);
   add_ack(*set_command, arguments);
   add_once(*set_command, arguments);
@@ -209,7 +212,8 @@ void add_key_commands(CLI::App& app, Arguments& arguments, int& result) {
       "  distrikv set number -- -5\n" +
       std::string(kExitCodes));
   set_command->callback([&] {
-    result = set(arguments.options, arguments.key, arguments.value, arguments.condition, arguments.ttl);
+    result = set(arguments.options, arguments.key, arguments.value, arguments.condition, arguments.ttl,
+                 arguments.content_type);
   });
 
   CLI::App* del_command = app.add_subcommand("del", "Removes a key.");

@@ -86,9 +86,10 @@ class TableReader {
   Result<void> check_header() {
     const std::string expected = "key, value and optionally ttl or ttl_ms, and content_type";
     if (!has_column(names_, "key") && !has_column(names_, "value"))
-      return sink_.error(
-          "expected JSON, or a header with these columns, separated by commas, semicolons or tabs: " +
-          expected);
+      return sink_.error('"' + printable(names_.front()) +
+                         "\" begins neither JSON nor a header. Remove titles and comments; a table begins "
+                         "with the columns " +
+                         expected);
     std::string wrong;
     for (const std::string& name : names_) {
       const bool is_known = std::find(kColumns.begin(), kColumns.end(), name) != kColumns.end();

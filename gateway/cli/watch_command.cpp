@@ -39,6 +39,7 @@ void print_json(const WatchEvent& event, bool keys_only, const std::string& plac
   if (!event.key.empty()) {
     set_bytes(json, "key", event.key);
     if (event.kind == WatchEvent::Kind::put && !keys_only) set_bytes(json, "value", event.value);
+    if (!event.content_type.empty()) json["content_type"] = event.content_type;
     json["version"] = to_string(event.version);
   }
   if (!event.text.empty()) json["message"] = event.text;

@@ -44,9 +44,19 @@ Result<GetResult> Client::get(std::string_view key, CallOptions options) {
   return GetResult{std::move(result.value), result.version, result.ttl_ms};
 }
 
+Result<RecordResult> Client::get_record(std::string_view key, CallOptions options) {
+  Operation operation{OpCode::get, key, {}};
+  operation.tells_type = true;
+  OperationResult result = run(operation, std::move(options));
+  if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
+  return RecordResult{{std::move(result.value), result.version, result.ttl_ms},
+                      result.content_type ? *result.content_type : ""};
+}
+
 Result<PutResult> Client::put(std::string_view key, std::string_view value, Condition condition, Ttl ttl,
-                              CallOptions options) {
-  OperationResult result = run({OpCode::put, key, value, true, condition, 0, ttl}, std::move(options));
+                              CallOptions options, std::string_view content_type) {
+  OperationResult result =
+      run({OpCode::put, key, value, true, condition, 0, ttl, 0, content_type}, std::move(options));
   if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
   return PutResult{result.version, result.created};
 }
@@ -94,8 +104,18 @@ std::vector<OperationResult> Client::execute_request(const rpc::Request& request
   options.session = std::move(session);
   if (request.client_id != 0 && !request.operations.empty())
     options.once = {request.client_id, request.atomic ? request.number : request.operations.front().number};
-  return request.atomic ? execute_atomically(request.operations, std::move(options))
-                        : execute(request.operations, std::move(options));
+  if (!request.atomic) return execute(request.operations, std::move(options));
+  auto results = execute_atomically(request.operations, options);
+  const auto is_refused = [](const OperationResult& result) {
+    return result.code == Errc::aborted || result.code == Errc::bad_request || result.code == Errc::too_large;
+  };
+  if (!std::ranges::all_of(results, is_refused) ||
+      std::ranges::none_of(request.operations, &Operation::tells_type))
+    return results;
+  // Nothing was written. Asking for types may have exceeded a limit, or the primary's release knows none.
+  std::vector<Operation> plain = request.operations;
+  for (Operation& operation : plain) operation.tells_type = false;
+  return execute_atomically(plain, std::move(options));
 }
 
 Ticket Client::submit_atomically(std::span<const Operation> operations, CallOptions options) {

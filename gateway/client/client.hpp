@@ -42,6 +42,10 @@ struct GetResult {
   std::uint64_t ttl_ms = 0;  // what is left of its time to live; 0: for ever
 };
 
+struct RecordResult : GetResult {
+  std::string content_type;  // empty: none
+};
+
 struct PutResult {
   Position version;
   bool created = false;  // the key was missing before
@@ -69,9 +73,11 @@ class Client {
 
   /// Errors: not_found for a missing key.
   Result<GetResult> get(std::string_view key, CallOptions options = {});
+  /// The same with the value's content type, which may cost the node a second look-up.
+  Result<RecordResult> get_record(std::string_view key, CallOptions options = {});
   /// Errors: condition_failed. (Who wants to know what is there instead: execute().)
   Result<PutResult> put(std::string_view key, std::string_view value, Condition condition = {}, Ttl ttl = {},
-                        CallOptions options = {});
+                        CallOptions options = {}, std::string_view content_type = {});
   /// Errors: not_found for a missing key; with a condition it is condition_failed.
   Result<RemoveResult> remove(std::string_view key, Condition condition = {}, CallOptions options = {});
   /// Adds to the number that the key holds in decimal, 0 when it is missing. Errors: not_a_counter when it

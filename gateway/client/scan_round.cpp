@@ -52,6 +52,10 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   for (const ShardInfo& shard : known->shards) {
     if (!pages_.contains(shard.id)) session.take({0, {{shard.id, {Epoch{known->version + 1}, Seq{0}}}}});
   }
+  for (auto& [shard, page] : pages_) {
+    if (options_.keys_only || options_.count_only || forms_[page.endpoint] == Form::current) continue;
+    if (auto fetched = fetch_types(page.reply); !fetched) return fetched.error();
+  }
   std::vector<rpc::ScanReply> all;
   for (auto& [shard, page] : pages_) {
     session.take(*page.seen);
@@ -152,6 +156,26 @@ void ScanRound::fetch_topologies() {
     if (auto topology = decode_topology(reply->encoded))
       topologies_.emplace(topology->version, std::make_shared<const Topology>(*topology));
   }
+}
+
+/// A node of an older release reports content types only to gets.
+Result<void> ScanRound::fetch_types(rpc::ScanReply& page) {
+  std::vector<Operation> gets;
+  for (const rpc::ScanItem& item : page.items) {
+    if (!item.is_group()) gets.emplace_back(Operation{OpCode::get, item.key, {}}).tells_type = true;
+  }
+  const Ticket ticket = dispatcher_.submit(gets, options_.read);
+  dispatcher_.flush();
+  while (dispatcher_.is_pending(ticket)) dispatcher_.turn(Time::max());
+  const auto done = dispatcher_.take(ticket);
+  auto result = done->results.begin();
+  for (rpc::ScanItem& item : page.items) {
+    if (item.is_group()) continue;
+    if (!is_answer(result->code)) return Error{result->code, result->message};
+    if (result->content_type) item.content_type = *result->content_type;
+    ++result;
+  }
+  return {};
 }
 
 Time ScanRound::attempt_deadline() const { return std::min(until_, Clock::now() + kScanTry); }

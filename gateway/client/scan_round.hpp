@@ -36,6 +36,7 @@ class ScanRound {
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
   rpc::Request request_for(ShardId shard, Form form) const;
   void fetch_topologies();
+  Result<void> fetch_types(rpc::ScanReply& page);
   Time attempt_deadline() const;
 
   Dispatcher& dispatcher_;

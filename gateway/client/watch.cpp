@@ -118,6 +118,7 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   event.key = std::move(**key);
   if (*value) event.value = std::move(**value);
   event.version = *version;
+  event.content_type = json.value("content_type", "");
   return event;
 }
 }  // namespace

@@ -42,6 +42,7 @@ struct WatchEvent {
   std::string value;
   Position version;  ///< of the record, or of its removal
   std::string text;  ///< of a gap
+  std::string content_type{};  ///< of a put's value; empty: none
 };
 
 class Watch {

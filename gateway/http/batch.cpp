@@ -76,6 +76,7 @@ class Reader {
     if (!code) return code.error();
     Operation operation;
     operation.code = *code;
+    operation.tells_type = *code == OpCode::get;
     const OperationKind kind = kind_of(*code);
     auto key = take_bytes(json, "key");
     if (!key) return key.error();
@@ -174,6 +175,7 @@ Json result_json(const Operation& operation, const OperationResult& result) {
   } else if (kind_of(operation.code).answers_value) {
     set_bytes(json, "value", result.value);
     if (result.ttl_ms != 0) json["ttl_ms"] = result.ttl_ms;
+    if (result.content_type) json["content_type"] = *result.content_type;
   }
   return json;
 }
@@ -212,7 +214,7 @@ void set_once(rpc::Request& request, OnceId id) {
 }
 
 std::size_t most_result_bytes(const std::vector<Operation>& operations, std::size_t most_value_bytes) {
-  constexpr std::size_t kWithoutValue = 512;  // an ETag, and an error's message
+  constexpr std::size_t kWithoutValue = 512;  // an ETag, and a content type or an error's message
   const bool finds_values = std::any_of(operations.begin(), operations.end(),
                                         [](const Operation& one) { return one.code == OpCode::get; });
   return operations.size() * kWithoutValue + (finds_values ? most_value_bytes : 0);

@@ -68,6 +68,7 @@ std::string event_data(const WatchedEvent& event, bool keys_only) {
   set_bytes(data, "key", event.key);
   if (is_put && !keys_only) set_bytes(data, "value", event.value);
   data["etag"] = etag(event.position);
+  if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
   return lines(is_put ? "put" : "delete", data);
 }
 

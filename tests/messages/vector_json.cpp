@@ -105,7 +105,7 @@ rpc::ScanReply page_of(const json& meaning) {
   page.next = from_hex(meaning.at("next_hex"));
   for (const json& item : meaning.at("items"))
     page.items.push_back({from_hex(item.at("key_hex")), version_of(item), from_hex(item.at("value_hex")),
-                          item.value("ttl_ms", std::uint64_t{0})});
+                          item.value("ttl_ms", std::uint64_t{0}), item.value("content_type", "")});
   return page;
 }
 
@@ -404,7 +404,9 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
                   scan.at("down"),
                   scan.at("keys_only"),
                   scan.at("limit"),
-                  {scan.value("group_from", std::uint64_t{0}), from_hex(scan.value("delimiter_hex", ""))}});
+                  {scan.value("group_from", std::uint64_t{0}), from_hex(scan.value("delimiter_hex", ""))},
+                  scan.contains("with_types"),
+                  scan.value("with_types", false)});
     return request;
   }
   if (type != "operations") {

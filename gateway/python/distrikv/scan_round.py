@@ -9,8 +9,10 @@ import time
 from typing import NamedTuple, Optional
 
 from . import protocol
+from .call import Call
 from .cluster import Cluster
-from .errors import BadRequest, DistriKVError, InternalError, Overloaded, Unavailable
+from .errors import NOT_FOUND, BadRequest, DistriKVError, InternalError, Overloaded, Unavailable
+from .operations import get, raise_unless_ok
 from .protocol import Page, Reply, Scan, Topology
 from .session import Session
 
@@ -99,7 +101,19 @@ class ScanRound:
             raise
         if reply is None:
             raise Unavailable(f"no answer from {endpoint}")
+        if self._scan.with_types and not scan.with_types and isinstance(reply.body, Page):
+            self._fetch_types(reply.body)
         return reply
+
+    def _fetch_types(self, page: Page) -> None:
+        """A node of an older release reports content types only to gets."""
+        items = [item for item in page.items if not item.is_group]
+        gets = [get(item.key, with_type=True) for item in items]
+        call = Call(self._cluster, {}, gets, self._from_replica, self._deadline, False, protocol.COMMITTED, None, None)
+        for item, result in zip(items, call.run()):
+            if result.code != NOT_FOUND:
+                raise_unless_ok(result)
+            item.content_type = result.content_type
 
     def _attempt_deadline(self) -> float:
         return min(self._deadline, time.monotonic() + self._cluster.try_time)

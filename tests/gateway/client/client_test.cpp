@@ -166,6 +166,7 @@ TEST(Client, CountsAnAtomicBatchAsTheProtocolDoes) {
 /// A node's pages of `keys`, two records each. Something happens in its shard before each.
 FakeNode::Script pages_of(std::set<std::string> keys) {
   return [keys = std::move(keys), count = std::uint64_t{0}](const rpc::Request& request) mutable {
+    if (!request.scan) return std::vector{refuse_all(request, Errc::not_found)};  // gets of content types
     ++count;
     rpc::ScanReply page;
     const rpc::Scan& scan = *request.scan;
@@ -211,7 +212,7 @@ TEST(Client, ShowsDirectChildrenThoughANodeKnowsOfNoGroups) {
   TwoNodes cluster;
   cluster.a.set_script([answer = pages_of({"d/", "d/a/1", "d/a/2", "d/a/3", "d/b", "d/c/1", "e"})](
                            const rpc::Request& request) mutable {
-    if (request.scan->grouping.delimiter.empty()) return answer(request);
+    if (!request.scan || request.scan->grouping.delimiter.empty()) return answer(request);
     const Error refusal{Errc::bad_request, "the rpc request is malformed"};
     return std::vector<std::string>{rpc::encode(rpc::Reply{request.request_id, refusal})};
   });

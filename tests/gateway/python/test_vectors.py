@@ -58,7 +58,7 @@ def expected_scan(meaning):
     scan = meaning["scan"]
     return protocol.Scan(scan["shard"], bytes.fromhex(scan["from_hex"]), bytes.fromhex(scan["to_hex"]), scan["down"],
                          scan["keys_only"], scan["limit"], scan.get("group_from", 0),
-                         bytes.fromhex(scan.get("delimiter_hex", "")))
+                         bytes.fromhex(scan.get("delimiter_hex", "")), "with_types" in scan, scan.get("with_types", False))
 
 
 def session_of(meaning):

@@ -1,0 +1,92 @@
+"""A record keeps its value, TTL and content type through every API."""
+
+import contextlib
+import json
+import subprocess
+
+import distrikv
+from nodes import Cluster
+from system_test import SystemTest
+
+TYPES = {"css": "text/css", "empty": "text/plain; charset=utf-8", "plain": None, "replaced": None}
+
+
+class ContentTypesTest(SystemTest):
+    def start(self, release: str = "") -> None:
+        """Starts two nodes, of which b holds the only shard and may be of an older release."""
+        self.nodes: Cluster = self.cluster({"s": ["b"]}, keepers=["a"], start=False)
+        current = self.nodes.programs
+        self.nodes.programs = self.release(release) if release else current
+        self.nodes.start("b")
+        self.nodes.programs = current
+        self.nodes.start("a")
+        self.nodes.wait_ready("a", "b")
+        self.client = self.enterContext(distrikv.Client([self.nodes.rpc("a")], timeout=60))
+
+    def write(self) -> None:
+        self.succeeds(self.nodes.cli("set", "css", "p{}", "--ttl", "1h", "--content-type", "text/css"))
+        self.client.execute([distrikv.put("empty", "", content_type=TYPES["empty"]), distrikv.put("plain", "1")],
+                            once="first")
+        self.client.put("replaced", "1", content_type="a/b")
+        self.client.put("replaced", "2")
+
+    def printed_types(self, *words: str) -> dict[str, str | None]:
+        lines = map(json.loads, self.succeeds(self.nodes.cli(*words)).splitlines())
+        return {line["key"]: line.get("content_type") for line in lines if "key" in line}
+
+    def check_reads(self, types: dict[str, str | None]) -> None:
+        self.assertEqual({item.key.decode(): item.content_type for item in self.client.scan()}, types)
+        self.assertEqual(self.printed_types("export"), types)
+        items = self.nodes.http("a", "GET", "/v1/kv").json()["items"]
+        self.assertEqual({item["key"]: item.get("content_type") for item in items}, types)
+        record = self.client.get_record("css")
+        assert record is not None
+        value, _, ttl_ms = record
+        self.assertEqual((value, record.content_type), (b"p{}", types["css"]))
+        self.assertIsNotNone(ttl_ms)
+        self.assertEqual(json.loads(self.nodes.cli("get", "css", "--json").stdout).get("content_type"), types["css"])
+        for atomic in (False, True):
+            batch = json.dumps({"atomic": atomic, "operations": [{"op": "get", "key": "css"}]}).encode()
+            result, = self.nodes.http("a", "POST", "/v1/batch", batch).json()["results"]
+            self.assertEqual((result["status"], result.get("content_type")), (200, types["css"]))
+
+    def test_types_survive_export_and_import(self) -> None:
+        self.start()
+        self.write()
+        for form in ("json", "msgpack"):
+            exported = subprocess.check_output(self.nodes.command("export", "--format", form))
+            self.succeeds(self.nodes.cli("del-all", "--everything"))
+            imported = subprocess.run(self.nodes.command("import"), input=exported, capture_output=True, check=True)
+            self.assertEqual(imported.stderr, b"")
+            self.check_reads(TYPES)
+        self.assertEqual({len(item) for item in self.client.scan()}, {4})
+
+    def test_watches_report_types(self) -> None:
+        self.start()
+        place = self.client.scan().place
+        self.write()
+        self.client.touch("css", 600)
+        self.client.delete("css")
+        with contextlib.closing(self.client.watch(after=place)) as events:
+            self.assertEqual(next(events).kind, "open")
+            self.assertEqual([next(events).content_type for _ in range(7)],
+                             ["text/css", TYPES["empty"], None, "a/b", None, "text/css", None])
+        self.assertEqual(self.printed_types("watch", "--json", "--after", place, "--limit", "6"), TYPES)
+
+    def test_types_do_not_shrink_the_largest_batch(self) -> None:
+        self.start()
+        self.write()
+        results = self.client.execute([distrikv.get("css", with_type=True)] * 2100)
+        self.assertEqual([result.content_type for result in results], ["text/css"] * 2100)
+        batch = json.dumps({"atomic": True, "operations": [{"op": "get", "key": "css"}] * 2100}).encode()
+        self.assertTrue(self.nodes.http("a", "POST", "/v1/batch", batch).json()["done"])
+
+    def test_types_are_read_from_a_node_whose_scans_lack_them(self) -> None:
+        self.start("670e94f")
+        self.write()
+        self.check_reads(TYPES)
+
+    def test_reads_work_on_a_node_that_knows_no_types(self) -> None:
+        self.start("b7c07b5")
+        self.write()
+        self.check_reads(dict.fromkeys(TYPES))
