@@ -270,11 +270,13 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
 }
 
 /// Replaces the status of each node that belongs to another cluster with the error in_use.
-void reject_foreign_nodes(Client& client, const Topology& known, std::vector<Result<NodeStatus>>& statuses) {
+void reject_foreign_nodes(const Topology& known, std::vector<Result<NodeStatus>>& statuses) {
   for (std::size_t i = 0; i < statuses.size(); ++i) {
     if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
     const std::string& endpoint = known.nodes[i].rpc;
-    const auto other = client.whole_topology_of(endpoint);
+    // A client that knows its cluster would not return a foreign topology.
+    const auto other =
+        Client({.seeds = {endpoint}, .deadline = std::chrono::seconds(1)}).whole_topology_of(endpoint);
     if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
       statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
   }
@@ -388,7 +390,7 @@ Result<ClusterView> look_at_cluster(Client& client) {
     std::vector<std::string> endpoints;
     for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
     auto statuses = client.status(endpoints);
-    reject_foreign_nodes(client, **known, statuses);
+    reject_foreign_nodes(**known, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
     const bool are_its_nodes = newest->nodes == (*known)->nodes;
     known = std::move(newest);
