@@ -11,6 +11,8 @@ namespace dkv {
 namespace {
 /// How soon room on a full disk is noticed.
 constexpr Duration kRetryInterval = 500ms;
+/// A node that has not polled during this many polls of the local registrar may not know this keeper.
+constexpr unsigned kSilentPolls = 5;
 }  // namespace
 
 KeeperActor::KeeperActor(Address self, std::unique_ptr<Disk> disk, const KeeperOptions& options)
@@ -51,26 +53,49 @@ void KeeperActor::handle(const peer::RegisterPrepare& message, const Address& fr
 }
 
 void KeeperActor::handle(peer::RegisterAccept& message, const Address& from, Effects& out) {
-  if (message.ballot < state_.promised)
-    return answer(from, peer::RegisterNack{message.ballot, state_.promised});
-  if (message.ballot != state_.accepted) {
-    const auto topology = decode_topology(message.topology);
+  accept(message.ballot, std::move(message.topology), false, from, out);
+}
+
+void KeeperActor::handle(peer::RegisterCastingVote& message, const Address& from, Effects& out) {
+  if (message.keeper == identity()) accept(message.ballot, std::move(message.topology), true, from, out);
+}
+
+void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_casting_vote, const Address& from,
+                         Effects& out) {
+  if (ballot < state_.promised) return answer(from, peer::RegisterNack{ballot, state_.promised});
+  if (ballot != state_.accepted) {
+    const auto topology = decode_topology(bytes);
     if (!topology) {
       return out.log(LogLevel::error, "keeper: node " + std::to_string(from.node.value) +
                                           " proposed no topology: " + topology.error().message);
     }
-    // Who votes for what does not name it gives its seat to another node, and decides that alone.
-    if (!is_named_by(*topology) && !is_only_keeper()) return;
-    state_.promised = state_.accepted = message.ballot;
-    state_.topology = std::move(message.topology);
+    // Registrars treat a topology as chosen if a node holds it without being one of its keepers. So a keeper
+    // that is being replaced may vote only if its vote decides (C3).
+    if (!is_named_by(*topology) && !is_casting_vote && !is_only_keeper()) return;
+    state_.promised = state_.accepted = ballot;
+    state_.topology = std::move(bytes);
     if (options_.rules.persist_promises) unsaved_ = true;
   }
-  answer(from, peer::RegisterAccepted{message.ballot, identity()});
+  answer(from, peer::RegisterAccepted{ballot, identity()});
 }
 
 void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from, Effects&) {
   answer(from, peer::RegisterState{message.process, message.request, identity(), state_.accepted,
                                    topology_unless(message.known)});
+  if (message.known >= chosen_.ballot) polled_by_.insert(from.node);
+  if (from.node == self_.node && ++own_polls_ % kSilentPolls == 0) inform_silent_nodes();
+}
+
+/// A node that was cut off while the keepers changed may know too few of them to learn anything by polling.
+void KeeperActor::inform_silent_nodes() {
+  const std::set<NodeId> current = std::exchange(polled_by_, {});
+  if (!chosen_.topology || !chosen_.topology->is_changed()) return;
+  std::string bytes;
+  for (const NodeInfo& node : chosen_.topology->nodes) {
+    if (current.contains(node.id)) continue;
+    if (bytes.empty()) bytes = encode(*chosen_.topology);
+    answer({node.id, Role::registrar, {}}, peer::RegisterChosen{chosen_.ballot, bytes});
+  }
 }
 
 /// Of a node without a keeper: what was chosen, as far as it was told.
@@ -82,6 +107,7 @@ void KeeperActor::handle(const peer::RegisterRecall& message, const Address& fro
 /// how a new folder learns that it is a keeper's, and with it, in the same write, all that such a one has to
 /// know.
 void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects& out) {
+  chosen_ = message;
   const Keeper* named = find_keeper(*message.topology, self_.node);
   const bool is_admitted =
       named != nullptr && named->incarnation == state_.incarnation && named->since > state_.since;

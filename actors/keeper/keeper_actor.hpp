@@ -10,6 +10,7 @@
 // that the register is not lost with its keepers' folders (R21).
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "actors/keeper/keeper_file.hpp"
@@ -47,6 +48,7 @@ class KeeperActor final : public Actor {
   void open(TimePoint now, Effects& out);
   void handle(const peer::RegisterPrepare& message, const Address& from, Effects& out);
   void handle(peer::RegisterAccept& message, const Address& from, Effects& out);
+  void handle(peer::RegisterCastingVote& message, const Address& from, Effects& out);
   void handle(const peer::RegisterPoll& message, const Address& from, Effects& out);
   void handle(const peer::RegisterRecall& message, const Address& from, Effects& out);
   void handle(const peer::NodeQuery& message, const Address& from, Effects& out);
@@ -54,6 +56,9 @@ class KeeperActor final : public Actor {
   template <class Other>
   void handle(const Other&, const Address&, Effects&) {}
 
+  void accept(const Ballot& ballot, std::string bytes, bool is_casting_vote, const Address& from,
+              Effects& out);
+  void inform_silent_nodes();
   bool is_named_by(const Topology& topology) const;
   bool is_only_keeper() const;
   peer::KeeperIdentity identity() const { return {state_.incarnation, state_.since}; }
@@ -68,8 +73,11 @@ class KeeperActor final : public Actor {
   KeeperFile file_;
   Phase phase_ = Phase::opening;
   KeeperState state_;
+  TopologyChosen chosen_{};     // the newest that the local registrar has reported
+  std::set<NodeId> polled_by_;  // since inform_silent_nodes()
+  unsigned own_polls_ = 0;
   bool unsaved_ = false;  // of state_: nothing may be answered before it is on disk
-  std::vector<std::pair<Address, Message>> answers_;  // of this turn, so at most as many as its messages
+  std::vector<std::pair<Address, Message>> answers_;  // of this turn
   TimePoint retry_at_ = kNever;                       // while the disk is full
 };
 

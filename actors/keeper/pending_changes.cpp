@@ -6,13 +6,30 @@
 
 namespace dkv {
 
-Result<void> PendingChanges::add(const Address& asker, TopologyChange change) {
+Result<void> PendingChanges::add(const Address& asker, TopologyChange change, TimePoint expires) {
   if (pending_.size() >= kMaxPending) return Error{Errc::overloaded, "too many topology changes wait"};
   const bool known = std::any_of(pending_.begin(), pending_.end(),
                                  [&](const Pending& one) { return one.change.id == change.id; });
   if (known) return Error{Errc::bad_request, "a topology change of this id waits already"};
-  pending_.push_back({asker, std::move(change)});
+  pending_.push_back({asker, std::move(change), expires});
   return {};
+}
+
+bool PendingChanges::changes_keepers() const {
+  return std::any_of(pending_.begin(), pending_.end(), [](const Pending& one) {
+    return one.change.layout && !one.change.layout->seats.empty();
+  });
+}
+
+PendingChanges::Settled PendingChanges::expire(TimePoint now) {
+  for (Pending& one : pending_) one.expired = now >= one.expires;
+  Settled settled;
+  std::erase_if(pending_, [&](const Pending& one) {
+    if (!one.expired || one.proposed) return false;
+    settled.push_back({one.asker, {one.change.id, ChangeOutcome::lost, nullptr, {}}});
+    return true;
+  });
+  return settled;
 }
 
 bool PendingChanges::make_in(Topology& next, const Topology& from, Settled& refused) {
@@ -29,7 +46,7 @@ bool PendingChanges::make_in(Topology& next, const Topology& from, Settled& refu
     const bool is_of_placement = one.change.placement || one.change.owners;
     const bool fits =
         is_free && !(one.change.layout && layout_touched) && !(is_of_placement && placement_touched);
-    if (fits && fit(from, one.change) == Fit::fits) {
+    if (fits && !one.expired && fit(from, one.change) == Fit::fits) {
       const auto made = make_change(next, one.change);
       // After another one of this round it may be too late, which the next round shows.
       if (!made && !one.proposed && !any) {
@@ -61,6 +78,7 @@ PendingChanges::Settled PendingChanges::decide(const TopologyPtr& newest, bool b
   const auto outcome_of = [&](const Pending& one) -> std::optional<ChangeOutcome> {
     const Fit how = fit(*newest, one.change);
     if (how == Fit::made) return ChangeOutcome::chosen;
+    if (how == Fit::fits && one.expired && by_own_round) return ChangeOutcome::lost;
     if (how == Fit::fits) return std::nullopt;
     if (!one.proposed) return ChangeOutcome::lost;
     if (!by_own_round) return std::nullopt;

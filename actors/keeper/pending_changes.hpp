@@ -23,7 +23,11 @@ class PendingChanges {
   bool empty() const { return pending_.empty(); }
 
   /// Errors: overloaded, bad_request (its id is here already).
-  Result<void> add(const Address& asker, TopologyChange change);
+  Result<void> add(const Address& asker, TopologyChange change, TimePoint expires = kNever);
+  bool changes_keepers() const;
+  /// Expired changes go into no further round. Those that no keeper has seen are lost at once; settle()
+  /// decides the others.
+  Settled expire(TimePoint now);
 
   /// Makes, in `next`, the successor of `from`, all changes that fit `from`, but only one for each shard, for
   /// the layout and for the placement, and says whether there were any. Those that can never be made are
@@ -42,6 +46,8 @@ class PendingChanges {
   struct Pending {
     Address asker;
     TopologyChange change;
+    TimePoint expires;
+    bool expired = false;
     bool proposed = false;  // keepers may have accepted it
   };
   Settled decide(const TopologyPtr& newest, bool by_own_round);

@@ -35,6 +35,12 @@ constexpr Duration kAnswersWithin = 1s;
 /// some that nobody remembers, and an epoch is never used twice.
 constexpr std::uint64_t kForgottenVersions = 1'000'000;
 
+bool introduces_keeper(const Topology& topology) {
+  return topology.version > 1 &&
+         std::any_of(topology.keepers.begin(), topology.keepers.end(),
+                     [&](const Keeper& keeper) { return keeper.since == topology.version; });
+}
+
 }  // namespace
 
 RegisterActor::RegisterActor(Address self, TopologyPtr file, RegisterOptions options)
@@ -58,7 +64,7 @@ void RegisterActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 
 void RegisterActor::handle(ProposeChange& message, const Address& from, TimePoint, Effects& out) {
   const std::uint64_t id = message.change.id;
-  auto added = changes_.add(from, std::move(message.change));
+  auto added = changes_.add(from, std::move(message.change), message.expires);
   if (!added) out.send(from, ChangeSettled{id, ChangeOutcome::refused, known_.topology, added.error()});
 }
 
@@ -115,6 +121,15 @@ void RegisterActor::ask_again(TimePoint now, Effects& out) {
       out.send(keeper_at(keeper), peer::RegisterPrepare{round_->ballot(), round_->known()});
     }
   }
+  ask_casting_voter(out);
+}
+
+void RegisterActor::ask_casting_voter(Effects& out) {
+  if (const Keeper* voter = round_->casting_voter()) {
+    out.send(keeper_at(voter->node),
+             peer::RegisterCastingVote{
+                 round_->ballot(), {voter->incarnation, voter->since}, round_->proposed_bytes()});
+  }
 }
 
 void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, TimePoint now, Effects& out) {
@@ -132,7 +147,7 @@ void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from,
   heard(from.node, message.keeper, now);
   if (!round_) return;
   round_->take(from.node, message);
-  if (round_->is_chosen()) finish_round(out);
+  round_->is_chosen() ? finish_round(out) : ask_casting_voter(out);
 }
 
 void RegisterActor::handle(peer::RegisterNack& message, const Address& from, TimePoint now, Effects& out) {
@@ -152,6 +167,12 @@ void RegisterActor::propose(TimePoint now, Effects& out) {
     return ask_again(now, out);
   }
   const TopologyPtr from = round_->newest();
+  settle(changes_.expire(now), out);
+  // Round::may_finish() needs a change of keepers to follow a chosen topology, with nothing on top of it.
+  if (!is_known(*from) && (introduces_keeper(*from) || changes_.changes_keepers())) {
+    round_->propose(from);
+    return ask_again(now, out);
+  }
   auto next = std::make_shared<Topology>(successor_of(*from, random_.next() | 1));
   PendingChanges::Settled refused;
   const bool admitted = admit(*next, *from, out);
@@ -220,8 +241,10 @@ void RegisterActor::finish_round(Effects& out) {
   given_up_.clear();
   const Balloted chosen{round.ballot(), round.proposed()};
   // First: the world lets go of nodes that are not in it.
-  if (round.is_news()) push(chosen, *seats_, out);
+  if (round.is_news() || (ready_ && !is_known(*chosen.topology))) push(chosen, *seats_, out);
   learn(chosen, out);
+  // The previous keepers cannot rule out what a minority of the new ones has accepted: the next round does.
+  if (round.finishes()) return;
   if (!ready_) {
     ready_ = true;
     announce(out);
@@ -349,7 +372,12 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   if (!is_newer) return;
   settle(changes_.learn(known_.topology), out);
   out.send(keeper_at(self_.node), TopologyChosen{known_.ballot, known_.topology});
-  if (ready_ || !options_.rules.read_at_start) announce(out);
+  if (ready_ || !options_.rules.read_at_start) return announce(out);
+  // The first round may need keepers whose addresses this node did not know when it started.
+  if (known_.topology->layout == 0 || known_.topology->version <= file_->version) return;
+  for (const Address& listener : options_.listeners) {
+    if (listener.role == Role::world) out.send(listener, TopologyChanged{known_.topology});
+  }
 }
 
 /// The newest. As long as no command has changed the layout, with the addresses that the file has now: the
@@ -414,12 +442,11 @@ void RegisterActor::begin_poll(TimePoint now, Effects& out) {
     out.send(keeper_at(keeper.node),
              peer::RegisterPoll{options_.process, poll_.request(), poll_.known().ballot});
   }
-  if (!seeks_all_) return;
   // Who has told may know more by now: all keepers that this node knows may have given their seats away
   // since, and left.
   const bool asks_all = isolated_ && now >= recalls_all_at_;
   if (asks_all) recalls_all_at_ = now + kIsolatedAfter;
-  recall(asks_all, out);
+  if (asks_all || seeks_all_) recall(asks_all, out);
 }
 
 void RegisterActor::handle(peer::RegisterState& message, const Address& from, TimePoint now, Effects& out) {
@@ -427,7 +454,7 @@ void RegisterActor::handle(peer::RegisterState& message, const Address& from, Ti
   answered_.insert(from.node);
   if (!take_in(message, from, now, out)) return;
   if (find_keeper(*seats_, from.node) == nullptr) {
-    recalled_.insert(from.node);
+    if (seeks_all_) recalled_.insert(from.node);
     if (may_begin_anew()) propose(now, out);
     return;
   }
@@ -538,6 +565,7 @@ void RegisterActor::watch_reach(TimePoint now, Effects& out) {
 
 void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= gives_up_at_) give_up_silent(out);
+  settle(changes_.expire(now), out);
   tend_round(now, out);
   if (now >= next_poll_at_) {
     judge_poll(now, out);

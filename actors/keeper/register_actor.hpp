@@ -69,6 +69,10 @@ class RegisterActor final : public Actor {
   TimePoint round_due_at() const;
   void begin_round(TimePoint now, Effects& out);
   void ask_again(TimePoint now, Effects& out);
+  void ask_casting_voter(Effects& out);
+  bool is_known(const Topology& topology) const {
+    return known_.topology && known_.topology->change == topology.change;
+  }
   void tend_round(TimePoint now, Effects& out);
   void propose(TimePoint now, Effects& out);
   bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }

@@ -86,8 +86,14 @@ bool Round::may_begin_anew(bool counts_unaware) const {
 }
 
 bool Round::may_finish() const {
-  const bool all_promised = !accepting() && folders_.size() == keepers();
-  if (!all_promised || may_propose() || !known_.topology || !has_unaware_keeper()) return false;
+  if (accepting() || may_propose() || !known_.topology || !has_unaware_keeper()) return false;
+  const auto& seats = newest_.topology->keepers;
+  const auto promised =
+      static_cast<std::size_t>(std::count_if(seats.begin(), seats.end(), [&](const Keeper& seat) {
+        const auto folder = folders_.find(seat.node);
+        return folder != folders_.end() && folder->second.incarnation == seat.incarnation;
+      }));
+  if (promised < majority_of(seats.size(), rules_) && folders_.size() < keepers()) return false;
   const Topology& before = *known_.topology;
   return newest_.topology->version == before.version + 1 &&
          count(before, folders_, rules_) >= majority_of(before.keepers.size(), rules_);
@@ -108,6 +114,16 @@ void Round::propose(TopologyPtr next, bool begins_anew) {
 bool Round::is_chosen() const {
   return accepting() &&
          count(electorate(), accepted_, rules_) >= majority_of(electorate().keepers.size(), rules_);
+}
+
+const Keeper* Round::casting_voter() const {
+  if (accepted_.empty() || !rules_.casting_vote) return nullptr;
+  const Topology& voters = electorate();
+  if (count(voters, accepted_, rules_) + 1 != majority_of(voters.keepers.size(), rules_)) return nullptr;
+  for (const Keeper& keeper : voters.keepers) {
+    if (find_keeper(*proposed_, keeper.node) == nullptr) return &keeper;
+  }
+  return nullptr;
 }
 
 bool Round::is_lost() const {

@@ -43,8 +43,8 @@ class Round {
   /// accepted: the register may begin, or begin anew, if no node knows more (R21). A keeper that does not know
   /// of its seat has lost nothing, and is told soon; `counts_unaware`: nobody is left who could tell it.
   bool may_begin_anew(bool counts_unaware) const;
-  /// Who proposed newest() has gone, and nobody has told its new keepers of their seats. All have promised, so
-  /// nothing came after it: the keepers before it may decide it once more.
+  /// newest() names new keepers that nobody has informed. A majority of its keepers, the new ones included,
+  /// has promised, so nothing was chosen after it: the previous keepers may decide it once more.
   bool may_finish() const;
   /// The newest accepted topology; nullptr at the register's beginning.
   const TopologyPtr& newest() const { return newest_.topology; }
@@ -54,12 +54,15 @@ class Round {
   /// Begins the second phase. What begins anew is decided by the keepers that it names itself.
   void propose(TopologyPtr next, bool begins_anew = false);
   void finish();
+  bool finishes() const { return finishes_; }
   const TopologyPtr& proposed() const { return proposed_; }
   /// Others may not have heard of what was proposed.
   bool is_news() const { return finishes_ || proposed_ != newest_.topology; }
   const std::string& proposed_bytes() const { return bytes_; }
   /// It was accepted by a majority of the keepers of the topology that it was made from: for good.
   bool is_chosen() const;
+  /// The keeper that the proposal replaces, once a single vote is missing (C3); otherwise nullptr.
+  const Keeper* casting_voter() const;
 
   /// So many have refused that no majority is left.
   bool is_lost() const;

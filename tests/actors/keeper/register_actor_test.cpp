@@ -148,13 +148,41 @@ TEST_F(Registrar, FinishesWhatTheKeepersBeforeItHaveAccepted) {
   talk_.tell(peer::RegisterChosen{test::ballot(1, 1), encode(one)}, {NodeId{1}, Role::registrar, {}});
   const Ballot ballot = begun();
   promise(1, ballot, test::ballot(2, 1), std::make_shared<const Topology>(three));
+  EXPECT_FALSE(talk_.has_said<peer::RegisterAccept>());  // the other two may have chosen something newer
   promise(2, ballot);
-  EXPECT_FALSE(talk_.has_said<peer::RegisterAccept>());  // the third may know of something newer
-  promise(3, ballot);
   EXPECT_EQ(proposed(), three);
   accepted(1, ballot);
-  EXPECT_TRUE(registrar_.is_ready());
   EXPECT_EQ(talk_.said<peer::RegisterChosen>().ballot, ballot);
+  EXPECT_FALSE(registrar_.is_ready());  // that takes a round with the new keepers
+}
+
+TEST_F(Registrar, AsksAReplacedKeeperToVoteOnlyWhenThatDecides) {
+  get_ready();
+  const TopologyPtr four = with_a_fourth(4, version(4)->keepers);
+  talk_.tell(ProposeChange{{7, {}, 0, LayoutEdit{0, four->nodes, {{NodeId{1}, NodeId{4}, 104}}}}}, kMember);
+  const Ballot ballot = begun();
+  promise(1, ballot);
+  promise(2, ballot);
+  EXPECT_FALSE(talk_.has_said<peer::RegisterCastingVote>());
+  accepted(2, ballot);
+  EXPECT_EQ(talk_.said<peer::RegisterCastingVote>().keeper, folder(1));
+  accepted(1, ballot);
+  EXPECT_EQ(talk_.said<ChangeSettled>().outcome, ChangeOutcome::chosen);
+}
+
+TEST_F(Registrar, WithdrawsAChangeThatHasExpired) {
+  get_ready();
+  talk_.tell(ProposeChange{{7, {{0, three_keepers()->shards[0], true}}}, talk_.now() + 1s}, kMember);
+  talk_.pass(1s);
+  EXPECT_EQ(talk_.said<ChangeSettled>().outcome, ChangeOutcome::lost);
+}
+
+TEST_F(Registrar, AsksTheOtherNodesWhileItIsIsolated) {
+  get_ready();
+  talk_.tell(peer::RegisterChosen{ballot(70, 3), encode(*with_a_fourth(9, version(4)->keepers))}, keeper(3));
+  for (int i = 0; i < 6; ++i) talk_.pass(1s);
+  talk_.said<peer::RegisterRecall>();
+  EXPECT_EQ(talk_.last_to(), keeper(4));
 }
 
 TEST_F(Registrar, AsksTheKeepersThatAPromiseNamesToo) {
