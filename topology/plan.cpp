@@ -90,6 +90,32 @@ ShardEdit without_copy(const ShardInfo& shard, NodeId node) {
   return edit;
 }
 
+std::map<NodeId, std::size_t> copies_by_node(const Topology& topology) {
+  std::map<NodeId, std::size_t> copies;
+  for (const ShardInfo& shard : topology.shards) {
+    ++copies[shard.primary];
+    for (const NodeId node : shard.replicas) ++copies[node];
+  }
+  return copies;
+}
+
+bool has_staying_copy(const Topology& topology, const ShardInfo& shard) {
+  const auto stays = [&](NodeId node) { return !contains(topology.leaving, node); };
+  return stays(shard.primary) || std::any_of(shard.replicas.begin(), shard.replicas.end(), stays);
+}
+
+Planned with_copy(const Topology& topology, const ShardInfo& shard, NodeId node) {
+  TopologyChange change = layout_of(topology);
+  change.shards.push_back({shard.change, shard, false});
+  change.shards.back().next.replicas.push_back(node);
+  return checked(topology, std::move(change));
+}
+
+Error no_room_for(const ShardInfo& shard, bool fewer_would_do) {
+  return refusal("no other node that answers has room for a copy of shard " + shard.name + ": add one" +
+                 (fewer_would_do ? ", or say that fewer copies will do" : ""));
+}
+
 /// Of the nodes that answer and stay, one that has no copy of the shard: where there are fewest copies.
 std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology, const KeeperFolders& folders,
                                std::map<NodeId, std::size_t>& copies) {
@@ -106,6 +132,12 @@ std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology,
 bool is_keeper(const Topology& topology, NodeId node) {
   return std::any_of(topology.keepers.begin(), topology.keepers.end(),
                      [&](const Keeper& keeper) { return keeper.node == node; });
+}
+
+/// A keeper whose folder was lost cannot vote.
+bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
+  const auto folder = folders.find(keeper.node);
+  return folder != folders.end() && folder->second == keeper.incarnation;
 }
 
 /// Of the nodes that answer and stay, one that is no keeper.
@@ -127,11 +159,7 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
                       const KeeperFolders& folders) {
   if (is_keeper(topology, leaving.id) && seat_taker(topology, leaving.id, folders) == nullptr)
     return no_seat_taker(leaving);
-  std::map<NodeId, std::size_t> copies;
-  for (const ShardInfo& shard : topology.shards) {
-    ++copies[shard.primary];
-    for (const NodeId node : shard.replicas) ++copies[node];
-  }
+  auto copies = copies_by_node(topology);
   TopologyChange change = layout_of(topology);
   auto& all = change.layout->leaving;
   all.insert(std::lower_bound(all.begin(), all.end(), leaving.id), leaving.id);
@@ -140,10 +168,8 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
     const auto node = room_for(shard, without, folders, copies);
-    if (!node && (command.amount != 1 || shard.replicas.empty())) {
-      return refusal("no other node that answers has room for a copy of shard " + shard.name +
-                     (shard.replicas.empty() ? "" : ": add one, or say that fewer copies will do"));
-    }
+    const bool fewer_would_do = has_staying_copy(without, shard);
+    if (!node && (command.amount != 1 || !fewer_would_do)) return no_room_for(shard, fewer_would_do);
     if (!node) continue;
     change.shards.push_back({shard.change, shard, false});
     change.shards.back().next.replicas.push_back(*node);
@@ -162,10 +188,16 @@ std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leav
 }
 
 /// A copy goes once all others of its shard are in sync: so there are never fewer than before.
-Planned remove_copies(const Topology& topology, const NodeInfo& leaving) {
+Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
+    if (!has_staying_copy(topology, shard)) {  // another command has removed the replacement
+      auto copies = copies_by_node(topology);
+      const auto node = room_for(shard, topology, folders, copies);
+      if (!node) return no_room_for(shard, false);
+      return with_copy(topology, shard, *node);
+    }
     const std::string copying = behind(topology, shard, leaving.id);
     if (copying.empty() && shard.primary != leaving.id) {
       TopologyChange change = layout_of(topology);
@@ -190,7 +222,7 @@ Planned remove_node(const Topology& topology, const rpc::Control& command, const
   const NodeInfo* node = topology.find_node(command.node);
   if (node == nullptr) return Step{};
   if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, folders);
-  auto step = remove_copies(topology, *node);
+  auto step = remove_copies(topology, *node, folders);
   if (!step || step->change || !step->awaits.empty()) return step;
   if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, folders);
   TopologyChange change = layout_of(topology);
@@ -206,10 +238,7 @@ Planned add_copy(const Topology& topology, const rpc::Control& command) {
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
   if (is_member(*shard, (*node)->id)) return Step{};
   if (contains(topology.leaving, (*node)->id)) return refusal("node " + command.node + " is to be removed");
-  TopologyChange change = layout_of(topology);
-  change.shards.push_back({shard->change, *shard, false});
-  change.shards.back().next.replicas.push_back((*node)->id);
-  return checked(topology, std::move(change));
+  return with_copy(topology, *shard, (*node)->id);
 }
 
 Planned remove_copy(const Topology& topology, const rpc::Control& command) {
@@ -240,13 +269,17 @@ struct SeatChanges {
   std::vector<NodeId> go;
 };
 
-Result<SeatChanges> seat_changes(const Topology& topology, const std::vector<std::string>& names) {
+Result<SeatChanges> seat_changes(const Topology& topology, const std::vector<std::string>& names,
+                                 const KeeperFolders& folders) {
   SeatChanges changes;
-  for (const Keeper& keeper : topology.keepers) changes.go.push_back(keeper.node);
+  // Dead keepers are replaced first, while the live ones still vote.
+  for (const Keeper& keeper : topology.keepers)
+    changes.go.insert(can_vote(keeper, folders) ? changes.go.end() : changes.go.begin(), keeper.node);
   for (const std::string& name : names) {
     const auto node = node_of(topology, name);
     if (!node) return node.error();
-    if (contains(changes.come, (*node)->id)) return refusal("node \"" + name + "\" is named twice");
+    if (std::count(names.begin(), names.end(), name) > 1)
+      return refusal("node \"" + name + "\" is named twice");
     if (std::erase(changes.go, (*node)->id) == 0) changes.come.push_back((*node)->id);
   }
   return changes;
@@ -260,26 +293,98 @@ Planned give_keepers(const Topology& topology, const rpc::Control& command, cons
     return refusal("the cluster has " + std::to_string(topology.keepers.size()) +
                    " keepers, and a cluster never gets fewer: name as many, or more");
   }
-  auto seats = seat_changes(topology, command.names);
+  auto seats = seat_changes(topology, command.names, folders);
   if (!seats) return seats.error();
   if (seats->come.empty()) return Step{};
+  for (const NodeId node : seats->come) {
+    const std::string& name = topology.find_node(node)->name;
+    if (contains(topology.leaving, node)) return refusal("node " + name + " is to be removed");
+    if (!folders.contains(node)) return refusal("node " + name + " does not answer");
+  }
   TopologyChange change = layout_of(topology);
   const std::size_t more = command.names.size() - topology.keepers.size();
   for (std::size_t i = 0; i < std::max<std::size_t>(more, 1); ++i) {
     const NodeId to = seats->come[i];
-    const auto folder = folders.find(to);
-    if (folder == folders.end()) return refusal("node " + topology.find_node(to)->name + " does not answer");
     change.layout->seats.push_back(
-        {more > 0 ? std::nullopt : std::optional(seats->go.front()), to, folder->second});
+        {more > 0 ? std::nullopt : std::optional(seats->go.front()), to, folders.at(to)});
   }
   return checked(topology, std::move(change));
 }
 
+bool is_named_in(const rpc::Control& command, const NodeInfo& node) {
+  return std::find(command.names.begin(), command.names.end(), node.name) != command.names.end();
+}
+
+/// Whether the edit takes the node's seat, changes its addresses or starts its removal.
+bool displaces(const Topology& topology, const LayoutEdit& edit, const NodeInfo& node) {
+  return std::any_of(edit.seats.begin(), edit.seats.end(),
+                     [&](const SeatEdit& seat) { return seat.from == node.id; }) ||
+         std::find(edit.nodes.begin(), edit.nodes.end(), node) == edit.nodes.end() ||
+         (contains(edit.leaving, node.id) && !contains(topology.leaving, node.id));
+}
+
+/// Always 0 for a command that has a single step.
+std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
+  if (command.action == rpc::ControlAction::remove_node) {
+    const NodeInfo* node = topology.find_node(command.node);
+    if (node == nullptr) return 2;
+    return contains(topology.leaving, node->id) ? 1 : 0;
+  }
+  if (command.action == rpc::ControlAction::give_keepers) {
+    return static_cast<std::size_t>(std::count_if(
+        topology.keepers.begin(), topology.keepers.end(),
+        [&](const Keeper& keeper) { return is_named_in(command, *topology.find_node(keeper.node)); }));
+  }
+  return slots_steps_done(topology, command);
+}
+
 }  // namespace
 
-bool is_let_go(const NodeInfo& node, const rpc::Control& command) {
-  return node.name == command.node && (command.action == rpc::ControlAction::remove_node ||
-                                       command.action == rpc::ControlAction::remove_copy);
+bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command) {
+  switch (command.action) {
+    case rpc::ControlAction::move_node:
+    case rpc::ControlAction::remove_node:
+    case rpc::ControlAction::remove_copy:
+      return node.name == command.node;
+    case rpc::ControlAction::give_keepers:
+      return is_keeper(topology, node.id) && !is_named_in(command, node);
+    default:
+      return false;
+  }
+}
+
+Result<void> check_quorum(const Topology& topology, const TopologyChange& change,
+                          const KeeperFolders& folders) {
+  if (topology.keepers.size() == 1) return {};
+  std::string displaced;
+  std::string silent;
+  std::size_t voters = 0;
+  for (const Keeper& keeper : topology.keepers) {
+    const NodeInfo& node = *topology.find_node(keeper.node);
+    if (displaces(topology, *change.layout, node)) {
+      displaced = node.name;
+    } else if (can_vote(keeper, folders)) {
+      ++voters;
+    } else {
+      silent += (silent.empty() ? "" : ", ") + node.name;
+    }
+  }
+  if (displaced.empty() || voters > topology.keepers.size() / 2) return {};
+  return refusal("the keepers would have no majority without " + displaced +
+                 ". First start or replace the keepers that do not answer: " + silent);
+}
+
+Result<void> CommandProgress::observe(const Topology& topology, const rpc::Control& command) {
+  if (topology.version > version_) {
+    version_ = topology.version;
+    const std::size_t steps = steps_done(topology, command);
+    overtaken_ = overtaken_ || steps < steps_;
+    steps_ = steps;
+  }
+  if (!overtaken_) return {};
+  return refusal(
+      "another command has stopped or reversed this one before it finished. Check the status before you "
+      "repeat it");
 }
 
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight) {

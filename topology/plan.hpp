@@ -16,8 +16,26 @@ namespace dkv {
 /// Of the nodes that have answered lately: the incarnation of the keeper's folder on each.
 using KeeperFolders = std::map<NodeId, std::uint64_t>;
 
-/// Whether a command can do without that node's answer: it is about to lose something.
-bool is_let_go(const NodeInfo& node, const rpc::Control& command);
+/// Whether the command moves or removes this node, its copy or its seat, and so expects that it may be down.
+bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command);
+
+/// C2: refuses a change that replaces, moves or starts to remove one of several keepers, unless the others
+/// that have answered are a majority. Errors: bad_request.
+Result<void> check_quorum(const Topology& topology, const TopologyChange& change,
+                          const KeeperFolders& folders);
+
+/// Notices that another command has undone the steps of a waiting one, which must then fail instead of
+/// repeating them.
+class CommandProgress {
+ public:
+  /// Ignores a topology that is not newer than the last. Errors: bad_request, from the first undone step on.
+  Result<void> observe(const Topology& topology, const rpc::Control& command);
+
+ private:
+  std::uint64_t version_ = 0;
+  std::size_t steps_ = 0;
+  bool overtaken_ = false;
+};
 
 /// Neither: all is as the command wants it.
 struct Step {

@@ -18,6 +18,8 @@ Planned checked(const Topology& topology, TopologyChange change);
 
 /// Of a command that concerns slots.
 Planned next_slots_step(const Topology& topology, const rpc::Control& command);
+/// How many steps of such a command are in effect. Only another command lowers the number.
+std::size_t slots_steps_done(const Topology& topology, const rpc::Control& command);
 /// What such a change does to shards and their slots, for people.
 std::string describe(const Topology& topology, const PlacementEdit& edit, std::uint32_t weight);
 

@@ -68,6 +68,15 @@ Step arrival(const Topology& topology) {
   return {std::nullopt, (topology.move_rate == 0 ? "moves are paused: " : "") + left};
 }
 
+/// Until the shard has the share of the slots that its weight gives it.
+Planned arrival_of_share(const Topology& topology, const ShardInfo& shard) {
+  const auto share = [&](const SlotMap& slots) { return std::count(slots.begin(), slots.end(), shard.id); };
+  if (topology.placement != 0 && share(topology.goal) != share(balanced(topology)))
+    return refusal("moves were stopped, and shard " + shard.name +
+                   " does not have its share of the slots: rebalance to finish");
+  return arrival(topology);
+}
+
 Result<ShardInfo> described(const Topology& topology, const rpc::Control& command) {
   ShardInfo shard;
   shard.id = ShardId{std::max(topology.last_shard, topology.shards.back().id).value + 1};
@@ -107,10 +116,12 @@ Planned add_shard(const Topology& topology, const rpc::Control& command) {
     if (node == nullptr || !is_member(*known, node->id))
       return refusal("there is a shard \"" + command.shard + "\" already, with no copy on " + name);
   }
+  if (!command.node.empty() && command.node != name_of(known->store))
+    return refusal("there is a shard \"" + command.shard + "\" already, with store " + name_of(known->store));
   if (known->weight > 0 && command.amount != 0 && weight != known->weight)
     return refusal("there is a shard \"" + command.shard + "\" already, with weight " +
                    std::to_string(known->weight));
-  if (known->weight > 0) return arrival(topology);
+  if (known->weight > 0) return arrival_of_share(topology, *known);
   if (known->epoch == Epoch{} || known->in_sync.size() < known->replicas.size())
     return Step{std::nullopt, "all copies of shard " + known->name + " are to be in sync"};
   edit.weights.emplace_back(known->id, weight);
@@ -129,7 +140,10 @@ Planned remove_shard(const Topology& topology, const rpc::Control& command) {
   };
   PlacementEdit edit = placement_of(topology);
   if (shard->weight > 0) {
-    if (std::none_of(topology.shards.begin(), topology.shards.end(), takes))
+    const bool needs_taker = std::any_of(topology.slots.begin(), topology.slots.end(), [&](ShardId owner) {
+      return topology.find_shard(owner)->store == shard->store;
+    });
+    if (needs_taker && std::none_of(topology.shards.begin(), topology.shards.end(), takes))
       return refusal("no other shard can take the records of " + shard->name + ": add one first");
     edit.weights.emplace_back(shard->id, 0);
     edit.goal = balanced(topology, shard->id, 0);
@@ -149,7 +163,7 @@ Planned weigh_shard(const Topology& topology, const rpc::Control& command) {
     return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
   if (shard->weight == 0) return refusal("shard " + shard->name + " is being added or removed");
   const auto weight = static_cast<std::uint32_t>(command.amount);
-  if (shard->weight == weight) return arrival(topology);
+  if (shard->weight == weight) return arrival_of_share(topology, *shard);
   PlacementEdit edit = placement_of(topology);
   edit.weights.emplace_back(shard->id, weight);
   edit.goal = balanced(topology, shard->id, weight);
@@ -189,6 +203,25 @@ std::string describe(const Topology& topology, const PlacementEdit& edit, std::u
   if (edit.move_rate != topology.move_rate)
     say(edit.move_rate == 0 ? "moves are paused" : "slots move as fast as that");
   return text.empty() ? "slots stay where they are" : text;
+}
+
+std::size_t slots_steps_done(const Topology& topology, const rpc::Control& command) {
+  const ShardInfo* shard = topology.find_shard(command.shard);
+  switch (command.action) {
+    case rpc::ControlAction::add_shard:
+      if (shard == nullptr) return 0;
+      return shard->weight == 0 ? 1 : 2;
+    case rpc::ControlAction::remove_shard:
+      if (shard == nullptr) return 2;
+      return shard->weight == 0 ? 1 : 0;
+    case rpc::ControlAction::weigh_shard:
+      return shard != nullptr && shard->weight == command.amount ? 1 : 0;
+    case rpc::ControlAction::rebalance:
+    case rpc::ControlAction::await_moves:
+      return goal_of(topology) == balanced(topology) ? 1 : 0;
+    default:
+      return 0;
+  }
 }
 
 Planned next_slots_step(const Topology& topology, const rpc::Control& command) {

@@ -1,5 +1,7 @@
 #include "actors/steward/steward_actor.hpp"
 
+#include <algorithm>
+
 #include "actors/runtime/jitter.hpp"
 
 namespace dkv {
@@ -12,9 +14,22 @@ constexpr Duration kAskAgainInterval = 200ms;
 constexpr Duration kAnswersWithin = 1s;
 /// Who follows a shard is told its last events before it is removed.
 constexpr Duration kFollowersHearWithin = 1s;
+/// A change is withdrawn after this, because the checks before it are no longer current. None is proposed
+/// later than this before the answer is due.
+constexpr Duration kChangeLifetime = 1s;
+constexpr Duration kSurveyLifetime = 2s;
+constexpr Duration kProbeInterval = 250ms;
+/// Longer than the CLI pauses before it sends a command again.
+constexpr Duration kResentWithin = 5s;
 
-bool removes_shard(const Step& step) {
-  return step.change && step.change->placement && !step.change->placement->removed.empty();
+Error under_way(const std::string& what) {
+  return {Errc::unavailable, "under way: " + what + ". Send the command again to go on"};
+}
+
+std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
+  std::string names;
+  for (const NodeId node : nodes) names += (names.empty() ? "" : ", ") + topology.find_node(node)->name;
+  return names;
 }
 }  // namespace
 
@@ -29,7 +44,28 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
   }
   if (commands_.size() >= kMaxCommands)
     return out.send(from, ControlReport{message.token, Errc::overloaded, "too many commands are under way"});
-  commands_.emplace(++numbers_, Command{from, message.token, std::move(message.control), now});
+  Command command{from, message.token, std::move(message.control), now};
+  command.survey = {++requests_, now};
+  if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
+  const auto earlier = std::find_if(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& one) {
+    return one.wanted == command.wanted && now < one.until;
+  });
+  if (earlier != unfinished_.end()) {
+    command.progress = earlier->progress;
+    unfinished_.erase(earlier);
+  }
+  commands_.push_back(std::move(command));
+}
+
+/// The topology that was read has arrived before, as TopologyChanged.
+void StewardActor::handle(RegisterRead& message, const Address&, TimePoint, Effects&) {
+  reads_done_ = message.token;
+}
+
+void StewardActor::handle(peer::CopyState& message, const Address& from, TimePoint, Effects&) {
+  for (Command& command : commands_) {
+    if (command.copies) command.copies->take(from.node, message);
+  }
 }
 
 void StewardActor::handle(TopologyChanged& message, const Address&, TimePoint now, Effects&) {
@@ -40,7 +76,7 @@ void StewardActor::handle(TopologyChanged& message, const Address&, TimePoint no
 
 /// What it has come to is in the topology.
 void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out) {
-  for (auto& [number, command] : commands_) {
+  for (Command& command : commands_) {
     if (command.change == message.change) command.change = 0;
   }
   if (message.topology) {
@@ -50,91 +86,177 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  const auto command = commands_.find(message.request);
-  if (message.process == process_ && command != commands_.end())
-    command->second.answers[from.node] = message.keeper;
+  if (message.process != process_) return;
+  upgraded_.insert(from.node);
+  for (Command& command : commands_) {
+    if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
+  }
 }
 
 void StewardActor::on_turn_end(TimePoint now, Effects& out) {
+  if (topology_ && now >= probe_at_) probe_releases(now, out);
   for (auto at = commands_.begin(); at != commands_.end();) {
-    auto answer = tend(at->second, at->first, now, out);
-    if (answer) out.send(at->second.asker, std::move(*answer));
-    at = answer ? commands_.erase(at) : std::next(at);
+    const Outcome outcome = tend(*at, now, out);
+    if (outcome) answer(*at, *outcome, now, out);
+    at = outcome ? commands_.erase(at) : std::next(at);
   }
 }
 
-std::optional<ControlReport> StewardActor::tend(Command& command, std::uint64_t number, TimePoint now,
-                                                Effects& out) {
-  const auto report = [&](Errc code, std::string text) {
-    return ControlReport{command.token, code, std::move(text)};
+void StewardActor::answer(const Command& command, const Result<std::string>& outcome, TimePoint now,
+                          Effects& out) {
+  if (outcome) return out.send(command.asker, ControlReport{command.token, Errc::ok, *outcome});
+  out.send(command.asker, ControlReport{command.token, outcome.error().code, outcome.error().message});
+  if (outcome.error().code == Errc::bad_request) return;
+  if (unfinished_.size() >= kMaxCommands) unfinished_.erase(unfinished_.begin());
+  unfinished_.push_back({command.wanted, command.progress, now + kResentWithin});
+}
+
+StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effects& out) {
+  command.wake_at = command.began + kPatience;
+  const auto wait = [&](Error why) {
+    return now < command.began + kPatience ? Outcome() : Outcome(std::move(why));
   };
-  const bool is_over = now >= command.began + kPatience;
-  command.wait_until = kNever;
   if (command.change != 0) {
-    if (!is_over) return std::nullopt;
-    return report(Errc::unavailable,
-                  "the register has not made the change yet: it may come. Send the command again to see");
+    return wait({Errc::unknown_outcome,
+                 "the keepers have not confirmed the change, and it may still take effect. Send the command "
+                 "again to find out"});
   }
-  const std::string awaited = silent(command);
-  if (command.ask_at != kNever && !awaited.empty() && now < command.began + kAnswersWithin) {
-    if (now >= command.ask_at) ask(command, number, now, out);
+  const bool is_surveyed = survey_nodes(command, now, out);
+  // This node's topology may be old, and would then justify a wrong "done" or a wrong refusal.
+  if (reads_done_ < command.read) {
+    if (reads_done_ == reads_begun_)
+      out.send({self_.node, Role::registrar, {}}, ReadRegister{++reads_begun_});
+    return wait(no_majority(command.wanted));
+  }
+  if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
+  if (!is_surveyed) return wait(under_way("more is to change"));
+  if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
+  auto step = next_step(*topology_, command.wanted, command.survey.answers);
+  if (!step) return step.error();
+  if (step->change) return carry_out(command, std::move(*step->change), now, out);
+  if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
+  if (command.wanted.only_tells) return "nothing was changed; first: " + step->awaits;
+  return wait(under_way(step->awaits));
+}
+
+/// Proposes the change once the live state of the cluster allows it.
+StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange change, TimePoint now,
+                                              Effects& out) {
+  if (!change.layout->seats.empty() && now >= command.survey.began + kSurveyLifetime) {
+    command.survey = {++requests_, now};
+    command.ask_at = command.wake_at = now;
     return std::nullopt;
   }
-  command.ask_at = kNever;
-  if (!awaited.empty() && !topology_->is_changed()) {
-    return report(
-        Errc::unavailable,
-        "the cluster's layout can change once every node runs, and runs a release that knows of such "
-        "changes; no answer from " +
-            awaited + ". What is gone for good is to be removed first");
-  }
-  auto step = next_step(*topology_, command.wanted, command.answers);
-  if (!step) return report(step.error().code, step.error().message);
-  if (!step->change && step->awaits.empty())
-    return report(Errc::ok, "done, in topology version " + std::to_string(topology_->version));
+  if (auto quorum = check_quorum(*topology_, change, command.survey.answers); !quorum && rules_.keep_quorum)
+    return quorum.error();
   if (command.wanted.only_tells) {
     const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(command.wanted.amount, 1));
-    return report(Errc::ok, "nothing was changed; first: " +
-                                (step->change ? describe(*topology_, *step->change, weight) : step->awaits));
+    return "nothing was changed; first: " + describe(*topology_, change, weight);
   }
-  if (is_over) {
-    return report(Errc::unavailable,
-                  "under way: " + (step->awaits.empty() ? "more is to change" : step->awaits) +
-                      ". Send the command again to go on");
-  }
-  if (!step->change) return std::nullopt;
-  if (removes_shard(*step) && now < learnt_at_ + kFollowersHearWithin) {
-    command.wait_until = learnt_at_ + kFollowersHearWithin;
+  if (auto confirmed = confirm_copies(command, change, now, out); !confirmed)
+    return now < command.began + kPatience ? Outcome() : Outcome(confirmed.error());
+  if (now + kChangeLifetime >= command.began + kPatience) return under_way("more is to change");
+  if (change.placement && !change.placement->removed.empty() && now < learnt_at_ + kFollowersHearWithin) {
+    command.wake_at = learnt_at_ + kFollowersHearWithin;
     return std::nullopt;
   }
   const std::uint64_t seed = process_ ^ std::uint64_t{self_.node.value} << 40 ^ ++changes_;
-  command.change = step->change->id = SplitMix64(seed).next() | 1;
-  out.send({self_.node, Role::registrar, {}}, ProposeChange{std::move(*step->change)});
+  command.change = change.id = SplitMix64(seed).next() | 1;
+  command.copies.reset();
+  out.send({self_.node, Role::registrar, {}}, ProposeChange{std::move(change), now + kChangeLifetime});
   return std::nullopt;
 }
 
-/// Those who have not answered, but for a node that is let go.
-std::string StewardActor::silent(const Command& command) const {
-  std::string names;
-  for (const NodeInfo& node : topology_->nodes) {
-    if (!command.answers.contains(node.id) && !is_let_go(node, command.wanted))
-      names += (names.empty() ? "" : ", ") + node.name;
-  }
-  return names;
+/// Paces repeated questions, and wakes the command for the next one.
+bool StewardActor::may_ask(Command& command, TimePoint now) {
+  const bool is_due = now >= command.ask_at;
+  if (is_due) command.ask_at = now + kAskAgainInterval;
+  command.wake_at = std::min(command.wake_at, command.ask_at);
+  return is_due;
 }
 
-void StewardActor::ask(Command& command, std::uint64_t number, TimePoint now, Effects& out) {
-  command.ask_at = now + kAskAgainInterval;
-  for (const NodeInfo& node : topology_->nodes) {
-    if (!command.answers.contains(node.id))
-      out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, number});
+/// True once all nodes that matter have answered, or have had time to.
+bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
+  const Survey& survey = command.survey;
+  const auto& nodes = topology_->nodes;
+  const bool is_complete =
+      !survey.answers.empty() && std::all_of(nodes.begin(), nodes.end(), [&](const NodeInfo& node) {
+        const bool is_subject =
+            node.name == command.wanted.node && !rpc::concerns_slots(command.wanted.action);
+        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed());
+      });
+  if (is_complete || now >= survey.began + kAnswersWithin) return true;
+  if (!may_ask(command, now)) return false;
+  for (const NodeInfo& node : nodes) {
+    if (!survey.answers.contains(node.id))
+      out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, survey.request});
   }
+  return false;
+}
+
+Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange& change, TimePoint now,
+                                          Effects& out) {
+  const ShardEdit* removal = copy_removal(*topology_, change);
+  if (removal == nullptr || !rules_.confirm_copies) return {};
+  if (!command.copies || !command.copies->is_valid_for(removal->next, now)) {
+    command.copies.emplace(removal->next, process_, peer::kStewardRequests + ++requests_, now);
+    command.ask_at = now;
+  }
+  if (command.copies->unconfirmed().empty()) return {};
+  if (may_ask(command, now)) command.copies->ask(out);
+  return Error{
+      Errc::unavailable,
+      "the copy of shard " + removal->next.name + " on " + command.wanted.node +
+          " is kept until a serving primary and its in-sync replicas confirm theirs; no confirmation from " +
+          node_names(*topology_, command.copies->unconfirmed())};
+}
+
+/// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
+Result<void> StewardActor::check_releases(const Command& command) const {
+  if (topology_->is_changed()) return {};
+  std::vector<NodeId> unknown;
+  for (const Keeper& keeper : topology_->keepers) {
+    if (!command.survey.answers.contains(keeper.node)) unknown.push_back(keeper.node);
+  }
+  // A majority of the keepers must answer now: they may have been downgraded since the probe.
+  if (unknown.size() <= topology_->keepers.size() / 2) {
+    unknown.clear();
+    for (const NodeInfo& node : topology_->nodes) {
+      if (!upgraded_.contains(node.id) && !is_let_go(*topology_, node, command.wanted))
+        unknown.push_back(node.id);
+    }
+  }
+  if (unknown.empty()) return {};
+  return Error{Errc::unavailable,
+               "the cluster's layout can change once every node runs a release that supports changes; no "
+               "answer from " +
+                   node_names(*topology_, unknown) +
+                   ". Start or upgrade them. If one is gone for good, move it to a new machine (node move) "
+                   "or remove it"};
+}
+
+/// Asks ahead of time, so that a node that dies later does not block the first change.
+void StewardActor::probe_releases(TimePoint now, Effects& out) {
+  probe_at_ = kNever;
+  if (topology_->is_changed()) return;
+  for (const NodeInfo& node : topology_->nodes) {
+    if (upgraded_.contains(node.id)) continue;
+    out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, 0});
+    probe_at_ = now + kProbeInterval;
+  }
+}
+
+Error StewardActor::no_majority(const rpc::Control& wanted) const {
+  std::string text = "this node does not reach a majority of the keepers; the request changed nothing";
+  const auto& keepers = topology_->keepers;
+  if (keepers.size() == 1 && topology_->find_node(keepers[0].node)->name == wanted.node)
+    text += ". " + wanted.node + " is the only keeper: start it, and make another node the keeper first";
+  return {Errc::unavailable, std::move(text)};
 }
 
 TimePoint StewardActor::wake_at() const {
-  TimePoint wake = kNever;
-  for (const auto& [number, command] : commands_)
-    wake = std::min({wake, command.ask_at, command.wait_until, command.began + kPatience});
+  TimePoint wake = topology_ ? probe_at_ : kNever;
+  for (const Command& command : commands_) wake = std::min(wake, command.wake_at);
   return wake;
 }
 

@@ -1,13 +1,16 @@
 // The steward: carries out what operators want of the cluster's layout, on the node that was asked. It works
 // out the next change from the newest topology, has the register make it, and goes on until nothing is left
-// to do. It remembers nothing: a command that its node's end cut short is sent again, to any node.
+// to do. It stores nothing: a command that its node's end cut short is sent again, to any node.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <set>
+#include <vector>
 
+#include "actors/keeper/rules.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/steward/copy_check.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv {
@@ -18,42 +21,73 @@ class StewardActor final : public Actor {
   static constexpr std::size_t kMaxCommands = 64;
 
   /// `process`: different in every run.
-  StewardActor(Address self, std::uint64_t process) : self_(self), process_(process) {}
+  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {})
+      : self_(self), process_(process), rules_(rules) {}
 
   void on_message(Envelope envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
 
  private:
+  /// Which nodes are up.
+  struct Survey {
+    std::uint64_t request = 0;
+    TimePoint began{};
+    KeeperFolders answers{};
+  };
   struct Command {
     Address asker;
     std::uint64_t token = 0;
     rpc::Control wanted;
     TimePoint began;
-    TimePoint ask_at{};        // those whose answer is needed
-    TimePoint wait_until = kNever;
+    std::uint64_t read = 0;  // the read of the register that it needs
+    Survey survey{};
+    CommandProgress progress{};
+    std::optional<CopyCheck> copies{};
+    TimePoint ask_at{};  // earliest time to repeat a question
+    TimePoint wake_at = kNever;
     std::uint64_t change = 0;  // that the register is making; 0: none
-    KeeperFolders answers{};
   };
+  /// A command that was answered as unfinished. The same command soon afterwards continues it.
+  struct Unfinished {
+    rpc::Control wanted;
+    CommandProgress progress;
+    TimePoint until;
+  };
+  /// Empty while the command goes on.
+  using Outcome = std::optional<Result<std::string>>;
 
   void handle(ChangeLayout& message, const Address& from, TimePoint now, Effects& out);
+  void handle(RegisterRead& message, const Address& from, TimePoint now, Effects& out);
+  void handle(peer::CopyState& message, const Address& from, TimePoint now, Effects& out);
   void handle(TopologyChanged& message, const Address& from, TimePoint now, Effects& out);
   void handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::NodeState& message, const Address& from, TimePoint now, Effects& out);
   template <class Other>
   void handle(Other&, const Address&, TimePoint, Effects&) {}
 
-  /// The answer, once there is one.
-  std::optional<ControlReport> tend(Command& command, std::uint64_t number, TimePoint now, Effects& out);
-  std::string silent(const Command& command) const;
-  void ask(Command& command, std::uint64_t number, TimePoint now, Effects& out);
+  Outcome tend(Command& command, TimePoint now, Effects& out);
+  Outcome carry_out(Command& command, TopologyChange change, TimePoint now, Effects& out);
+  void answer(const Command& command, const Result<std::string>& outcome, TimePoint now, Effects& out);
+  bool survey_nodes(Command& command, TimePoint now, Effects& out);
+  Result<void> confirm_copies(Command& command, const TopologyChange& change, TimePoint now, Effects& out);
+  static bool may_ask(Command& command, TimePoint now);
+  Result<void> check_releases(const Command& command) const;
+  void probe_releases(TimePoint now, Effects& out);
+  Error no_majority(const rpc::Control& wanted) const;
 
   Address self_;
   std::uint64_t process_;
+  RegisterRules rules_;
   TopologyPtr topology_;
   TimePoint learnt_at_{};
-  std::map<std::uint64_t, Command> commands_;  // by a number of their own
-  std::uint64_t numbers_ = 0;
+  std::vector<Command> commands_;
+  std::vector<Unfinished> unfinished_;  // at most kMaxCommands
+  std::set<NodeId> upgraded_;           // nodes known to understand a changed topology
+  TimePoint probe_at_{};
+  std::uint64_t reads_begun_ = 0;  // one at a time
+  std::uint64_t reads_done_ = 0;
+  std::uint64_t requests_ = 0;
   std::uint64_t changes_ = 0;
 };
 

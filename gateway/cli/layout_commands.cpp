@@ -1,14 +1,18 @@
 // `distrikv node`, `distrikv shard` and `distrikv rebalance`: change the cluster's layout, and where its
 // records are, while it serves. Any node carries a command out; this asks again until all is as it should be,
 // and says what is awaited.
+#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <cstdio>
 #include <map>
+#include <optional>
 #include <thread>
+#include <tuple>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/moves.hpp"
+#include "topology/plan.hpp"
 
 namespace dkv::cli {
 
@@ -24,56 +28,85 @@ constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
 constexpr std::string_view kUnderWay = "under way: ";
 constexpr std::string_view kAdvice = ". Send the command again to go on";  // which is done here
 
-/// Sends commands to a node that answers, and stays with that one as long as it does.
+/// What is to be removed and is not there. That is as good as done; but the name may be misspelt.
+std::string nothing_there(const Topology& topology, const rpc::Control& command) {
+  if (command.action == rpc::ControlAction::remove_shard && topology.find_shard(command.shard) == nullptr)
+    return "there is no shard \"" + command.shard + '"';
+  if (command.action == rpc::ControlAction::remove_node && topology.find_node(command.node) == nullptr)
+    return "there is no node \"" + command.node + '"';
+  return {};
+}
+
+/// Sends a command to one node until that fails, then to another.
 class Sender {
  public:
-  explicit Sender(ClientOptions options) : client_(std::move(options)) {}
+  explicit Sender(ClientOptions options) : seeds_(options.seeds), client_(std::move(options)) {}
 
   Result<std::string> send(Client& observer, const rpc::Control& command) {
     if (node_.empty()) {
-      auto found = find(observer, command.node);
-      if (!found) return found.error();
-      node_ = std::move(*found);
+      const auto topology = choose_node(observer, command.node);
+      if (!topology) return topology.error();
+      if (failures_.empty()) nothing_there_ = nothing_there(*topology, command);
+      // This node has not seen the earlier steps, and would repeat those that another command has undone.
+      if (progress_) {
+        if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
+      }
     }
     auto answer = client_.control(node_, command);
-    if (!answer && !answer.error().message.starts_with(kUnderWay)) node_.clear();
+    if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
+    if (!answer.error().message.starts_with(kUnderWay)) {
+      ++failures_[std::exchange(node_, {})];
+    } else if (const auto topology = observer.whole_topology_of(node_)) {
+      if (!progress_) progress_.emplace();
+      std::ignore = progress_->observe(*topology, command);  // this node reports it in its next answer
+    }
     return answer;
   }
 
  private:
-  /// One that knows of such commands. One that may be about to go is asked when no other answers.
-  static Result<std::string> find(Client& observer, const std::string& may_go) {
+  /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
+  /// are not its subject and are up to date, in that order.
+  Result<Topology> choose_node(Client& observer, const std::string& subject) {
     const auto topology = observer.topology();
     if (!topology) return topology.error();
     std::vector<std::string> endpoints;
-    for (const NodeInfo& node : (*topology)->nodes)
-      endpoints.insert(node.name == may_go ? endpoints.end() : endpoints.begin(), node.rpc);
-    const auto statuses = observer.status(endpoints);
-    Error why{Errc::unavailable, "no node answers"};
+    for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.rpc);
+    auto statuses = observer.status(endpoints);
+    const auto is_usable = [](const Result<NodeStatus>& status) { return status && !status->isolated; };
+    if (std::none_of(statuses.begin(), statuses.end(), is_usable)) {  // the topology's addresses may be old
+      endpoints.insert(endpoints.end(), seeds_.begin(), seeds_.end());
+      for (auto& status : observer.status(seeds_)) statuses.push_back(std::move(status));
+    }
+    std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
       if (!statuses[i]) continue;
-      const auto known = observer.whole_topology_of(endpoints[i]);
-      if (known) return endpoints[i];
-      if (known.error().code == Errc::bad_request)
+      const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
+      ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
+                                UINT64_MAX - statuses[i]->topology_version),
+                     endpoints[i]);
+    }
+    Error why{Errc::unavailable, "no node answers"};
+    for (const auto& [rank, endpoint] : ranked) {
+      auto known = observer.whole_topology_of(endpoint);
+      if (known && known->id == (*topology)->id) {
+        node_ = endpoint;
+        // So that nodes which have joined are candidates next time.
+        if (known->version > (*topology)->version) std::ignore = observer.topology_of(endpoint);
+        return known;
+      }
+      if (!known && known.error().code == Errc::bad_request)
         why.message = "the nodes that answer are of an older release: upgrade them first";
     }
     return why;
   }
 
+  std::vector<std::string> seeds_;
   Client client_;
   std::string node_;  // empty: none yet
+  std::map<std::string, unsigned> failures_;  // by endpoint
+  std::optional<CommandProgress> progress_;   // once the command is under way
+  std::string nothing_there_;
 };
-
-/// What is to be removed and is not there. That is as good as done; but the name may be misspelt.
-std::string nothing_there(Client& observer, const rpc::Control& command) {
-  const auto topology = observer.topology();
-  if (!topology) return {};
-  if (command.action == rpc::ControlAction::remove_shard && (*topology)->find_shard(command.shard) == nullptr)
-    return "there is no shard \"" + command.shard + '"';
-  if (command.action == rpc::ControlAction::remove_node && (*topology)->find_node(command.node) == nullptr)
-    return "there is no node \"" + command.node + '"';
-  return {};
-}
 
 /// How far slots are that are on their way, how long it will take by what has come since the last call, and
 /// who does not answer.
@@ -139,9 +172,11 @@ int change_layout(const Options& options, rpc::Control command) {
   // Of each question: a node that dies is not waited for, and another one is asked.
   made->deadline = kLayoutAnswersWithin;
   Sender sender(std::move(*made));
-  const std::string nothing = nothing_there(observer, command);
   const auto patience = std::chrono::duration<double>(options.timeout_seconds);
-  auto last_progress = std::chrono::steady_clock::now();
+  // The timeout runs from the first failure, because waiting for one dead node can use all of it.
+  constexpr auto kNotFailing = std::chrono::steady_clock::time_point::max();
+  auto failing_since = kNotFailing;
+  std::optional<Error> undecided;  // an attempt that may still take effect
   std::string told, shown;  // last
   const auto tell = [](std::string text, std::string& last) {
     if (text.empty() || text == last) return;
@@ -151,18 +186,22 @@ int change_layout(const Options& options, rpc::Control command) {
   LayoutProgress progress;
   while (true) {
     const auto done = sender.send(observer, command);
-    if (done) return say_done(nothing.empty() ? *done : nothing, options.json);
+    if (done) return say_done(*done, options.json);
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (why.message.starts_with(kUnderWay)) {
-      last_progress = now;
+      failing_since = kNotFailing;
+      undecided.reset();
       tell(awaited(why.message), told);
       tell(progress.look(observer, command), shown);
       // It is not to be started again if somebody stops it meanwhile.
       if (command.action == rpc::ControlAction::rebalance) command.action = rpc::ControlAction::await_moves;
-    } else if ((why.code != Errc::unavailable && why.code != Errc::unknown_outcome) ||
-               now - last_progress >= patience) {
+    } else if (why.code != Errc::unavailable && why.code != Errc::unknown_outcome) {
       return report(why, options.json);
+    } else {
+      if (why.code == Errc::unknown_outcome) undecided = why;
+      failing_since = std::min(failing_since, now);
+      if (now - failing_since >= patience) return report(undecided.value_or(why), options.json);
     }
     std::this_thread::sleep_for(kBetweenQuestions);
   }

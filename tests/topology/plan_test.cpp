@@ -112,6 +112,26 @@ TEST_F(Plan, AKeeperStaysWithAllItHasWhenNobodyCanHaveItsSeat) {
   EXPECT_EQ(now_.shards[0].replicas.size(), 1U);
 }
 
+TEST_F(Plan, ARemovalFindsAnotherNodeWhenItsReplacementWasRemoved) {
+  now_.layout = 6;
+  now_.leaving = {kPrimaryNode};
+  ASSERT_TRUE(carry_out(copy(ControlAction::remove_copy, "beta")));
+  EXPECT_EQ(*carry_out(node(ControlAction::remove_node, "alpha")), 1);
+  EXPECT_EQ(now_.shards[0].replicas, std::vector{kReplicaNode});
+}
+
+TEST_F(Plan, TheLastNodeThatStaysIsNotRemoved) {
+  now_.layout = 6;
+  now_.leaving = {kPrimaryNode};
+  EXPECT_FALSE(carry_out({ControlAction::remove_node, "", "beta", {}, 1}));
+}
+
+TEST_F(Plan, NoSeatGoesToANodeThatLeaves) {
+  now_.layout = 6;
+  now_.leaving = {kReplicaNode};
+  EXPECT_FALSE(carry_out(keepers({"beta"})));
+}
+
 TEST_F(Plan, NoCopyGoesToANodeThatLeaves) {
   now_.leaving = {kReplicaNode};
   now_.shards[0].replicas.clear();

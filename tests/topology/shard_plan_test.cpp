@@ -98,6 +98,30 @@ TEST_F(ShardPlan, TheLastShardOfItsKindStays) {
   EXPECT_FALSE(ask(ControlAction::remove_shard, "city"));
 }
 
+TEST_F(ShardPlan, TheOnlyVolatileShardCanBeRemovedIfItHasNoSlots) {
+  const rpc::Control cache{ControlAction::add_shard, "cache", "memory", {"alpha"}, 1};
+  ASSERT_TRUE(carry_out(cache));
+  settle();
+  ASSERT_TRUE(carry_out(cache));
+  ASSERT_TRUE(ask(ControlAction::remove_shard, "cache"));
+  EXPECT_EQ(now_.find_shard("cache"), nullptr);
+}
+
+TEST_F(ShardPlan, ADurableShardDoesNotPassForAVolatileOne) {
+  EXPECT_FALSE(carry_out({ControlAction::add_shard, "city", "memory", {"alpha"}, 1}));
+}
+
+TEST_F(ShardPlan, ACommandWhoseMovesWereStoppedIsNotDone) {
+  add("pune");
+  const rpc::Control rebalance{ControlAction::rebalance, "", ""};
+  CommandProgress progress;
+  EXPECT_TRUE(progress.observe(now_, rebalance));
+  ASSERT_TRUE(ask(ControlAction::stop_moves));
+  EXPECT_FALSE(progress.observe(now_, rebalance));
+  EXPECT_FALSE(ask(ControlAction::add_shard, "pune", 1));
+  EXPECT_FALSE(ask(ControlAction::weigh_shard, "pune", 1));
+}
+
 TEST_F(ShardPlan, WeightsSayWhoHasHowMuch) {
   add("pune");
   settle();

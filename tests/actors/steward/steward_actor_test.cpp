@@ -19,13 +19,28 @@ class Steward : public testing::Test {
     now_.change = 7;
     now_.keepers = {{kPrimaryNode, 11, 1}};
   }
-  void learn() { talk_.tell(TopologyChanged{std::make_shared<const Topology>(now_)}, kRegistrar); }
+  /// The probes of the nodes' releases get no answer.
+  void learn() {
+    announce();
+    talk_.forget();
+  }
+  void announce() { talk_.tell(TopologyChanged{std::make_shared<const Topology>(now_)}, kRegistrar); }
   void want(ControlAction action, const std::string& node, std::vector<std::string> names = {}) {
     talk_.tell(ChangeLayout{5, {action, "city", node, std::move(names), 0, false}}, kRouter);
   }
   void want_pune() { want(ControlAction::add_node, "pune", {"h:1", "h:2", "h:3", "h:4", "h:5"}); }
-  /// The nodes that were asked answer.
+  /// The register and that many of the nodes that were asked answer.
   void answer(std::size_t nodes) {
+    if (talk_.has_said<ReadRegister>())
+      talk_.tell(RegisterRead{talk_.said<ReadRegister>().token, nullptr}, kRegistrar);
+    nodes_answer(nodes);
+  }
+  void copy_answers(peer::CopyPart part, std::vector<EpochRange> epochs = {}) {
+    const auto query = talk_.said<peer::CopyQuery>();
+    talk_.tell(peer::CopyState{query.shard, query.process, query.request, part, {}, std::move(epochs)},
+               talk_.last_to());
+  }
+  void nodes_answer(std::size_t nodes) {
     for (std::size_t i = 0; i < nodes; ++i) {
       const auto query = talk_.said<peer::NodeQuery>();
       talk_.tell(peer::NodeState{query.process, query.request, 40 + talk_.last_to().node.value},
@@ -142,7 +157,62 @@ TEST_F(Steward, GivesUpWhenTheRegisterDoesNotAnswer) {
   want_pune();
   answer(2);
   talk_.pass(4s);
+  EXPECT_EQ(outcome(), Errc::unknown_outcome);
+}
+
+TEST_F(Steward, DoesNotSayDoneWithoutReadingTheRegister) {
+  learn();
+  want(ControlAction::add_copy, "beta");
+  nodes_answer(2);
+  talk_.pass(4s);
   EXPECT_EQ(outcome(), Errc::unavailable);
+}
+
+TEST_F(Steward, MakesTheFirstChangeWithoutANodeThatIsKnownToSupportIt) {
+  announce();
+  nodes_answer(2);
+  want_pune();
+  answer(1);
+  talk_.pass(1s);
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
+}
+
+TEST_F(Steward, RemovesACopyOnlyAfterTheOthersAreConfirmed) {
+  now_.nodes.push_back({NodeId{3}, "gamma", "g:1", "g:2", "g:3", "g:4", "g:5"});
+  ShardInfo& shard = now_.shards[0];
+  shard.replicas = shard.in_sync = {kReplicaNode, NodeId{3}};
+  shard.folders = {{kPrimaryNode, 3}};
+  shard.epoch = Epoch{1};
+  learn();
+  want(ControlAction::remove_copy, "beta");
+  answer(3);
+  copy_answers(peer::CopyPart::follows);  // both were wiped
+  copy_answers(peer::CopyPart::follows);
+  talk_.pass(200ms);
+  copy_answers(peer::CopyPart::follows);
+  copy_answers(peer::CopyPart::leads);
+  talk_.pass(200ms);
+  EXPECT_FALSE(talk_.has_said<ProposeChange>());
+  copy_answers(peer::CopyPart::follows, {{Epoch{1}, Seq{1}, Seq{9}}});
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
+}
+
+TEST_F(Steward, FailsACommandThatWasReversedBetweenTwoRequests) {
+  now_.layout = 6;
+  now_.leaving = {kPrimaryNode};
+  learn();
+  want(ControlAction::remove_node, "alpha");
+  answer(2);
+  talk_.pass(4s);
+  EXPECT_EQ(outcome(), Errc::unavailable);
+  now_.leaving.clear();
+  ++now_.version;
+  learn();
+  want(ControlAction::remove_node, "alpha");
+  answer(2);
+  EXPECT_NE(talk_.said<ControlReport>().text.find("another command"), std::string::npos);
 }
 
 TEST_F(Steward, WaitsForItsFirstTopology) {

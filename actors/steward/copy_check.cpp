@@ -1,0 +1,41 @@
+#include "actors/steward/copy_check.hpp"
+
+namespace dkv {
+
+namespace {
+constexpr Duration kConfirmationLifetime = 1s;
+}  // namespace
+
+const ShardEdit* copy_removal(const Topology& topology, const TopologyChange& change) {
+  for (const ShardEdit& edit : change.shards) {
+    if (edit.next.replicas.size() < topology.find_shard(edit.next.id)->replicas.size()) return &edit;
+  }
+  return nullptr;
+}
+
+CopyCheck::CopyCheck(ShardInfo remaining, std::uint64_t process, std::uint64_t request, TimePoint now)
+    : shard_(std::move(remaining)),
+      query_{shard_.id, process, request},
+      began_(now),
+      unconfirmed_(shard_.in_sync) {
+  unconfirmed_.push_back(shard_.primary);
+}
+
+bool CopyCheck::is_valid_for(const ShardInfo& remaining, TimePoint now) const {
+  return remaining == shard_ && now < began_ + kConfirmationLifetime;
+}
+
+void CopyCheck::ask(Effects& out) const {
+  for (const NodeId node : unconfirmed_) out.send({node, Role::member, shard_.id}, query_);
+}
+
+void CopyCheck::take(NodeId node, const peer::CopyState& state) {
+  if (state.process != query_.process || state.request != query_.request) return;
+  // While the register names no folder, the members still have to find out who has everything (R22).
+  const bool leads = state.part == peer::CopyPart::leads && !shard_.folders.empty();
+  const bool follows = state.part == peer::CopyPart::follows && !state.epochs.empty() &&
+                       state.epochs.back().epoch >= shard_.epoch;
+  if (node == shard_.primary ? leads : follows) std::erase(unconfirmed_, node);
+}
+
+}  // namespace dkv
