@@ -553,7 +553,7 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios()}) {
+  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }

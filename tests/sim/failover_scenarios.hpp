@@ -25,6 +25,8 @@ const std::vector<Scenario>& scenarios();
 const std::vector<Scenario>& folder_scenarios();
 /// Of slots that move.
 const std::vector<Scenario>& move_scenarios();
+/// Of operators' commands.
+const std::vector<Scenario>& command_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 

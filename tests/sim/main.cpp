@@ -143,7 +143,7 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios()}) {
+    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

@@ -477,7 +477,14 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
 template <class Deliver>
 void SimWorld::through_network(NodeId from, NodeId to, bool may_duplicate, Deliver deliver_one) {
   if (cuts_.contains({from, to}) || random_.chance(faults_.drop_per_million)) return;
-  if (!is_known(to, from)) return;
+  // A node that crashes while a turn waits for its disk has not sent that turn's messages.
+  std::shared_ptr<bool> was_sent;
+  if (watch_.spent > kTurnCost) {
+    was_sent = std::make_shared<bool>(false);
+    this->at(now_ + watch_.spent, [this, from, was_sent, generation = nodes_.at(from).generation] {
+      *was_sent = nodes_.at(from).generation == generation;
+    });
+  }
   const int copies = may_duplicate && random_.chance(faults_.duplicate_per_million) ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
     const Duration most = random_.chance(faults_.slow_per_million) ? faults_.slow_most : faults_.usual_most;
@@ -485,7 +492,9 @@ void SimWorld::through_network(NodeId from, NodeId to, bool may_duplicate, Deliv
     const Duration later = extra == delays_.end() ? Duration{} : extra->second;
     const bool corrupt = faults_.corrupt_per_million > 0 && random_.chance(faults_.corrupt_per_million);
     this->at(now_ + watch_.spent + later + random_.between(Duration{50us}, most),
-             [deliver_one, corrupt] { deliver_one(corrupt); });
+             [deliver_one, corrupt, was_sent] {
+               if (!was_sent || *was_sent) deliver_one(corrupt);
+             });
   }
 }
 
@@ -496,6 +505,9 @@ std::string SimWorld::with_flipped_bit(std::string bytes) {
 }
 
 void SimWorld::send_over_network(const Address& from, const Address& to, Message message) {
+  // As on the peer port, only a chosen topology is taken from an unknown node.
+  const bool is_topology = std::holds_alternative<peer::RegisterChosen>(message) && nodes_.contains(to.node);
+  if (!is_topology && !is_known(to.node, from.node)) return;
   peer::Message sent{from.node, topology_->id, {}};
   std::visit(
       [&](auto& body) {
@@ -531,7 +543,7 @@ void SimWorld::publish(const Address& from, const FrameBytes& frame) {
     if (key.second != from.node || key.first.shard != from.shard) continue;
     if (subscription.publisher_generation != nodes_.at(from.node).generation)
       connect_subscription(key, subscription);
-    if (subscription.connected_at > now_) continue;
+    if (subscription.connected_at > now_ || !is_known(key.first.node, from.node)) continue;
     const Address to = key.first;
     through_network(from.node, to.node, true,
                     [this, from, to, frame, generation = subscription.subscriber_generation](bool corrupt) {

@@ -1,0 +1,118 @@
+// Scripted runs in which an operator's command meets a fault. A and B hold the shard; the keepers follow.
+#include "actors/keeper/keeper_actor.hpp"
+#include "tests/sim/failover_scenarios.hpp"
+#include "tests/sim/life.hpp"
+#include "tests/sim/scenario_steps.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+constexpr NodeId kKeeper3{3};
+constexpr NodeId kKeeper4{4};
+constexpr NodeId kKeeper5{5};
+
+rpc::Control keepers_command(std::vector<std::string> names) {
+  return {rpc::ControlAction::give_keepers, "", "", std::move(names)};
+}
+
+rpc::Control join_command() {
+  return {rpc::ControlAction::add_node, "", "new", {"h:1", "h:2", "h:3", "h:4", "h:5"}};
+}
+
+/// Returns the place where the outcome will be stored.
+std::shared_ptr<std::optional<Errc>> submit(FailoverCluster& cluster, NodeId node, rpc::Control command) {
+  rpc::Request request;
+  request.type = rpc::Type::control;
+  request.control = std::make_shared<const rpc::Control>(std::move(command));
+  auto outcome = std::make_shared<std::optional<Errc>>();
+  cluster.world().ask(node, std::move(request), [outcome](const rpc::Reply& reply) {
+    const auto* error = std::get_if<Error>(&reply.body);
+    *outcome = error == nullptr ? Errc::ok : error->code;
+  });
+  return outcome;
+}
+
+void expect_outcome(FailoverCluster& cluster, NodeId node, rpc::Control command, Errc expected) {
+  const auto outcome = submit(cluster, node, std::move(command));
+  cluster.run_until("the command is answered with " + std::string(name_of(expected)), 5s,
+                    [&] { return *outcome == expected; });
+}
+
+void last_copy_is_kept(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kA);
+  cluster.world().wipe(kA);
+  cluster.world().start(kA);
+  submit(cluster, kKeeper3, {rpc::ControlAction::remove_copy, "shard-1", "node-2", {}, 1});
+  wait_for_leader(cluster, kB);
+}
+
+void dead_keeper_is_replaced_first(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kKeeper5);
+  expect_outcome(cluster, kA, {rpc::ControlAction::remove_node, "", "node-3"}, Errc::bad_request);
+  expect_outcome(cluster, kA, keepers_command({"node-2", "node-4", "node-5"}), Errc::bad_request);
+  expect_outcome(cluster, kA, keepers_command({"node-1", "node-2", "node-4"}), Errc::ok);
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+}
+
+/// Only keeper 4 has accepted the change when its proposer and keeper 5 die.
+void half_accepted_keeper_change(FailoverCluster& cluster) {
+  settle(cluster);
+  SimWorld& world = cluster.world();
+  world.delay(kA, kKeeper5, 50ms);
+  world.delay(kKeeper4, kA, 20ms);
+  const auto* keeper = dynamic_cast<KeeperActor*>(world.actor({kKeeper4, Role::keeper, {}}));
+  const std::uint64_t before = cluster.newest()->version;
+  submit(cluster, kA, keepers_command({"node-2", "node-4", "node-5"}));
+  cluster.run_until("keeper 4 accepts the change", 2s,
+                    [&] { return accepted_version(keeper->state()) > before; });
+  cluster.crash(kKeeper5);
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB, 10s);
+}
+
+/// In the end B knows no node that is up.
+void cut_off_node_finds_new_keeper(FailoverCluster& cluster) {
+  settle(cluster);
+  expect_outcome(cluster, kA, {rpc::ControlAction::limit_moves, "", "", {}, 1024}, Errc::ok);
+  cluster.run_for(1s);
+  cluster.crash(kB);
+  expect_outcome(cluster, kA, join_command(), Errc::ok);
+  cluster.run_for(3s);
+  expect_outcome(cluster, kA, keepers_command({"new"}), Errc::ok);
+  cluster.run_for(1s);
+  cluster.crash(kA);
+  cluster.crash(kKeeper3);
+  cluster.world().start(kB);
+  cluster.run_until("B reaches the new keeper", 15s,
+                    [&] { return cluster.member(kB, kShard)->topology() != nullptr; });
+}
+
+void failed_command_has_no_effect(FailoverCluster& cluster) {
+  settle(cluster);
+  expect_outcome(cluster, kA, {rpc::ControlAction::limit_moves, "", "", {}, 1024}, Errc::ok);
+  cluster.crash(kKeeper3);
+  expect_outcome(cluster, kA, join_command(), Errc::unavailable);
+  cluster.world().start(kKeeper3);
+  cluster.run_for(5s);
+  if (cluster.newest()->find_node("new") != nullptr) cluster.violated("a failed command took effect");
+}
+
+}  // namespace
+
+const std::vector<Scenario>& command_scenarios() {
+  static const std::vector<Scenario> kAll = {
+      {"last-copy-is-kept", last_copy_is_kept},
+      {"last-volatile-copy-is-kept", last_copy_is_kept, 2, StoreKind::memory},
+      {"dead-keeper-is-replaced-first", dead_keeper_is_replaced_first},
+      {"half-accepted-keeper-change", half_accepted_keeper_change},
+      {"cut-off-node-finds-new-keeper", cut_off_node_finds_new_keeper, 2, StoreKind::lmdb, 1},
+      {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
+  };
+  return kAll;
+}
+
+}  // namespace dkv::sim
