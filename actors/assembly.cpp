@@ -37,7 +37,12 @@ NodeOptions volatile_limits(NodeOptions limits) {
 }  // namespace
 
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
-                                               const NodeOptions& options, const OpenStorage& open_storage) {
+                                               const NodeOptions& node_options,
+                                               const OpenStorage& open_storage) {
+  // A copy that is removed and added again must not inherit the acknowledgements and change ids of the old
+  // one.
+  NodeOptions options = node_options;
+  options.process ^= shard.change;
   const bool is_volatile = shard.store == StoreKind::memory;
   auto storage = is_volatile ? volatile_storage(options) : open_storage(shard);
   if (!storage) return storage.error();

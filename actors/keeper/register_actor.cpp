@@ -77,8 +77,8 @@ void RegisterActor::handle(ReadRegister& message, const Address& from, TimePoint
 
 void RegisterActor::handle(Listen&, const Address& from, TimePoint, Effects& out) {
   auto& listeners = options_.listeners;
-  if (std::find(listeners.begin(), listeners.end(), from) != listeners.end()) return;
-  listeners.push_back(from);
+  // A copy that was removed and added again is a new actor at a known address.
+  if (std::find(listeners.begin(), listeners.end(), from) == listeners.end()) listeners.push_back(from);
   if (!isolated_) out.send(from, RegisterReach{isolated_});
   if (ready_) out.send(from, TopologyChanged{with_addresses()});
 }

@@ -270,7 +270,7 @@ void MemberActor::propose_to_lead(Pending::Kind kind, TimePoint now, Effects& ou
     next.replicas.push_back(next.primary);
     next.primary = self_.node;
   }
-  begun_empty_ = kind == Pending::Kind::begin && now >= begins_empty_at();
+  begun_empty_ = kind == Pending::Kind::begin && shard_->epoch != Epoch{} && now >= begins_empty_at();
   if (begun_empty_) {
     out.log(LogLevel::warning, shard +
                                    "volatile, and all processes that had its data have ended: it begins "

@@ -48,6 +48,22 @@ void last_copy_is_kept(FailoverCluster& cluster) {
   wait_for_leader(cluster, kB);
 }
 
+void copy_added_again_takes_over(FailoverCluster& cluster) {
+  settle(cluster);
+  if (!status_of(*cluster.member(kA, kShard), cluster.world().now_at(kA)).problem.empty())
+    cluster.violated("a new shard reports a problem");
+  const std::uint64_t first = cluster.member(kB, kShard)->incarnation();
+  expect_outcome(cluster, kA, {rpc::ControlAction::remove_copy, "shard-1", "node-2"}, Errc::ok);
+  cluster.run_until("B has deleted its copy", 5s, [&] { return cluster.member(kB, kShard) == nullptr; });
+  expect_outcome(cluster, kA, {rpc::ControlAction::add_copy, "shard-1", "node-2"}, Errc::ok);
+  cluster.run_until("B is in sync", 5s, [&] { return in_sync(cluster, kB); });
+  if (cluster.member(kB, kShard)->incarnation() == first)
+    cluster.violated("the new copy passes for the old one");
+  cluster.run_for(100ms);
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+}
+
 void dead_keeper_is_replaced_first(FailoverCluster& cluster) {
   settle(cluster);
   cluster.crash(kKeeper5);
@@ -107,6 +123,8 @@ const std::vector<Scenario>& command_scenarios() {
   static const std::vector<Scenario> kAll = {
       {"last-copy-is-kept", last_copy_is_kept},
       {"last-volatile-copy-is-kept", last_copy_is_kept, 2, StoreKind::memory},
+      {"copy-added-again-takes-over", copy_added_again_takes_over},
+      {"volatile-copy-added-again", copy_added_again_takes_over, 2, StoreKind::memory},
       {"dead-keeper-is-replaced-first", dead_keeper_is_replaced_first},
       {"half-accepted-keeper-change", half_accepted_keeper_change},
       {"cut-off-node-finds-new-keeper", cut_off_node_finds_new_keeper, 2, StoreKind::lmdb, 1},
