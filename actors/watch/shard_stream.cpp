@@ -244,7 +244,9 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
 void ShardStream::begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now,
                               News& news) {
   fresh_question_ = {};
-  if (reply.outcome != peer::PullOutcome::ok) {
+  // M12: an epoch that this node has not heard of may have begun with a move.
+  const bool may_hide_move = topology.placement != 0 && reply.upto.epoch.value > topology.version;
+  if (reply.outcome != peer::PullOutcome::ok || may_hide_move) {
     fresh_question_.at = now + kRefusedPause;
     return;
   }

@@ -523,6 +523,20 @@ TEST_F(WatcherOfTwoShards, AShardWithoutSlotsDelaysNoWatch) {
   EXPECT_EQ(asked_of(kTaker).from, at(9, 7)) << "its old log is not needed";
 }
 
+TEST_F(WatcherOfTwoShards, AWatchDoesNotStartInAnEpochThatMayHideAMove) {  // M12
+  auto changed = two_shards();
+  changed->placement = 1;
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {}});
+  answer_for(kShard, at(10, 20));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  changed = std::make_shared<Topology>(*changed);
+  changed->shards[0].epoch = Epoch{++changed->version};
+  learn(changed);
+  answer_for(kShard, at(10, 20));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+}
+
 TEST_F(WatcherOfTwoShards, AWatchFromABoundaryGetsExactlyTheLaterEpochs) {
   auto changed = two_shards();
   changed->shards[1].gained = Epoch{9};
