@@ -23,6 +23,7 @@ constexpr std::size_t kMaxViolations = 20;
 constexpr std::size_t kPairs = 4;
 constexpr std::size_t kCounters = 3;
 constexpr std::size_t kBrief = 2;
+constexpr int kTriesForMovingKey = 32;
 // How late a primary's clock may be, by what was on its way when it asked the one before, and by how it runs.
 constexpr Duration kOverLate = 2s;
 // A clock may run fast: by that in the time that a record lives.
@@ -269,11 +270,18 @@ void FailoverCluster::put(NodeId node, const std::string& key, const std::string
 std::string FailoverCluster::put_new_key(Duration ttl) {
   // It sorts before all other keys, so a move has usually copied past it.
   std::string key = "a-" + std::to_string(new_keys_.size());
+  const TopologyPtr topology = newest();
+  for (int tries = 0; tries < kTriesForMovingKey && topology->placement != 0; ++tries) {
+    const std::string other = key + '-' + std::to_string(tries);
+    if (topology->owner_of(other) == topology->goal[slot_of(other).value]) continue;
+    key = other;
+    break;
+  }
   new_keys_.push_back(key);
   const std::string value = new_value();
   Operation operation{OpCode::put, key, value, true};
   if (ttl != Duration{}) operation.ttl = {Ttl::Kind::limited, in_ms(ttl)};
-  ask(kOneClient + written_, operation, newest_of(newest()->owner_of(key)).primary);
+  ask(kOneClient + written_, operation, topology->find_shard(topology->owner_of(key))->primary);
   return key;
 }
 
