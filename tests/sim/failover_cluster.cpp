@@ -416,7 +416,7 @@ void FailoverCluster::read_at_replica(std::size_t client, const std::string& key
   const auto name = [this, node, id = shard.id] {
     const MemberActor* one = member(node, id);
     return "replica " + std::to_string(node.value) + ", process " + std::to_string(world_.generation(node)) +
-           ", part " +
+           ", folder " + std::to_string(one == nullptr ? 0 : one->incarnation()) + ", part " +
            std::to_string(
                one == nullptr ? 0 : one->changes_of_part() + (one->primary() == nullptr ? 0 : 1'000'000));
   };
