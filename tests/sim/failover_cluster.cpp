@@ -104,6 +104,8 @@ void FailoverCluster::watch(const Envelope& envelope) {
     kept_.look_at(envelope.to.node);  // it may be primary no longer
     kept_.learn(*news->topology);
     learn(news->topology);
+  } else if (news != nullptr && envelope.to.role == Role::watcher) {
+    learn(news->topology);  // a node without copies may be the first to know
   }
 }
 
