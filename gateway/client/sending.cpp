@@ -214,6 +214,8 @@ std::shared_ptr<const Session> Dispatcher::session_of(const Gathering& gathering
     const Batch* batch = batches_.find(share.ticket);
     if (batch == nullptr || !batch->session) continue;
     if (!all) all = std::make_shared<Session>();
+    // The node may hold a replica of another shard, to which the key has moved.
+    if (gathering.read == ReadMode::replica) all->take(*batch->session);
     const ShardId shard = gathering.target.shard;
     all->take({batch->session->topology_version, {{shard, batch->session->of(shard)}}});
   }

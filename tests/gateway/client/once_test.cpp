@@ -198,6 +198,20 @@ TEST(ClientSession, GoesUpToWhatItIsShownAndIsAskedFor) {
   EXPECT_EQ(asked[2], nullptr);
 }
 
+TEST(ClientSession, AReplicaReadCarriesShardsThatTheKeyMayHaveMovedTo) {
+  FakeNode node;
+  node.set_topology(topology_of({&node}));
+  std::vector<std::shared_ptr<const Session>> asked;
+  const Session seen{9, {{ShardId{1}, {Epoch{7}, Seq{42}}}, {ShardId{2}, {Epoch{9}, Seq{5}}}}};
+  node.set_script(in_session(node, std::make_shared<const Session>(seen), asked));
+  CallOptions options(ReadMode::replica);
+  options.session = std::make_shared<Session>(seen);
+  EXPECT_EQ(Client({.seeds = {node.endpoint()}, .deadline = 20s}).get("k", options).error().code,
+            Errc::not_found);
+  ASSERT_EQ(asked.size(), 1U);
+  EXPECT_EQ(*asked[0], seen);
+}
+
 TEST(ClientSession, FollowsAReplicaThatHasNotComeThatFarToThePrimary) {
   FakeNode a;
   FakeNode b;
