@@ -78,8 +78,8 @@ std::string gap_data(const WatchNews& gap) {
   data["shard"] = gap.shard_name;
   data["reason"] = is_old ? "too_old" : "diverged";
   data["message"] =
-      is_old ? "events were left out: the shard's log no longer reaches back to them. What follows "
-               "has come after; read the keys again"
+      is_old ? "events were left out: either a shard was removed before this watch had read all its "
+               "events, or this shard's log no longer reaches back to them. Read the keys again"
              : "events were left out: the shard's history is another one than was watched. What "
                "follows has come after; read the keys again";
   return lines("gap", data);
