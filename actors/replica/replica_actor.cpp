@@ -47,7 +47,8 @@ ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptio
     : self_(self),
       options_(options),
       copy_(self, store, copy_options),
-      taker_(self, options.process, options.snapshot_chunk_bytes, store->importing()) {}
+      taker_(self, options.process, options.snapshot_chunk_bytes, store->importing()),
+      store_(std::move(store)) {}
 
 void ReplicaActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(std::move(message), envelope.from, now, out); }, envelope.message);
@@ -56,7 +57,9 @@ void ReplicaActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 TimePoint ReplicaActor::wake_at() const {
   TimePoint wake = copy_.wake_at();
   if (!parked_.empty()) wake = std::min(wake, parked_.front().until);
-  if (state_ == State::following || state_ == State::resetting) wake = std::min(wake, taker_.wake_at());
+  if (backlog_) wake = std::min(wake, backlog_->due_at());
+  if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
+    wake = std::min(wake, taker_.wake_at());
   if (state_ != State::following && state_ != State::diverged) return wake;
   if (may_pull()) wake = std::min(wake, pull_due_at_);
   return std::min(wake, acknowledges_at());
@@ -185,6 +188,7 @@ void ReplicaActor::take_live(FrameBytes bytes, const FrameView& frame, Effects& 
     return;
   }
   if (frame.last() <= head_) return;  // seen before
+  if (log_pause_ || (taker_.active() && !events_fit(bytes->size()))) return want_pull();
   if (frame.prev == head_ || !options_.rules.detect_gaps) return append(std::move(bytes), frame, out);
   if (stash_.empty()) ++gaps_repaired_;
   want_pull();
@@ -218,7 +222,7 @@ void ReplicaActor::append_stashed(Effects& out) {
     const auto frame = decode_frame(*node.mapped());
     if (frame->epoch != aligned_epoch_ || frame->prev != head_) continue;
     commit_ = std::max(commit_, frame->commit);
-    append(node.mapped(), *frame, out);
+    if (events_fit(node.mapped()->size())) append(node.mapped(), *frame, out);
   }
 }
 
@@ -265,6 +269,7 @@ void ReplicaActor::pull(TimePoint now, Effects& out) {
 }
 
 void ReplicaActor::handle(peer::PullReply message, const Address&, TimePoint now, Effects& out) {
+  if (reads_ahead(message, now, out)) return;
   // R5: only an answer to what this process has asked last.
   const bool is_asked = message.process == options_.process && message.request == pull_request_;
   if ((!is_asked || pull_request_ == 0) && options_.rules.cut_safe) return;
@@ -294,6 +299,7 @@ void ReplicaActor::handle(peer::PullReply message, const Address&, TimePoint now
   acknowledge_wanted_ = true;
   commit_ = std::max(commit_, message.commit);
   primary_head_ = std::max(primary_head_, message.head.seq);
+  if (pauses_for(message, now)) return want_pull();
   append_pulled(message.frames, out);
   append_stashed(out);
   apply_committed();
@@ -407,27 +413,32 @@ void ReplicaActor::append_pulled(std::string_view frames, Effects& out) {
 }
 
 bool ReplicaActor::may_pull() const {
-  return (pull_wanted_ || pull_request_ != 0) && has_room() && !taker_.waits_for_first() &&
+  return (pull_wanted_ || pull_request_ != 0) && has_room() && !taker_.waits_for_first() && !log_pause_ &&
          primary_.node != self_.node;
 }
 
 bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows = state_ == State::following || state_ == State::cutting || state_ == State::opening;
-  return follows && !taker_.active() && blocked_.empty() && now - log_moved_at_ < kLogPatience;
+  // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
+  if (follows && copy_.disk_is_tight() && !reached_head_ && !is_in_sync()) return false;
+  return follows && !taker_.active() && blocked_.empty() && !log_pause_ && now - log_moved_at_ < kLogPatience;
 }
 
 void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
+  tend_pauses(now, out);
   if (durable_ == head_ || std::exchange(log_moved_, false)) log_moved_at_ = now;
   if (state_ == State::following || state_ == State::diverged) {
     if (now >= pull_due_at_ && may_pull()) pull(now, out);
     report_room(now, out);
     if (acknowledge_wanted_ || now >= acknowledges_at()) acknowledge(now, out);
   }
-  if (state_ == State::following || state_ == State::resetting) taker_.end_turn(primary_, now, out);
+  if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
+    taker_.end_turn(primary_, now, out);
   if (!parked_.empty()) answer_parked(now, out);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.
   const bool completes_copy = taker_.has_all_chunks() && copy_.last() >= taker_.until();
-  copy_.end_turn(commit_, now, out, completes_copy);
+  // A checkpoint frees the log and the space of deleted records, which may end a pause.
+  copy_.end_turn(commit_, now, out, completes_copy || log_pause_ || chunk_pause_);
 }
 
 // ---- a copy from the primary
@@ -439,6 +450,8 @@ void ReplicaActor::take_snapshot(const std::string& why, TimePoint now, Effects&
   state_ = State::following;
   problem_.clear();
   aligned_epoch_ = Epoch{};
+  resume_log();
+  chunk_pause_.reset();
   taker_.begin(now);
 }
 
@@ -457,6 +470,7 @@ void ReplicaActor::handle(peer::SnapshotReply message, const Address&, TimePoint
     // A new primary's: whether it goes on with the copy that has begun, a pull shows.
     const bool is_news = taker_.is_filling() && message.epoch > taker_.progress().until.epoch;
     if (is_news && aligned_epoch_ != message.epoch) return want_pull();
+    if (pauses_for(message, now)) return;
   }
   if (message.outcome == peer::SnapshotOutcome::ok) copied_from_ = primary_.node;
   if (taker_.take(std::move(message), copy_.store_will_have(), now, out)) forget(out);
@@ -648,7 +662,7 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
 // ---- status
 
 bool ReplicaActor::caught_up(TimePoint now) const {
-  return state_ == State::following && !taker_.active() && blocked_.empty() &&
+  return state_ == State::following && !taker_.active() && blocked_.empty() && !log_pause_ &&
          aligned_epoch_ == highest_epoch_ && reached_head_ && now - heard_ < kSilenceLimit &&
          primary_head_.value - std::min(primary_head_, head_.seq).value < kCaughtUpLag;
 }
@@ -692,6 +706,8 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
     status.copied_bytes = taker_.progress().bytes;
     if (!taker_.problem().empty()) status.problem = taker_.problem();
   }
+  if (auto paused = pause_problem(now); state_ == State::following && !paused.empty())
+    status.problem = std::move(paused);
   if (state_ == State::following && heard_once_ && now - heard_ >= kSilenceLimit) {
     status.state = "primary_silent";
     status.problem = "nothing heard from the primary for more than a second: is its node running?";

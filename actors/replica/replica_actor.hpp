@@ -13,8 +13,10 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 
+#include "actors/replica/backlog.hpp"
 #include "actors/replica/recovery_progress.hpp"
 #include "actors/replica/snapshot_taker.hpp"
 #include "actors/reply.hpp"
@@ -161,11 +163,28 @@ class ReplicaActor : public Actor {
   bool caught_up(TimePoint now) const;
   void stop(const std::string& problem, Effects& out);
 
+  // In replica_room.cpp.
+  bool is_in_sync() const;
+  bool is_checkpointed() const;
+  bool fits_free_pages(std::size_t bytes) const;
+  bool events_fit(std::size_t bytes) const;
+  bool chunk_fits(std::size_t bytes) const;
+  /// True if there is no room for the reply. It is requested again after the pause.
+  bool pauses_for(const peer::PullReply& reply, TimePoint now);
+  bool pauses_for(const peer::SnapshotReply& reply, TimePoint now);
+  void resume_log();
+  void tend_pauses(TimePoint now, Effects& out);
+  /// True if the reply was for the backlog.
+  bool reads_ahead(const peer::PullReply& reply, TimePoint now, Effects& out);
+  /// Empty, or why catching up is paused.
+  std::string pause_problem(TimePoint now) const;
+
   Address self_;
   Address primary_;
   ReplicaOptions options_;
   ShardCopy copy_;
   SnapshotTaker taker_;
+  std::shared_ptr<Store> store_;
   TopologyPtr topology_;
   State state_ = State::waiting;
   std::string problem_;
@@ -195,6 +214,14 @@ class ReplicaActor : public Actor {
   std::size_t unapplied_bytes_ = 0;
   std::map<Seq, FrameBytes> stash_;  // live frames beyond a gap, by what they follow
   std::size_t stash_bytes_ = 0;
+
+  struct Pause {
+    std::size_t bytes;  // that did not fit
+    TimePoint since;
+  };
+  std::optional<Pause> log_pause_;
+  std::optional<Pause> chunk_pause_;
+  std::optional<Backlog> backlog_;  // during a log pause
 
   bool pull_wanted_ = false;
   std::uint64_t pull_request_ = 0;  // the one outstanding, or 0

@@ -68,11 +68,13 @@ void SnapshotTaker::end_turn(const Address& source, TimePoint now, Effects& out)
   out.send(source, std::move(request));
 }
 
+/// R5, as for a pull: only an answer to what this process has asked last.
+bool SnapshotTaker::awaits(const peer::SnapshotReply& message) const {
+  return asking() && request_ != 0 && message.process == process_ && message.request == request_;
+}
+
 bool SnapshotTaker::take(peer::SnapshotReply message, Position oldest, TimePoint now, Effects& out) {
-  // R5, as for a pull: only an answer to what this process has asked last.
-  if (!asking() || request_ == 0 || message.process != process_ || message.request != request_) {
-    return false;
-  }
+  if (!awaits(message)) return false;
   if (message.outcome != peer::SnapshotOutcome::ok) {
     ask_at(now + kRefusedPause);
     return false;

@@ -40,6 +40,8 @@ class SnapshotTaker {
   const Import& progress() const { return progress_; }
   const std::string& problem() const { return problem_; }
 
+  /// Whether this answers the open request.
+  bool awaits(const peer::SnapshotReply& message) const;
   /// An answer. `oldest`: what the store will hold when a chunk comes to it; one that was read before that is
   /// asked for again. True for a first chunk: then the store is being emptied, the member forgets what it has
   /// in memory, resets its log when emptied() is true, and calls log_was_reset().

@@ -525,6 +525,7 @@ Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const std::string& path, Shar
   auto environment = std::make_unique<Environment>(
       path, shard, options.min_map_bytes != 0 ? options.min_map_bytes : default_map_bytes());
   if (auto opened = environment->open(); !opened) return opened.error();
+  environment->count_free_pages();
   return std::unique_ptr<LmdbStore>(new LmdbStore(std::move(environment), options));
 }
 
@@ -703,6 +704,8 @@ std::uint64_t LmdbStore::room() const {
   return std::min(above(disk.free + environment_->free_bytes, disk.reserved),
                   above(disk.free, disk.reserved / 4));
 }
+
+std::uint64_t LmdbStore::reusable_bytes() const { return environment_->free_bytes; }
 
 std::uint64_t LmdbStore::records() {
   const auto txn = environment_->read();

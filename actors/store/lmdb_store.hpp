@@ -44,6 +44,7 @@ class LmdbStore : public Store {
   Position reached() const override;
   Result<void> write(const Memtable& memtable, Position applied) override;
   std::uint64_t room() const override;
+  std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
   std::uint64_t shared_pages() override;
   Result<void> begin_import(Position at) override;

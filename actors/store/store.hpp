@@ -100,6 +100,8 @@ class Store {
   /// How much can be written, about, until the disk is so full that only removals should be taken: what is
   /// left is for them, and for the checkpoint that makes room of them. The reader's thread.
   virtual std::uint64_t room() const { return UINT64_MAX; }
+  /// Free space inside the store, which is used before the store grows. May be 0 while the disk has room.
+  virtual std::uint64_t reusable_bytes() const { return 0; }
 
   /// How many there are, about; 0 where that is not known. The reader's thread.
   virtual std::uint64_t records() { return 0; }

@@ -48,7 +48,9 @@ class Moves(SystemTest):
             self.succeeds(cluster.cli("shard", *command))
             self.put(cluster, keys)
             self.expect_puts(current, keys)
-        self.assertIn("gap", (event["event"] for event in self.watch(cluster, token)))
+        gap = next(json.loads(event["data"]) for event in self.watch(cluster, token) if event["event"] == "gap")
+        self.assertEqual(gap["reason"], "too_old")
+        self.assertIn("a shard was removed", gap["message"])
 
     def test_a_shard_without_slots_blocks_no_watch(self) -> None:
         cluster = self.cluster({"s1": ["a"]})
@@ -74,7 +76,18 @@ class Moves(SystemTest):
     def test_a_move_pauses_before_the_disk_of_a_replica_is_full(self) -> None:
         self.move_to_small_disk("b", "c")
 
-    def move_to_small_disk(self, *members: str) -> None:
+    def test_a_new_replica_pauses_before_its_disk_is_full_and_resumes_after_deletes(self) -> None:
+        cluster, disk = self.cluster_with_small_disk()
+        self.succeeds(cluster.cli("shard", "add-copy", "s1", "c"))
+        eventually(lambda: "shard remove-copy s1 c" in cluster.cli("status").stdout, "the replica pauses")
+        self.assertGreater(shutil.disk_usage(disk).free, 3 << 20, "the reserve is a 16th of the disk")
+        self.put(cluster, ["other"])
+        self.succeeds(cluster.cli("del-all", "k"))
+        cluster.wait_ready("c")
+        self.assertEqual(cluster.http("c", "GET", "/v1/kv/other?read=replica").body, b"v")
+
+    def cluster_with_small_disk(self) -> tuple[Cluster, pathlib.Path]:
+        """Shard s1 holds 30 MB. Node c has 12 MiB free on the returned disk."""
         cluster = self.cluster({"s1": ["a"]}, start=False)
         if subprocess.run([*SMALL_DISK, cluster.folder, "true"], check=False).returncode != 0:
             self.skipTest("this user may not mount a file system")
@@ -86,6 +99,10 @@ class Moves(SystemTest):
         (disk / "ballast").write_bytes(bytes(36 << 20))
         for i in range(300):
             self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/k{i}", bytes(100_000)).status, 201)
+        return cluster, disk
+
+    def move_to_small_disk(self, *members: str) -> None:
+        cluster, disk = self.cluster_with_small_disk()
         adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", *members)))
         self.addCleanup(adding.kill)
         eventually(lambda: "the disk of node c is nearly full" in cluster.cli("status").stdout, "the move pauses")

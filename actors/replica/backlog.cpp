@@ -1,0 +1,58 @@
+#include "actors/replica/backlog.hpp"
+
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+constexpr Duration kBacklogInterval = 1s;
+// A smaller gain does not justify a snapshot, and may be lost to partly filled pages.
+constexpr std::int64_t kLeastGainBytes = std::int64_t{4} << 20;
+// About 40 MiB of memory. Each event of a further key counts as if it were that key's first.
+constexpr std::size_t kMostTrackedKeys = 1'000'000;
+}  // namespace
+
+peer::PullRequest Backlog::ask(ShardId shard, std::uint64_t process, std::uint64_t& next_request,
+                               TimePoint now) {
+  if (request_ == 0) request_ = next_request++;
+  due_at_ = now + kBacklogInterval;
+  peer::PullRequest request;
+  request.shard = shard;
+  request.process = process;
+  request.request = request_;
+  request.from = read_upto_;
+  request.max_bytes = kMaxPullBytes;
+  return request;
+}
+
+void Backlog::take(const peer::PullReply& reply, ShardCopy& copy, TimePoint now) {
+  request_ = 0;
+  for (std::string_view rest = reply.frames; !rest.empty();) {
+    const std::string_view bytes = rest.substr(0, peek_frame_size(rest, reply.shard));
+    const auto frame = decode_frame(bytes);
+    if (!frame || frame->last().seq > reply.commit) break;
+    rest.remove_prefix(bytes.size());
+    if (frame->prev != read_upto_) continue;
+    for (const Event& event : frame->events) count(event, copy);
+    read_upto_ = frame->last();
+    due_at_ = now;
+  }
+  is_complete_ = read_upto_.seq >= reply.commit;
+  if (is_complete_) due_at_ = now + kBacklogInterval;
+}
+
+void Backlog::count(const Event& event, ShardCopy& copy) {
+  if (event.type == EventType::epoch_start) return;
+  const auto key_bytes = std::ssize(event.key);
+  std::int64_t growth = event.type == EventType::put ? key_bytes + std::ssize(event.value) : 0;
+  if (const auto held = copy.get(event.key, 0); held && *held)
+    growth -= key_bytes + static_cast<std::int64_t>((*held)->size);
+  const std::size_t hash = std::hash<std::string_view>{}(event.key);
+  if (const auto earlier = growth_by_key_.extract(hash)) growth_bytes_ -= earlier.mapped();
+  growth_bytes_ += growth;
+  if (growth != 0 && growth_by_key_.size() < kMostTrackedKeys) growth_by_key_.emplace(hash, growth);
+}
+
+bool Backlog::shrinks_copy() const { return is_complete_ && growth_bytes_ <= -kLeastGainBytes; }
+
+}  // namespace dkv
