@@ -293,11 +293,17 @@ Answer Api::with_shard(Answer answer, const KeyRequest& asked) {
 
 Answer Api::redirect(const Moved& moved, const KeyRequest& asked) {
   shard_names_.saw_version(moved.topology_version);
-  if (moved.node_name == options_.node_name || moved.http_endpoint.empty()) {
-    // A redirect to ourselves would loop: two parts of this node disagree for a moment.
-    auto answer = answer_to(Error{Errc::unavailable, "the shard is changing hands: retry"});
-    answer.headers.emplace_back("X-Shard", moved.shard_name);
-    return answer;
+  const auto unavailable = [&](std::string why) {
+    auto refusal = answer_to(Error{Errc::unavailable, std::move(why)});
+    refusal.headers.emplace_back("X-Shard", moved.shard_name);
+    return refusal;
+  };
+  // A redirect to ourselves would loop: two parts of this node disagree for a moment.
+  if (moved.node_name == options_.node_name || moved.http_endpoint.empty())
+    return unavailable("the shard is changing hands: retry");
+  if (options_.is_foreign && options_.is_foreign(moved.http_endpoint)) {
+    return unavailable("node " + moved.node_name + " is down: the last node that answered at " +
+                       moved.http_endpoint + " belongs to another cluster");
   }
   const auto location = "http://" + moved.http_endpoint + std::string(asked.origin);
   auto answer = error_answer(307, "moved",

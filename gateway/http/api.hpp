@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,6 +30,8 @@ class Api {
     bool forwards = false;                   // as if each request said forward=true
     std::vector<std::string> allowed_origins{};
     std::string own_host{};  // see pages.hpp
+    /// See HttpServerOptions.
+    std::function<bool(const std::string&)> is_foreign{};
   };
 
   /// `answers`: for large ones, until they are sent.

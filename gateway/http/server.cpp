@@ -54,7 +54,7 @@ class HttpServer::Impl {
                 http::ByteBudget(options_.max_answer_memory_bytes)},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
-              options_.allowed_origins, options_.own_host},
+              options_.allowed_origins, options_.own_host, options_.is_foreign},
              backend, shared_.answers) {}
 
   ~Impl() {

@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -25,6 +26,8 @@ struct HttpServerOptions {
   std::string node_name;           // of this node, never redirected to
   std::size_t max_value_bytes = kMaxValueBytes;
   bool forwards = false;  // requests for other nodes' keys, where it would redirect
+  /// Whether another cluster has taken over this HTTP endpoint. Optional; any thread; must not wait.
+  std::function<bool(const std::string&)> is_foreign{};
   /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
   std::vector<std::string> allowed_origins{};
   std::string own_host{};

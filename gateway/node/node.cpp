@@ -17,6 +17,7 @@
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
+#include "gateway/node/foreign_nodes.hpp"
 #include "gateway/node/forwarder.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/metrics.hpp"
@@ -97,7 +98,7 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
   return std::unique_ptr<Disk>(std::make_unique<PosixDisk>(std::move(*folder)));
 }
 
-HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup) {
+HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, const ForeignNodes& foreign) {
   const auto endpoint = parse_endpoint(inner_addresses(self).http);
   DKV_ASSERT(endpoint);  // the topology was checked
   HttpServerOptions options;
@@ -106,6 +107,7 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup) {
   options.node_name = self.name;
   options.max_value_bytes = setup.limits.primary.max_value_bytes;
   options.forwards = setup.forwards;
+  options.is_foreign = [&foreign](const std::string& other) { return foreign.contains(other); };
   options.allowed_origins = setup.allowed_origins;
   if (const auto outer = parse_endpoint(self.http)) options.own_host = outer->host;
   return options;
@@ -149,7 +151,8 @@ class Node::Impl {
     layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
-    http_.emplace(http_options(self_, setup_), backend_);
+    const ForeignNodes& foreign = foreign_.emplace(self_.id, [this] { return known(); });
+    http_.emplace(http_options(self_, setup_, foreign), backend_);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;
@@ -181,6 +184,7 @@ class Node::Impl {
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
     http_.reset();
+    foreign_.reset();
   }
 
   State tend() {
@@ -378,6 +382,7 @@ class Node::Impl {
   std::atomic<bool> serves_http_ = false;
   ZmqWorld world_;
   NodeBackend backend_;
+  std::optional<ForeignNodes> foreign_;
   std::optional<HttpServer> http_;
   const double began_ =
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();

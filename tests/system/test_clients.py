@@ -93,7 +93,7 @@ class ClientsTest(SystemTest):
             self.assertEqual(next(client.watch()).kind, "open")
             self.assertIn("open", self.background(cluster, "watch", "--json").stdout.readline())
 
-    def test_nothing_is_forwarded_to_another_cluster(self):
+    def test_nothing_is_forwarded_or_redirected_to_another_cluster(self):
         cluster = self.cluster({"s1": ["b"]}, ["a"])
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k?forward=true", b"v").status, 201)
         cluster.kill("b")
@@ -103,7 +103,15 @@ class ClientsTest(SystemTest):
         other.start("b")
         other.wait_ready("b")
         self.assertGreaterEqual(cluster.http("a", "PUT", "/v1/kv/k?forward=true", b"v").status, 500)
+        eventually(lambda: cluster.http("a", "GET", "/v1/kv/k").status == 503, "node a stops redirecting")
+        for method, target in (("PUT", "/v1/kv/k"), ("GET", "/set?key=k&value=v")):
+            refusal = cluster.http("a", method, target)
+            self.assertEqual(refusal.status, 503)
+            self.assertIn(b"belongs to another cluster", refusal.body)
         self.assertEqual(other.http("b", "GET", "/v1/kv/k").status, 404)
+        other.kill("b")
+        cluster.start("b")
+        eventually(lambda: cluster.http("a", "GET", "/v1/kv/k").body == b"v", "node a redirects again")
 
     def test_clients_and_watches_refuse_a_new_cluster_from_the_same_file(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"])

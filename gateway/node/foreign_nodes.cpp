@@ -1,0 +1,116 @@
+#include "gateway/node/foreign_nodes.hpp"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+
+#include "gateway/client/transport.hpp"
+#include "messages/rpc.hpp"
+#include "topology/codec.hpp"
+#include "topology/inner.hpp"
+
+namespace dkv {
+
+namespace {
+
+constexpr std::chrono::milliseconds kProbeInterval{200};
+/// Later answers are read in the next round.
+constexpr std::chrono::milliseconds kProbeWait{20};
+
+std::optional<Lineage> lineage_in(std::string_view bytes) {
+  const auto reply = rpc::decode_reply(bytes, {});
+  const auto* body = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
+  if (body == nullptr) return std::nullopt;
+  const auto topology = decode_topology(body->encoded);
+  return topology ? std::optional(lineage_of(*topology)) : std::nullopt;
+}
+
+/// Asks nodes for their lineage, with at most one open request to each.
+class Probes {
+ public:
+  /// Sends nothing while the node behind the current connection is confirmed.
+  void ask(const NodeInfo& node, const Lineage& own) {
+    const auto peer = transport_.peer(inner_addresses(node).rpc);
+    if (!peer || transport_.has_unsent(*peer)) return;
+    Probe& probe = probes_[*peer];
+    const bool is_confirmed = probe.lineage && membership_of(*probe.lineage, own) == Membership::confirmed;
+    if (transport_.is_connected(*peer) && (probe.is_open || is_confirmed)) return;
+    rpc::Request request;
+    request.type = rpc::Type::topology;
+    probe.http_endpoint = node.http;
+    probe.is_open = transport_.send(*peer, 0, rpc::encode(request), Membership::foreign).has_value();
+  }
+
+  /// The new answers, by HTTP endpoint.
+  std::map<std::string, Lineage> receive() {
+    std::map<std::string, Lineage> answers;
+    const auto until = client::Clock::now() + kProbeWait;
+    const auto is_open = [](const auto& one) { return one.second.is_open; };
+    while (std::any_of(probes_.begin(), probes_.end(), is_open) && client::Clock::now() < until) {
+      transport_.receive(until, [&](client::Peer peer, std::string_view bytes) {
+        Probe& probe = probes_.at(peer);
+        probe.is_open = false;
+        probe.lineage = lineage_in(bytes);
+        if (probe.lineage) answers[probe.http_endpoint] = *probe.lineage;
+      });
+    }
+    return answers;
+  }
+
+ private:
+  struct Probe {
+    std::string http_endpoint;
+    std::optional<Lineage> lineage;
+    bool is_open = false;
+  };
+
+  client::Transport transport_{1};
+  std::map<client::Peer, Probe> probes_;
+};
+
+}  // namespace
+
+ForeignNodes::ForeignNodes(NodeId self, std::function<TopologyPtr()> known)
+    : self_(self), known_(std::move(known)), thread_([this](const std::stop_token& stop) { run(stop); }) {}
+
+bool ForeignNodes::contains(const std::string& http_endpoint) const {
+  const std::lock_guard lock(mutex_);
+  return foreign_.contains(http_endpoint);
+}
+
+bool ForeignNodes::pause(const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  return !stopped_.wait_for(lock, stop, kProbeInterval, [&] { return stop.stop_requested(); });
+}
+
+void ForeignNodes::run(const std::stop_token& stop) {
+  while (pause(stop)) {
+    try {
+      check_until_nodes_change(stop);
+    } catch (const std::exception&) {  // out of memory or descriptors
+      continue;
+    }
+  }
+}
+
+/// Returning closes the connections, including those to addresses that the cluster has left.
+void ForeignNodes::check_until_nodes_change(const std::stop_token& stop) {
+  const TopologyPtr first = known_();
+  if (first->nodes.size() == 1) return;
+  Probes probes;
+  for (TopologyPtr topology = first; topology->nodes == first->nodes; topology = known_()) {
+    const Lineage own = lineage_of(*topology);
+    for (const ShardInfo& shard : topology->shards) {
+      if (shard.primary != self_) probes.ask(*topology->find_node(shard.primary), own);
+    }
+    for (const auto& [endpoint, lineage] : probes.receive()) {
+      const Membership membership = membership_of(lineage, own);
+      const std::lock_guard lock(mutex_);
+      if (membership == Membership::foreign) foreign_.insert(endpoint);
+      if (membership == Membership::confirmed) foreign_.erase(endpoint);
+    }
+    if (!pause(stop)) return;
+  }
+}
+
+}  // namespace dkv

@@ -1,0 +1,41 @@
+// Notices when a node of another cluster takes over the address of a primary, so that no HTTP client is
+// redirected there. One thread keeps an idle rpc connection to each primary, and asks for its topology
+// whenever that connection is new.
+//
+// Limit: it takes about half a second to notice a change.
+#pragma once
+
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+class ForeignNodes {
+ public:
+  /// `known` returns this node's newest topology. It is called on another thread, until destruction.
+  ForeignNodes(NodeId self, std::function<TopologyPtr()> known);
+
+  /// Whether the last node that was identified at this address belongs to another cluster. Any thread.
+  bool contains(const std::string& http_endpoint) const;
+
+ private:
+  void run(const std::stop_token& stop);
+  void check_until_nodes_change(const std::stop_token& stop);
+  /// Waits for the next round. False if the thread must end.
+  bool pause(const std::stop_token& stop);
+
+  const NodeId self_;
+  const std::function<TopologyPtr()> known_;
+  mutable std::mutex mutex_;
+  std::condition_variable_any stopped_;
+  std::set<std::string> foreign_;  // HTTP endpoints; under the mutex
+  std::jthread thread_;
+};
+
+}  // namespace dkv
