@@ -140,25 +140,40 @@ bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
   return folder != folders.end() && folder->second == keeper.incarnation;
 }
 
-/// Of the nodes that answer and stay, one that is no keeper.
-const KeeperFolders::value_type* seat_taker(const Topology& topology, NodeId leaving,
-                                            const KeeperFolders& folders) {
-  const auto free = std::find_if(folders.begin(), folders.end(), [&](const auto& one) {
-    return one.first != leaving && !contains(topology.leaving, one.first) &&
-           topology.find_node(one.first) != nullptr && !is_keeper(topology, one.first);
-  });
-  return free == folders.end() ? nullptr : &*free;
+/// The nodes that answer, stay and are not keepers.
+std::vector<NodeId> seat_takers(const Topology& topology, const KeeperFolders& folders) {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, folder] : folders) {
+    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node) &&
+        !is_keeper(topology, node))
+      nodes.push_back(node);
+  }
+  return nodes;
 }
 
 Error no_seat_taker(const NodeInfo& leaving) {
   return refusal(leaving.name + " is a keeper, and no node that answers can have its seat: add one");
 }
 
+/// Each keeper that is being removed needs a successor of its own.
+Result<void> check_successor(const Topology& topology, const NodeInfo& leaving,
+                             const KeeperFolders& folders) {
+  if (!is_keeper(topology, leaving.id)) return {};
+  const auto takers = std::ssize(seat_takers(topology, folders));
+  if (takers == 0) return no_seat_taker(leaving);
+  const auto reserved = std::count_if(topology.leaving.begin(), topology.leaving.end(),
+                                      [&](NodeId node) { return is_keeper(topology, node); });
+  if (takers > reserved) return {};
+  return refusal(leaving.name +
+                 " is a keeper, and every node that could replace it is needed for another keeper that is "
+                 "being removed: add a node");
+}
+
 /// The first step of a removal: each shard that has a copy there gets another one elsewhere.
 Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const rpc::Control& command,
                       const KeeperFolders& folders) {
-  if (is_keeper(topology, leaving.id) && seat_taker(topology, leaving.id, folders) == nullptr)
-    return no_seat_taker(leaving);
+  if (auto replaceable = check_successor(topology, leaving, folders); !replaceable)
+    return replaceable.error();
   auto copies = copies_by_node(topology);
   TopologyChange change = layout_of(topology);
   auto& all = change.layout->leaving;
@@ -211,10 +226,10 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
 }
 
 Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
-  const auto* taker = seat_taker(topology, leaving.id, folders);
-  if (taker == nullptr) return no_seat_taker(leaving);
+  const auto takers = seat_takers(topology, folders);
+  if (takers.empty()) return no_seat_taker(leaving);
   TopologyChange change = layout_of(topology);
-  change.layout->seats.push_back({leaving.id, taker->first, taker->second});
+  change.layout->seats.push_back({leaving.id, takers.front(), folders.at(takers.front())});
   return checked(topology, std::move(change));
 }
 

@@ -126,6 +126,21 @@ TEST_F(Plan, TheLastNodeThatStaysIsNotRemoved) {
   EXPECT_FALSE(carry_out({ControlAction::remove_node, "", "beta", {}, 1}));
 }
 
+TEST_F(Plan, TwoKeepersDoNotCountOnTheSameSuccessor) {
+  const auto join = [&](const char* name, const char* host) {
+    ASSERT_TRUE(carry_out(node(ControlAction::add_node, name, host)));
+    folders_[now_.find_node(name)->id] = now_.version;
+  };
+  join("c", "127.0.0.3");
+  join("d", "127.0.0.4");
+  ASSERT_TRUE(carry_out(keepers({"alpha", "beta", "c"})));
+  ASSERT_TRUE(carry_out(node(ControlAction::remove_node, "alpha")));
+  EXPECT_FALSE(carry_out(node(ControlAction::remove_node, "beta")));
+  EXPECT_EQ(now_.leaving, std::vector{kPrimaryNode});
+  join("e", "127.0.0.5");
+  EXPECT_TRUE(carry_out(node(ControlAction::remove_node, "beta")));
+}
+
 TEST_F(Plan, NoSeatGoesToANodeThatLeaves) {
   now_.layout = 6;
   now_.leaving = {kReplicaNode};
