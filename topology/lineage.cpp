@@ -27,6 +27,8 @@ Lineage lineage_of(const Topology& topology) {
   return lineage;
 }
 
+bool has_register_restarted(const Topology& topology) { return topology.version > kRegisterRestartGap; }
+
 Membership membership_of(const Lineage& other, const Lineage& known) {
   if (other.id != known.id) return Membership::foreign;
   if (known.keepers.empty()) return Membership::confirmed;

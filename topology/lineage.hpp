@@ -20,6 +20,10 @@ struct Lineage {
 
 Lineage lineage_of(const Topology& topology);
 
+/// Whether the register has ever restarted after it lost its keepers. Judged by the version, so for advice
+/// only.
+bool has_register_restarted(const Topology& topology);
+
 /// Ordered by how far a node can be trusted.
 enum class Membership : std::uint8_t {
   foreign,      ///< it belongs to another cluster

@@ -129,7 +129,7 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
     return wait(no_majority(command.wanted));
   }
   if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
-  if (!is_surveyed) return wait(under_way("more is to change"));
+  if (!is_surveyed) return wait(under_way("checking which nodes answer"));
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = next_step(*topology_, command.wanted, command.survey.answers);
   if (!step) return step.error();
@@ -155,7 +155,7 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   }
   if (auto confirmed = confirm_copies(command, change, now, out); !confirmed)
     return now < command.began + kPatience ? Outcome() : Outcome(confirmed.error());
-  if (now + kChangeLifetime >= command.began + kPatience) return under_way("more is to change");
+  if (now + kChangeLifetime >= command.began + kPatience) return under_way("preparing the next step");
   if (change.placement && !change.placement->removed.empty() && now < learnt_at_ + kFollowersHearWithin) {
     command.wake_at = learnt_at_ + kFollowersHearWithin;
     return std::nullopt;
@@ -232,7 +232,8 @@ Result<void> StewardActor::check_releases(const Command& command) const {
                "answer from " +
                    node_names(*topology_, unknown) +
                    ". Start or upgrade them. If one is gone for good, move it to a new machine (node move) "
-                   "or remove it"};
+                   "or remove it. If several are, give them new hosts in the topology file, restart the "
+                   "other nodes with that file, and start the lost ones with empty folders"};
 }
 
 /// Asks ahead of time, so that a node that dies later does not block the first change.

@@ -4,6 +4,7 @@
 
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/plan.hpp"
 
 namespace dkv::cli {
 
@@ -25,6 +26,18 @@ std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
   return " If it is lost for good, join a new node, then run: distrikv node remove " + node.name;
 }
 
+/// The topology does not list the nodes that were given up, but it knows none of their folders.
+std::string given_up_warning(const Topology& topology, NodeId node) {
+  const bool is_registered =
+      std::any_of(topology.keepers.begin(), topology.keepers.end(),
+                  [&](const Keeper& keeper) { return keeper.node == node; }) ||
+      std::any_of(topology.shards.begin(), topology.shards.end(),
+                  [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
+  if (is_registered || !has_register_restarted(topology)) return {};
+  return " If it was given up (--give-up-missing), never start it with its old data folder: use an empty "
+         "one.";
+}
+
 void add_node_problems(const ClusterView& view, const Answer& answer, Problems& problems) {
   const std::string& name = answer.node->name;
   if (!answer.status && answer.status.error().code == Errc::in_use) {
@@ -34,10 +47,11 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Problems& 
   }
   if (!answer.status) {
     const std::string duties = duties_of(*view.topology, answer.node->id);
-    problems.push_back(name + " does not answer at " + answer.node->rpc +
-                       (duties.empty() ? "" : " (" + duties + ")") +
-                       ". Start it if it is down (distrikvd --node " + name +
-                       " …), or see its log and the network between." + way_to_replace(view, *answer.node));
+    problems.push_back(
+        name + " does not answer at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
+        ". Start it if it is down (distrikvd --node " + name +
+        " …), or see its log and the network between." + given_up_warning(*view.topology, answer.node->id) +
+        way_to_replace(view, *answer.node));
     return;
   }
   if (answer.status->isolated) {
@@ -112,11 +126,6 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
                      "nobody can take over. A replica that runs catches up and is admitted by itself.");
 }
 
-/// A copy that does not lead by itself any more (MemberActor::explain_wait()).
-bool waits_for_operator(const MemberStatus& copy) {
-  return copy.state == "contradicted" || copy.state == "empty" || copy.state == "replaced";
-}
-
 /// The copies of a shard that nobody serves, by what becomes of them.
 struct Copies {
   std::vector<std::string> heirs;      // in sync: they take over
@@ -152,6 +161,19 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
   return copies;
 }
 
+/// For a shard none of whose nodes answers: how to serve its slots again. Empty if that is not possible now.
+std::string way_to_restart_empty(const ClusterView& view, const ShardInfo& shard) {
+  const auto answers = [&](NodeId node) { return view.answers_at(node); };
+  const std::vector<std::string> nodes = view.available_nodes();
+  if (answers(shard.primary) || std::any_of(shard.replicas.begin(), shard.replicas.end(), answers) ||
+      nodes.empty() || view.slots_of(shard.id) == 0 || !view.has_register_majority())
+    return {};
+  return " If all its copies are lost for good, so are its keys. To continue with an empty shard, run "
+         "distrikv shard add-copy " +
+         shard.name + " " + nodes.front() + ", then distrikv promote " + shard.name + " --to " +
+         nodes.front() + " --force";
+}
+
 /// What brings a shard back that nobody serves.
 std::string way_back(const ClusterView& view, const ShardInfo& shard) {
   const Copies copies = copies_of(view, shard);
@@ -173,7 +195,7 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
     const std::string way = (copies.needed.empty() ? "until all its copies can be compared: start "
                                                    : "until one of its in-sync members runs again: start ") +
                             list(down) + ".";
-    return promote.empty() ? way
+    return promote.empty() ? way + way_to_restart_empty(view, shard)
                            : way + " Only if " + (down.size() == 1 ? "it is" : "all of them are") +
                                  " lost for good" + then;
   }
@@ -217,6 +239,14 @@ bool is_reached(const ClusterView& view, const std::string& keeper) {
                      [&](const Answer& answer) { return answer.status && reaches(*answer.status, keeper); });
 }
 
+/// A node that does not count its own keeper yet has no network problem.
+bool is_being_admitted(const ClusterView& view, const Keeper& keeper) {
+  return std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {
+    return answer.node->id == keeper.node && answer.status && !answer.status->isolated &&
+           !reaches(*answer.status, answer.node->name);
+  });
+}
+
 void add_keeper_problems(const ClusterView& view, Problems& problems) {
   const std::vector<Keeper>& keepers = view.topology->keepers;
   std::vector<std::string> missing;
@@ -224,6 +254,11 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
     const std::string& name = view.name_of(keeper.node);
     if (!is_reached(view, name)) {
       missing.push_back(name);
+      continue;
+    }
+    if (is_being_admitted(view, keeper)) {
+      problems.push_back("keeper " + name +
+                         " is being admitted. If that takes more than a few seconds, see its log.");
       continue;
     }
     for (const Answer& answer : view.answers) {
@@ -267,6 +302,21 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
     }
   }
   problems.push_back(std::move(way));
+}
+
+/// Reports each removal whose next step would be refused.
+void add_removal_problems(const ClusterView& view, Problems& problems) {
+  KeeperFolders answering;
+  for (const Answer& answer : view.answers) {
+    if (answer.status) answering[answer.node->id] = 1;  // any folder will do, as the step is not proposed
+  }
+  for (const NodeId node : view.topology->leaving) {
+    const std::string& name = view.name_of(node);
+    const auto step = next_step(*view.topology, {rpc::ControlAction::remove_node, "", name}, answering);
+    if (step) continue;
+    problems.push_back("the removal of " + name + " cannot finish: " + step.error().message +
+                       ". To keep the node instead, run `node add` with its name and current addresses.");
+  }
 }
 
 /// Replaces the status of each node that belongs to another cluster with the error in_use.
@@ -322,6 +372,10 @@ std::string duties_of(const Topology& topology, NodeId node) {
   return duties;
 }
 
+bool waits_for_operator(const MemberStatus& copy) {
+  return copy.state == "contradicted" || copy.state == "empty" || copy.state == "replaced";
+}
+
 const MemberStatus* ClusterView::member(NodeId node, ShardId shard) const {
   for (const Answer& answer : answers) {
     if (answer.node->id != node || !answer.status) continue;
@@ -359,6 +413,14 @@ std::vector<std::string> ClusterView::silent_nodes() const {
   std::vector<std::string> names;
   for (const Answer& answer : answers) {
     if (!answer.status) names.push_back(answer.node->name);
+  }
+  return names;
+}
+
+std::vector<std::string> ClusterView::available_nodes() const {
+  std::vector<std::string> names;
+  for (const Answer& answer : answers) {
+    if (answer.status && !contains(topology->leaving, answer.node->id)) names.push_back(answer.node->name);
   }
   return names;
 }
@@ -413,6 +475,7 @@ std::vector<std::string> problems_of(const ClusterView& view) {
     }
   }
   add_keeper_problems(view, problems);
+  add_removal_problems(view, problems);
   for (const ShardInfo& shard : view.topology->shards) add_shard_problems(view, shard, problems);
   return problems;
 }

@@ -29,6 +29,8 @@ struct ClusterView {
   bool takes_writes(ShardId shard) const;
   std::size_t slots_of(ShardId shard) const;
   std::vector<std::string> silent_nodes() const;
+  /// The nodes that answer and are not being removed.
+  std::vector<std::string> available_nodes() const;
   /// Of the keepers that the topology names a majority is reached, by some node.
   bool has_register_majority() const;
   const std::string& name_of(NodeId node) const { return topology->find_node(node)->name; }
@@ -39,6 +41,9 @@ std::string list(const std::vector<std::string>& names);
 
 /// "primary of shard delhi and replica of shard mumbai"; empty for a node without a shard.
 std::string duties_of(const Topology& topology, NodeId node);
+
+/// A copy that does not lead by itself any more (MemberActor::explain_wait()).
+bool waits_for_operator(const MemberStatus& copy);
 
 /// Asks every node, all at once. Errors: unavailable when none tells a topology.
 Result<ClusterView> look_at_cluster(Client& client);

@@ -12,6 +12,7 @@
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/moves.hpp"
+#include "topology/members.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv::cli {
@@ -37,6 +38,28 @@ std::string nothing_there(const Topology& topology, const rpc::Control& command)
   return {};
 }
 
+/// Empty, or what the operator may not expect of a command that succeeds.
+std::string warning_for(const Topology& topology, const rpc::Control& command, bool is_node_running) {
+  if (command.action == rpc::ControlAction::move_node && is_node_running) {
+    const auto step = next_step(topology, command, {});
+    if (!step || !step->change) return {};
+    return command.node +
+           " is still running at its old addresses, where the cluster no longer reaches it after the move. "
+           "Stop it, and start it at the new ones with --join";
+  }
+  if (command.action != rpc::ControlAction::add_shard || topology.find_shard(command.shard) != nullptr)
+    return {};
+  const bool is_volatile = command.node == name_of(StoreKind::memory);
+  const bool has_source = std::any_of(topology.slots.begin(), topology.slots.end(), [&](ShardId owner) {
+    return (topology.find_shard(owner)->store == StoreKind::memory) == is_volatile;
+  });
+  if (has_source) return {};
+  return "shard " + command.shard +
+         " gets no slots: they do not move between volatile shards and shards on disk. Remove it, and add "
+         "it " +
+         (is_volatile ? "without" : "with") + " --volatile";
+}
+
 /// Sends a command to one node until that fails, then to another.
 class Sender {
  public:
@@ -46,7 +69,10 @@ class Sender {
     if (node_.empty()) {
       const auto topology = choose_node(observer, command.node);
       if (!topology) return topology.error();
-      if (failures_.empty()) nothing_there_ = nothing_there(*topology, command);
+      if (failures_.empty()) {
+        nothing_there_ = nothing_there(*topology, command);
+        warning_ = warning_for(*topology, command, is_subject_running_);
+      }
       // This node has not seen the earlier steps, and would repeat those that another command has undone.
       if (progress_) {
         if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
@@ -62,6 +88,8 @@ class Sender {
     }
     return answer;
   }
+
+  const std::string& warning() const { return warning_; }
 
  private:
   /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
@@ -80,6 +108,7 @@ class Sender {
     std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
       if (!statuses[i]) continue;
+      if (statuses[i]->node == subject) is_subject_running_ = true;
       const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
       ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
                                 UINT64_MAX - statuses[i]->topology_version),
@@ -106,7 +135,39 @@ class Sender {
   std::map<std::string, unsigned> failures_;  // by endpoint
   std::optional<CommandProgress> progress_;   // once the command is under way
   std::string nothing_there_;
+  std::string warning_;
+  bool is_subject_running_ = false;
 };
+
+/// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.
+std::vector<std::string> obstacles_in(const ClusterView& view) {
+  std::vector<std::string> obstacles;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (view.server_of(shard.id) == nullptr) {
+      if (!view.answers_at(shard.primary))
+        obstacles.push_back("shard " + shard.name + " is not served: see distrikv status");
+      continue;
+    }
+    for (const NodeInfo& node : view.topology->nodes) {
+      const MemberStatus* copy = view.member(node.id, shard.id);
+      if (copy != nullptr && !copy->problem.empty())
+        obstacles.push_back("shard " + shard.name + " on " + node.name + ": " + copy->problem);
+    }
+  }
+  return obstacles;
+}
+
+/// A removal waits for the other copies of the node's shards, unless their nodes are being removed too.
+bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control& command) {
+  const Topology& topology = *view.topology;
+  const NodeInfo* leaving = topology.find_node(command.node);
+  if (command.action != rpc::ControlAction::remove_node || leaving == nullptr || other == leaving->id ||
+      view.answers_at(other) || contains(topology.leaving, other))
+    return false;
+  return std::any_of(topology.shards.begin(), topology.shards.end(), [&](const ShardInfo& shard) {
+    return is_member(shard, leaving->id) && is_member(shard, other);
+  });
+}
 
 /// How far slots are that are on their way, how long it will take by what has come since the last call, and
 /// who does not answer.
@@ -132,8 +193,13 @@ class LayoutProgress {
         text += ", " + std::to_string(std::lround(to_come * seconds / came)) + " s left";
       before = {move.taker->copied_records, now};
     }
+    for (const std::string& obstacle : obstacles_in(*view)) say(obstacle);
     if (const auto silent = view->silent_nodes(); !silent.empty())
       say(list(silent) + (silent.size() == 1 ? " does not answer" : " do not answer"));
+    for (const NodeInfo& node : view->topology->nodes) {
+      if (holds_up_removal(*view, node.id, command))
+        say("if " + node.name + " is lost for good, also run: distrikv node remove " + node.name);
+    }
     return text;
   }
 
@@ -150,6 +216,15 @@ std::string awaited(std::string_view message) {
   message.remove_prefix(kUnderWay.size());
   if (message.ends_with(kAdvice)) message.remove_suffix(kAdvice.size());
   return std::string(message);
+}
+
+/// New keepers vote only once they have been admitted. Until then the cluster may have no majority.
+void await_keepers(Client& observer, std::chrono::duration<double> patience) {
+  const auto until = std::chrono::steady_clock::now() + patience;
+  while (std::chrono::steady_clock::now() < until) {
+    if (const auto view = look_at_cluster(observer); view && view->has_register_majority()) return;
+    std::this_thread::sleep_for(kBetweenQuestions);
+  }
 }
 
 int say_done(const std::string& message, bool as_json) {
@@ -186,6 +261,10 @@ int change_layout(const Options& options, rpc::Control command) {
   LayoutProgress progress;
   while (true) {
     const auto done = sender.send(observer, command);
+    if (done && !sender.warning().empty())
+      std::fprintf(stderr, "distrikv: warning: %s\n", sender.warning().c_str());
+    if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
+      await_keepers(observer, patience);
     if (done) return say_done(*done, options.json);
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();

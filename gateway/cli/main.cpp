@@ -168,9 +168,9 @@ void add_session(CLI::App& command, Arguments& arguments) {
 
 void add_ttl(CLI::Option& option, Ttl& ttl) {
   option.type_name("");
-  option.each([&ttl, name = option.get_name()](const std::string& text) {
+  option.each([&ttl](const std::string& text) {
     const auto parsed = parse_ttl(text);
-    if (!parsed) throw CLI::ValidationError(name, parsed.error().message);
+    if (!parsed) throw CLI::ValidationError(parsed.error().message);
     ttl = *parsed;
   });
 }

@@ -147,6 +147,22 @@ std::string reach_of(const MemberStatus& copy) {
          std::to_string(copy.epoch.value) + ")";
 }
 
+/// Whether the copy has all committed writes. The in-sync set names a node, whose folder may have changed
+/// since.
+const char* completeness_of(const ShardInfo& shard, NodeId node, const MemberStatus& copy) {
+  if (!is_known(copy)) return "It may lack any of the shard's keys.\n";
+  if (copy.head == Seq{} && copy.durable == Seq{})
+    return "It is EMPTY: all keys of the shard are lost for good once it leads.\n";
+  if (shard.folders.empty())
+    return "No copy is known to be complete: committed writes that this one lacks are lost for good once it "
+           "leads.\n";
+  const bool is_named = node == shard.primary || contains(shard.in_sync, node);
+  if (is_named && !waits_for_operator(copy) && copy.state != "copying")
+    return "It is registered as in sync: all that was committed should be in it.\n";
+  return "It is NOT in sync: writes that were acknowledged as committed may be missing from it, "
+         "and are lost for good once it leads.\n";
+}
+
 /// What an operator must know before the copy on `node`, which answers, is made primary by force: what may be
 /// lost, and why.
 std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
@@ -177,11 +193,9 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
              " had beyond that nobody knows: " + (silent.size() == 1 ? "it does" : "they do") +
              " not answer.\n";
   }
-  words += node.id == shard.primary || contains(shard.in_sync, node.id)
-               ? "It is registered as in sync: all that was committed should be in it.\n"
-               : "It is NOT in sync: writes that were acknowledged as committed may be missing from it, "
-                 "and are lost for good once it leads.\n";
-  if (shard.primary != node.id) {
+  words += completeness_of(shard, node.id, copy);
+  const MemberStatus* registered = view.member(shard.primary, shard.id);
+  if (shard.primary != node.id && (registered == nullptr || !waits_for_operator(*registered))) {
     const std::string& primary = view.name_of(shard.primary);
     words += "Be sure that " + primary +
              ", the registered primary, is dead or stopped: while it runs and "
@@ -208,7 +222,7 @@ std::string risk_of_beginning_anew(const ClusterView& view, const ShardInfo& sha
   if (!others.empty()) {
     words +=
         "Shards that had a copy there are led again once you have promoted one of each: " + list(others) +
-        ".\n";
+        ". distrikv status prints the commands.\n";
   }
   return words;
 }
@@ -240,6 +254,15 @@ bool is_isolated(const ClusterView& view, const NodeInfo& node) {
   return std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {
     return answer.node->id == node.id && answer.status && answer.status->isolated;
   });
+}
+
+/// Whether the node answers, but has not opened the copy that it has just been given.
+bool is_opening_copy(const ClusterView& view, const std::string& shard_name, const std::string& node_name) {
+  const auto shard = find(view, shard_name, node_name);
+  const NodeInfo* node = view.topology->find_node(node_name);
+  if (!shard || node == nullptr || !view.answers_at(node->id) || is_isolated(view, *node)) return false;
+  const MemberStatus* copy = view.member(node->id, (*shard)->id);
+  return copy == nullptr || !is_known(*copy);
 }
 
 /// Asks for it until `node` reaches a majority of the keepers; what the cluster looks like then.
@@ -379,13 +402,23 @@ int promote(const Options& options, const std::string& shard_name, const std::st
   if (!made) return report(made.error(), options.json);
   const Attempt looking(*made);
   auto view = looking.look();
-  for (; !view && looking.has_time(); view = looking.look()) looking.pause();
+  while ((!view || is_opening_copy(*view, shard_name, to)) && looking.has_time()) {
+    looking.pause();
+    // An answer that the deadline has cut short would show nodes as down.
+    if (auto next = looking.look(); !view || looking.has_time()) view = std::move(next);
+  }
   if (!view) return report(view.error(), options.json);
   const auto found = find(*view, shard_name, to);
   if (!found) return report(found.error(), options.json);
   const ShardInfo& shard = **found;
   const NodeInfo& node = *view->topology->find_node(to);
   const MemberStatus* copy = view->member(node.id, shard.id);
+  if (copy == nullptr && view->answers_at(node.id)) {
+    return report(
+        {Errc::unavailable,
+         "node " + node.name + " has not started its copy yet: try again, or see its log. Nothing was done"},
+        options.json);
+  }
   if (copy == nullptr) {
     return report({Errc::unavailable, "node " + node.name + " does not answer at " + node.rpc +
                                           ": start it first. Nothing was done"},

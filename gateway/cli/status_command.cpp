@@ -8,6 +8,7 @@
 #include "gateway/cli/moves.hpp"
 #include "gateway/cli/table.hpp"
 #include "gateway/http/json.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv::cli {
 
@@ -35,6 +36,12 @@ Cell lease_cell(const MemberStatus& member) {
   return {member.lease_ms == 0 ? "not needed" : shown(member.lease_ms) + " ms", Tone::good};
 }
 
+/// A replica that is not ready may have received events that it cannot write to its disk.
+std::uint64_t lag_of(const MemberStatus& member) {
+  if (member.ready) return member.lag_events;
+  return member.lag_events + member.head.value - std::min(member.head, member.durable).value;
+}
+
 void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
   const bool leads = shard.primary == node.id;
   const MemberStatus* member = view.member(node.id, shard.id);
@@ -53,7 +60,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
     return;
   }
   const Tone tone = member->ready ? Tone::good : member->state == "failed" ? Tone::bad : Tone::warning;
-  const bool behind = member->lag_events > 0;
+  const std::uint64_t lag = lag_of(*member);
   table.add({{node.name},
              {shard.name},
              {member->primary ? "primary" : "replica"},
@@ -61,7 +68,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
              {shown(member->epoch.value)},
              {shown(member->head.value)},
              {shown(member->commit.value)},
-             {member->primary ? "-" : shown(member->lag_events), behind ? Tone::warning : Tone::plain},
+             {member->primary ? "-" : shown(lag), lag > 0 ? Tone::warning : Tone::plain},
              member->primary ? Cell{"-"} : sync_cell(view, shard, node.id),
              lease_cell(*member)});
 }
@@ -111,6 +118,8 @@ void print_unweighed(const ClusterView& view, const ShardInfo& shard) {
   const std::size_t slots = view.slots_of(shard.id);
   const SlotMap& goal = view.topology->goal;
   const bool keeps_some = std::find(goal.begin(), goal.end(), shard.id) != goal.end();
+  // The topology does not record the weight that the shard had, or was to get.
+  constexpr const char* kWeightAdvice = " (with weight 1, unless you add --weight N).";
   std::string text = "Shard " + name;
   if (slots == 0) {
     text +=
@@ -119,13 +128,14 @@ void print_unweighed(const ClusterView& view, const ShardInfo& shard) {
         name + ", or distrikv shard add " + name + " " + view.name_of(shard.primary);
     for (const NodeId replica : shard.replicas) text += " " + view.name_of(replica);
     if (shard.store == StoreKind::memory) text += " --volatile";
+    text += kWeightAdvice;
   } else if (!keeps_some) {
     text += " is being removed, and has " + shown(slots) + " slots yet. distrikv shard remove " + name +
             " waits for that.";
   } else {
     text += " was being removed, and has " + shown(slots) + " slots yet: moves were stopped. " +
             "distrikv rebalance moves them; distrikv shard add " + name + " " + view.name_of(shard.primary) +
-            " keeps the shard.";
+            " keeps the shard" + kWeightAdvice;
   }
   std::printf("%s\n", text.c_str());
 }
@@ -147,10 +157,24 @@ void print_changes(const ClusterView& view) {
   }
 }
 
+/// Giving up nodes can leave a single keeper, and no others are appointed automatically.
+void print_keeper_advice(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  if (topology.keepers.size() > 1 || !has_register_restarted(topology)) return;
+  const std::string& keeper = view.name_of(topology.keepers.front().node);
+  std::vector<std::string> others = view.available_nodes();
+  if (std::erase(others, keeper) == 0 || others.size() < 2) return;
+  std::printf(
+      "%s is the only keeper: no failover is possible while it is down. To have three, run: distrikv node "
+      "keepers %s %s %s\n",
+      keeper.c_str(), keeper.c_str(), others[0].c_str(), others[1].c_str());
+}
+
 void print_words(const ClusterView& view) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
+  print_keeper_advice(view);
   print_changes(view);
   const std::vector<std::string> problems = problems_of(view);
   for (const std::string& problem : problems) std::printf("! %s\n", problem.c_str());

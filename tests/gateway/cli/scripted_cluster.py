@@ -71,6 +71,11 @@ class Cluster:
         self.down = set()
         self.isolated = set()
         self.silent_keepers = set()
+        self.keepers = NAMES
+        self.unreached = set()  # (node, keeper)
+        self.registered = NAMES  # the nodes whose folders the register knows
+        self.on_status = lambda node: None
+        self.unwritten = {}  # node: events that it has received beyond the durable ones
         self.old = {}  # node: the primary that it still believes in
         self.leaderless = False
         self.said = {}  # node: whether its copy is ready, its state and its problem
@@ -97,6 +102,7 @@ class Cluster:
         if type_ == TOPOLOGY:
             return TOPOLOGY, [self.version_at(name), self.topology(name, is_whole=body == [True])]
         if type_ == STATUS:
+            self.on_status(name)
             return STATUS, self.status(name)
         self.controls.append((name, *body))
         return self.on_control(name, body[0], body[2])
@@ -112,8 +118,9 @@ class Cluster:
         replicas = [number[one] for one in NAMES if one != primary]
         in_sync = [number[one] for one in self.in_sync if one != primary]
         version = self.version_at(name)
-        shard = [1, "city", 1, number[primary], replicas, in_sync, 0, min(self.epoch, version), 1000 + version, []]
-        keepers = [[number[one], 40 + number[one], 1] for one in NAMES]
+        shard = [1, "city", 1, number[primary], replicas, in_sync, 0, min(self.epoch, version), 1000 + version,
+                 [[number[one], 50 + number[one]] for one in self.registered]]
+        keepers = [[number[one], 40 + number[one], 1] for one in self.keepers]
         town = self.town
         shards, slots = [shard], self.ranges(town.slots if town else 0)
         if town:
@@ -134,12 +141,14 @@ class Cluster:
     def status(self, name):
         leads = name == self.primary and not self.leaderless
         isolated = name in self.isolated
-        keepers = [[one, one not in self.silent_keepers | self.down and not isolated, 30] for one in NAMES]
+        keepers = [[one, one not in self.silent_keepers | self.down and not isolated
+                    and (name, one) not in self.unreached, 30] for one in self.keepers]
         replicas = [[one, one in self.in_sync, one in self.in_sync, one not in self.down, self.durable[one], 0, 10]
                     for one in NAMES if leads and one != name]
         seq = self.durable[name]
         said = self.said.get(name, (True, "serving" if leads else "following", ""))
-        member = [1, "city", leads, *said, self.epoch, seq, seq, seq, seq, 0, 0, 0, 0, False, leads,
+        head = seq + self.unwritten.get(name, 0)
+        member = [1, "city", leads, *said, self.epoch, head, seq, seq, seq, 0, 0, 0, 0, False, leads,
                   800 if leads else 0, replicas]
         members = [member]
         if self.town and name == "gamma":

@@ -76,6 +76,9 @@ class LayoutTest(ScriptedTest):
                 self.expect(self.distrikv(*arguments), 2, problem)
         self.assertEqual(self.cluster.controls, [])
 
+    def test_a_wrong_option_is_named_once(self):
+        self.assertEqual(self.distrikv("set", "a", "1", "--ttl", "").stderr.count(b"--ttl"), 1)
+
     def test_a_refusal_is_shown_and_not_repeated(self):
         self.answer_in_turn((ERROR, [BAD_REQUEST, 'there is no node "pune"']))
         self.expect(self.distrikv("shard", "add", "town", "pune"), 2, 'there is no node "pune"')
@@ -83,6 +86,13 @@ class LayoutTest(ScriptedTest):
     def test_removing_what_is_not_there_says_so(self):
         self.expect(self.distrikv("shard", "remove", "ctiy"), 0, 'there is no shard "ctiy"')
         self.expect(self.distrikv("node", "remove", "bta"), 0, 'there is no node "bta"')
+
+    def test_moving_a_running_node_says_to_restart_it(self):
+        self.expect(self.distrikv("node", "move", "beta", "--host", "127.0.0.10"), 0, "beta is still running", "--join")
+
+    def test_adding_a_shard_warns_if_it_gets_no_slots(self):
+        self.expect(self.distrikv("shard", "add", "town", "gamma", "--volatile"), 0, "town gets no slots")
+        self.assertEqual(self.distrikv("shard", "add", "town", "gamma").stderr, b"")
 
     # ---- waiting
 
@@ -106,6 +116,30 @@ class LayoutTest(ScriptedTest):
         self.cluster.down = {"gamma"}
         self.answer_in_turn(under_way("all copies of shard town are to be in sync"), (CONTROL, ["done"]))
         self.expect(self.distrikv("shard", "add", "town", "gamma"), 0, "are to be in sync\n", "gamma does not answer")
+
+    def test_a_waiting_command_shows_the_problems_of_copies(self):
+        self.cluster.said = {"alpha": (True, "serving", "the disk is nearly full")}
+        self.answer_in_turn(under_way("820 slots"), (CONTROL, ["done"]))
+        self.expect(self.distrikv("rebalance"), 0, "shard city on alpha: the disk is nearly full")
+
+    def test_naming_keepers_waits_until_they_have_a_majority(self):
+        self.cluster.silent_keepers = {"beta", "gamma"}
+        admissions = iter([{"beta", "gamma"}])
+
+        def admit(node):
+            if node == "alpha" and self.cluster.controls:
+                self.cluster.silent_keepers = next(admissions, set())
+        self.cluster.on_status = admit
+        self.expect(self.distrikv("node", "keepers", "alpha", "beta", "gamma"), 0)
+        self.assertEqual(self.cluster.silent_keepers, set())
+
+    def test_a_removal_that_waits_for_another_dead_node_says_to_remove_that_too(self):
+        def lose_gamma(*_):
+            self.cluster.down = {"gamma"}
+            self.answer_in_turn((CONTROL, ["done"]))
+            return under_way("shard city is to be in sync on gamma")
+        self.cluster.on_control = lose_gamma
+        self.expect(self.distrikv("node", "remove", "beta"), 0, "also run: distrikv node remove gamma")
 
     def test_gives_up_where_nothing_gets_under_way(self):
         self.cluster.on_control = lambda *_: (ERROR, [UNAVAILABLE, "no majority of the keepers"])
@@ -139,17 +173,24 @@ class LayoutTest(ScriptedTest):
 
     def test_status_shows_shards_that_come_or_go(self):
         self.cluster.town = Town(slots=0, goal=0, weight=0)
-        self.expect(self.distrikv("status"), 0, "Shard town has no slots: it is being added or removed")
+        self.expect(self.distrikv("status"), 0, "Shard town has no slots: it is being added or removed", "--weight N")
         self.cluster.town = Town(slots=100, goal=0, weight=0)
         self.expect(self.distrikv("status"), 0, "Shard town is being removed, and has 100 slots yet")
         self.cluster.town = Town(slots=100, goal=100, weight=0)
-        self.expect(self.distrikv("status"), 0, "moves were stopped", "distrikv shard add town gamma keeps the shard")
+        self.expect(self.distrikv("status"), 0, "moves were stopped", "distrikv shard add town gamma keeps the shard",
+                    "--weight N")
 
     def test_status_shows_nodes_that_are_being_removed(self):
         self.cluster.leaving = ["beta"]
         self.expect(self.distrikv("status"), 0,
                     "Node beta is being removed, and is still replica of shard city. distrikv node remove beta waits")
         self.assertEqual(self.status()["leaving"], ["beta"])
+
+    def test_status_reports_a_removal_that_cannot_finish(self):
+        self.cluster.in_sync, self.cluster.leaving = ["beta", "gamma"], ["beta"]
+        self.assertEqual(self.status()["problems"], [])
+        self.cluster.leaving = ["alpha", "beta", "gamma"]
+        self.expect(self.distrikv("status"), 0, "! the removal of beta cannot finish: no other node", "node add")
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from scripted_cluster import CONTROL, ERROR, NAMES, UNAVAILABLE, ScriptedTest
+from scripted_cluster import CONTROL, ERROR, NAMES, UNAVAILABLE, ScriptedTest, Town
 
 HAND_OVER, PROMOTE, PROMOTE_WITHOUT_MISSING = 1, 2, 3
 
@@ -94,6 +94,34 @@ class OperatorTest(ScriptedTest):
         self.expect(finished, 0, "alpha, primary of shard city: store: cannot commit")
         self.assertNotIn("All is well", finished.stdout.decode())
 
+    def test_status_counts_unwritten_events_as_lag_of_a_stuck_replica(self):
+        self.cluster.said = {"gamma": (False, "catching_up", "the disk is full")}
+        self.cluster.unwritten = {"gamma": 20}
+        self.assertRegex(self.distrikv("status").stdout.decode(), r"catching_up +5 +90 +70 +20 ")
+
+    def test_status_does_not_blame_the_network_for_a_new_keeper(self):
+        self.cluster.unreached = {("beta", "gamma")}
+        self.expect(self.distrikv("status"), 0, "beta does not reach the keeper on gamma")
+        self.cluster.unreached.add(("gamma", "gamma"))
+        finished = self.distrikv("status")
+        self.expect(finished, 0, "keeper gamma is being admitted")
+        self.assertNotIn(b"network", finished.stdout)
+
+    def test_status_names_the_commands_for_a_shard_that_has_lost_all_its_nodes(self):
+        self.cluster.town = Town(slots=100, goal=100)
+        self.cluster.down = {"gamma"}
+        finished = self.distrikv("status", timeout="1")
+        self.expect(finished, 3, "distrikv shard add-copy town alpha, then distrikv promote town --to alpha --force")
+        self.assertNotIn(b"given up", finished.stdout)
+
+    def test_status_says_what_to_do_after_nodes_were_given_up(self):
+        self.cluster.keepers, self.cluster.registered = ["beta"], ["alpha", "beta"]
+        self.assertNotIn(b"only keeper", self.distrikv("status").stdout)
+        self.cluster.version += 1_000_000
+        self.expect(self.distrikv("status"), 0, "distrikv node keepers beta alpha gamma")
+        self.cluster.down = {"gamma"}
+        self.expect(self.distrikv("status", timeout="1"), 0, "never start it with its old data folder")
+
     # ---- failover
 
     def test_failover_asks_the_primary_and_says_who_leads(self):
@@ -181,6 +209,33 @@ class OperatorTest(ScriptedTest):
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes")
         self.expect(finished, 0, "on beta reaches event 90", "at least 20 events", "gamma leads")
 
+    def test_promote_calls_only_an_intact_registered_copy_in_sync(self):
+        self.cluster.leaderless = True
+        for state, durable, registered, verdict in (
+                ("comparing", 90, NAMES, "registered as in sync"), ("comparing", 90, [], "No copy is known"),
+                ("empty", 0, [], "EMPTY"), ("replaced", 0, NAMES, "EMPTY"), ("catching_up", 0, NAMES, "EMPTY"),
+                ("replaced", 40, NAMES, "NOT in sync"), ("contradicted", 40, NAMES, "NOT in sync")):
+            with self.subTest(state=state, durable=durable):
+                self.cluster.said = {"alpha": (False, state, "")}
+                self.cluster.durable["alpha"], self.cluster.registered = durable, registered
+                self.expect(self.distrikv("promote", "city", "--to", "alpha"), 2, verdict)
+
+    def test_promote_does_not_ask_to_stop_a_primary_that_was_replaced(self):
+        self.cluster.leaderless = True
+        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "Be sure that alpha")
+        self.cluster.said = {"alpha": (False, "replaced", "")}
+        self.assertNotIn(b"Be sure", self.distrikv("promote", "city", "--to", "gamma").stderr)
+
+    def test_promote_waits_for_a_new_copy_to_open(self):
+        self.cluster.leaderless = True
+        states = iter(["starting", "recovering"])
+
+        def open_copy(node):
+            if node == "gamma":
+                self.cluster.said = {node: (False, next(states, "catching_up"), "")}
+        self.cluster.on_status = open_copy
+        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "on gamma reaches event 70")
+
     def test_promote_refuses_while_the_shard_is_served(self):
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes")
         self.expect(finished, 2, "is served, by alpha", "distrikv failover city --to gamma")
@@ -234,7 +289,7 @@ class OperatorTest(ScriptedTest):
         self.cluster.on_control = open_copy
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", typed="city\n",
                                  timeout="30")
-        self.expect(finished, 2, "is not open yet", "reaches event 70", "no copy was made primary")
+        self.expect(finished, 2, "is not open yet", "may lack any", "reaches event 70", "no copy was made primary")
         self.assertEqual(len(self.cluster.controls), 1)
 
     def test_promote_forces_nothing_where_the_members_find_a_primary_by_themselves(self):
