@@ -251,7 +251,9 @@ Error StewardActor::no_majority(const rpc::Control& wanted) const {
   std::string text = "this node does not reach a majority of the keepers; the request changed nothing";
   const auto& keepers = topology_->keepers;
   if (keepers.size() == 1 && topology_->find_node(keepers[0].node)->name == wanted.node)
-    text += ". " + wanted.node + " is the only keeper: start it, and make another node the keeper first";
+    text += ". " + wanted.node +
+            " is the only keeper: start it, and make another node the keeper first. If it cannot listen on "
+            "its address, start it with --host ADDRESS and repeat this command";
   return {Errc::unavailable, std::move(text)};
 }
 

@@ -43,9 +43,14 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
   if (command.action == rpc::ControlAction::move_node && is_node_running) {
     const auto step = next_step(topology, command, {});
     if (!step || !step->change) return {};
+    const bool is_only_keeper =
+        topology.keepers.size() == 1 && topology.keepers.front().node == topology.find_node(command.node)->id;
     return command.node +
-           " is still running at its old addresses, where the cluster no longer reaches it after the move. "
-           "Stop it, and start it at the new ones with --join";
+           " is still running, and does not change its addresses until it restarts. Stop it, and start it at "
+           "the new ones with --join" +
+           (is_only_keeper ? ". It is the only keeper: if the new address is wrong, start it with --host "
+                             "ADDRESS and move it again"
+                           : "");
   }
   if (command.action != rpc::ControlAction::add_shard || topology.find_shard(command.shard) != nullptr)
     return {};
@@ -108,7 +113,7 @@ class Sender {
     std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
       if (!statuses[i]) continue;
-      if (statuses[i]->node == subject) is_subject_running_ = true;
+      if (statuses[i]->node == subject && i < (*topology)->nodes.size()) is_subject_running_ = true;
       const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
       ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
                                 UINT64_MAX - statuses[i]->topology_version),
@@ -136,7 +141,7 @@ class Sender {
   std::optional<CommandProgress> progress_;   // once the command is under way
   std::string nothing_there_;
   std::string warning_;
-  bool is_subject_running_ = false;
+  bool is_subject_running_ = false;  // at its registered address
 };
 
 /// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.

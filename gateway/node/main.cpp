@@ -195,10 +195,11 @@ int run(const Options& options) {
       return end_as_removed();
     }
     Node::Failure failure;
-    const auto node = Node::start({first->topology, options.node, options.data, options.limits,
-                                   options.forwards, options.allowed_origins, log_line,
-                                   [] { kill(getpid(), kWakeSignal); }, first->accepted, first->starts_empty},
-                                  failure);
+    const auto node =
+        Node::start({first->topology, options.node, options.data, options.limits, options.forwards,
+                     options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
+                     first->starts_empty, options.host},
+                    failure);
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());
     code = wait_for_end(*node, taken);
@@ -265,7 +266,8 @@ void add_options(CLI::App& app, Options& options) {
         return endpoint ? "" : endpoint.error().message;
       });
   app.add_option("--host", options.host,
-                 "With --join: a node that is new is added to the cluster, and reached at this address");
+                 "With --join: a node that is new is added to the cluster, and reached at this address. The "
+                 "only keeper listens here if it cannot use its registered address");
   app.add_option("--clients", options.clients,
                  "With --host: where clients reach it, if that is another host");
   app.add_option("--node", options.node, "Which of its nodes to run")->required();

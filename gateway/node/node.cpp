@@ -119,14 +119,15 @@ class Node::Impl {
  public:
   Impl(const NodeSetup& setup, DataFolder data)
       : setup_(setup),
-        self_(*setup.topology->find_node(setup.name)),
+        listening_(with_fallback_host(setup.topology, setup.name, setup.fallback_host)),
+        self_(*listening_->find_node(setup.name)),
         data_(std::move(data)),
         layout_(data_, self_.id, *setup.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
         world_({.self = self_.id,
-                .topology = setup.topology,
+                .topology = listening_,
                 .log = setup.log,
                 .on_news = [this](const WatchNews& news) { tell(news); },
                 .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
@@ -147,6 +148,12 @@ class Node::Impl {
                  "this node was started from an outdated topology file, apart from its cluster. It rejoins "
                  "the cluster empty; anything that it stored meanwhile is in " +
                      *aside);
+    }
+    if (listening_ != setup_.topology) {
+      setup_.log(LogLevel::warning,
+                 "cannot listen on the registered addresses; using --host instead. To register it, run: "
+                 "distrikv --node " +
+                     self_.rpc + " node move " + self_.name + " --host " + setup_.fallback_host);
     }
     layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
@@ -372,6 +379,7 @@ class Node::Impl {
   // In this order: whoever comes later uses what comes before.
   NodeSetup setup_;
   NodeOptions options_ = setup_.limits;  // with what the node sets itself
+  TopologyPtr listening_;  // for the sockets, and the router's first; the register never sees it
   NodeInfo self_;
   DataFolder data_;
   ClockFiles clocks_;

@@ -25,6 +25,7 @@ struct NodeSetup {
   std::function<void()> wake{};                         // from any thread: Node::tend() should be called now
   TopologyPtr accepted{};                               // see FirstTopology
   bool starts_empty = false;                            // likewise
+  std::string fallback_host{};                          // see with_fallback_host()
 };
 
 class Node {

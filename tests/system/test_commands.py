@@ -1,5 +1,6 @@
 """Commands that change the cluster, beside faults and beside each other."""
 
+import socket
 import subprocess
 
 from nodes import PATIENCE_S, eventually
@@ -53,6 +54,18 @@ class CommandsTest(SystemTest):
         self.succeeds(cluster.cli("node", "move", "b", "--host", cluster.new_host("b")))
         cluster.start("b", source=["--join", cluster.rpc("a")])
         cluster.wait_healthy()
+
+    def test_the_only_keeper_recovers_from_a_move_to_an_unusable_address(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        self.store(cluster)
+        wrong = cluster.new_host("other")
+        self.enterContext(socket.create_server((wrong, 7003)))
+        self.assertIn("only keeper", cluster.cli("node", "move", "a", "--host", wrong).stderr)
+        cluster.stop("a")
+        cluster.start("a", source=["--host", cluster.hosts["a"]])
+        cluster.wait_ready("a")
+        self.succeeds(cluster.cli("node", "move", "a", "--host", cluster.hosts["a"]))
+        self.assertEqual(self.succeeds(cluster.cli("get", "key")), "value")
 
     def test_an_overtaken_command_fails(self):
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
