@@ -16,6 +16,8 @@ namespace {
 constexpr std::chrono::milliseconds kProbeInterval{200};
 /// Later answers are read in the next round.
 constexpr std::chrono::milliseconds kProbeWait{20};
+/// With more nodes, connections between all of them would raise the cost of an idle cluster.
+constexpr std::size_t kMaxNodesCheckedAhead = 16;
 
 std::optional<Lineage> lineage_in(std::string_view bytes) {
   const auto reply = rpc::decode_reply(bytes, {});
@@ -75,7 +77,13 @@ ForeignNodes::ForeignNodes(NodeId self, std::function<TopologyPtr()> known)
 
 bool ForeignNodes::contains(const std::string& http_endpoint) const {
   const std::lock_guard lock(mutex_);
+  asked_about_.insert(http_endpoint);
   return foreign_.contains(http_endpoint);
+}
+
+bool ForeignNodes::was_asked_about(const std::string& http_endpoint) const {
+  const std::lock_guard lock(mutex_);
+  return asked_about_.contains(http_endpoint);
 }
 
 bool ForeignNodes::pause(const std::stop_token& stop) {
@@ -101,7 +109,10 @@ void ForeignNodes::check_until_nodes_change(const std::stop_token& stop) {
   for (TopologyPtr topology = first; topology->nodes == first->nodes; topology = known_()) {
     const Lineage own = lineage_of(*topology);
     for (const ShardInfo& shard : topology->shards) {
-      if (shard.primary != self_) probes.ask(*topology->find_node(shard.primary), own);
+      const NodeInfo& primary = *topology->find_node(shard.primary);
+      const bool is_checked =
+          topology->nodes.size() <= kMaxNodesCheckedAhead || was_asked_about(primary.http);
+      if (is_checked && primary.id != self_) probes.ask(primary, own);
     }
     for (const auto& [endpoint, lineage] : probes.receive()) {
       const Membership membership = membership_of(lineage, own);

@@ -2,7 +2,8 @@
 // redirected there. One thread keeps an idle rpc connection to each primary, and asks for its topology
 // whenever that connection is new.
 //
-// Limit: it takes about half a second to notice a change.
+// Limits: it takes about half a second to notice a change. In a large cluster it checks a primary only from
+// the first redirect to it on.
 #pragma once
 
 #include <condition_variable>
@@ -25,6 +26,7 @@ class ForeignNodes {
   bool contains(const std::string& http_endpoint) const;
 
  private:
+  bool was_asked_about(const std::string& http_endpoint) const;
   void run(const std::stop_token& stop);
   void check_until_nodes_change(const std::stop_token& stop);
   /// Waits for the next round. False if the thread must end.
@@ -34,7 +36,8 @@ class ForeignNodes {
   const std::function<TopologyPtr()> known_;
   mutable std::mutex mutex_;
   std::condition_variable_any stopped_;
-  std::set<std::string> foreign_;  // HTTP endpoints; under the mutex
+  std::set<std::string> foreign_;              // HTTP endpoints; under the mutex
+  mutable std::set<std::string> asked_about_;  // likewise
   std::jthread thread_;
 };
 
