@@ -1,6 +1,7 @@
 #include "tests/sim/sim_world.hpp"
 
 #include <algorithm>
+#include <malloc.h>
 
 namespace dkv::sim {
 
@@ -28,6 +29,9 @@ MemberStatus status_of(Actor& member, TimePoint now) {
 
 SimWorld::SimWorld(std::uint64_t seed, TopologyPtr topology, NodeOptions options, Assemble assemble)
     : random_(seed), topology_(std::move(topology)), options_(options), assemble_(std::move(assemble)) {
+  // Restarts free and allocate memtables all the time. Keeping that memory saves a sixth of a run.
+  ::mallopt(M_TRIM_THRESHOLD, 1 << 30);
+  ::mallopt(M_MMAP_THRESHOLD, 32 << 20);
   now_ = TimePoint{} + 1s;
   everyone_ = *topology_;
   for (const NodeInfo& node : topology_->nodes) nodes_[node.id];
