@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/node/saved_state.hpp"
+#include "gateway/node/shard_storage.hpp"
 
 namespace dkv {
 
@@ -63,6 +64,11 @@ void Layout::delete_unused_folders(const Topology& topology) {
     const bool is_placed_here =
         shard != nullptr && is_member(*shard, self_) && shard->store != StoreKind::memory;
     if (is_placed_here || runs_copy_named(name)) continue;
+    if (shard == nullptr) {
+      // Unless it holds the log of a removed shard, an operator made it: shard-delhi-old, for example.
+      const auto logged = logged_shard(data_, name);
+      if (!logged || topology.find_shard(*logged) != nullptr) continue;
+    }
     if (auto removed = data_.remove_shard(name); !removed) {
       actions_.warn(removed.error().message);
       may_have_unused_folders_ = true;

@@ -64,4 +64,19 @@ Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo
   return open(data, shard, say);
 }
 
+std::optional<ShardId> logged_shard(const DataFolder& data, const std::string& name) {
+  PosixDisk disk(data.shard_paths(name).log);
+  const auto files = disk.list();
+  if (!files) return std::nullopt;
+  for (const std::string& file_name : *files) {
+    if (segment_number(file_name) == 0) continue;
+    const auto file = disk.open(file_name, false);
+    if (!file) continue;
+    const auto bytes = (*file)->read(0, kSegmentHeaderBytes);
+    if (!bytes) continue;
+    if (const auto header = decode_segment_header(*bytes)) return header->shard;
+  }
+  return std::nullopt;
+}
+
 }  // namespace dkv

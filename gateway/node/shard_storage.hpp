@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string_view>
 
 #include "actors/assembly.hpp"
@@ -14,5 +15,8 @@ namespace dkv {
 /// `say` is called when something was set aside. Errors: those of the folder, the log and the store.
 Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo& shard,
                                          const std::function<void(LogLevel, std::string_view)>& say);
+
+/// The shard whose log is in `shard-NAME`, if a log can be read there. Changes nothing.
+std::optional<ShardId> logged_shard(const DataFolder& data, const std::string& name);
 
 }  // namespace dkv

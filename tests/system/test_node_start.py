@@ -82,6 +82,18 @@ class NodeStart(SystemTest):
         cluster.start("b", source=["--join", cluster.rpc("a")])
         eventually(lambda: not list(cluster.data("b").glob("*-s1")), "the files are deleted")
 
+    def test_only_folders_of_removed_shards_are_deleted_at_a_start(self) -> None:
+        cluster: Cluster = self.cluster({"s1": ["a", "b"], "s2": ["a", "b"]}, ["a"])
+        cluster.stop("b")
+        data = cluster.data("b")
+        shutil.copytree(data / "shard-s1", data / "shard-s1-old")
+        (data / "shard-notes").mkdir()
+        self.succeeds(cluster.cli("shard", "remove", "s2"))
+        cluster.start("b")
+        eventually(lambda: not list(data.glob("*-s2")), "the files are deleted")
+        cluster.stop("b")
+        self.assertEqual(sorted(path.name for path in data.glob("shard-*")), ["shard-notes", "shard-s1", "shard-s1-old"])
+
     def test_a_copy_is_deleted_even_if_the_topology_cannot_be_saved(self) -> None:
         cluster: Cluster = self.cluster({"s1": ["a", "b"]}, ["a"])
         (cluster.data("b") / "topology.new").mkdir()  # makes the write fail, as a full disk does
