@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 #include "topology/plan.hpp"
@@ -304,6 +305,21 @@ void add_keeper_problems(const ClusterView& view, Problems& problems) {
   problems.push_back(std::move(way));
 }
 
+/// The command that cancels a node's removal.
+std::string add_node_command(const NodeInfo& node) {
+  const std::string host = parse_endpoint(node.peer)->host;
+  const std::string clients = parse_endpoint(node.rpc)->host;
+  std::string command = "distrikv node add " + node.name + " --host " + host;
+  if (clients != host) command += " --clients " + clients;
+  for (const auto& [option, address] : {std::pair{" --http ", &node.http},
+                                        {" --rpc ", &node.rpc},
+                                        {" --events ", &node.events},
+                                        {" --peer ", &node.peer},
+                                        {" --watch ", &node.watch}})
+    command += option + std::to_string(parse_endpoint(*address)->port);
+  return command;
+}
+
 /// Reports each removal whose next step would be refused.
 void add_removal_problems(const ClusterView& view, Problems& problems) {
   KeeperFolders answering;
@@ -315,7 +331,7 @@ void add_removal_problems(const ClusterView& view, Problems& problems) {
     const auto step = next_step(*view.topology, {rpc::ControlAction::remove_node, "", name}, answering);
     if (step) continue;
     problems.push_back("the removal of " + name + " cannot finish: " + step.error().message +
-                       ". To keep the node instead, run `node add` with its name and current addresses.");
+                       ". To keep the node instead: " + add_node_command(*view.topology->find_node(node)));
   }
 }
 

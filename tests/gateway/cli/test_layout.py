@@ -190,7 +190,8 @@ class LayoutTest(ScriptedTest):
         self.cluster.in_sync, self.cluster.leaving = ["beta", "gamma"], ["beta"]
         self.assertEqual(self.status()["problems"], [])
         self.cluster.leaving = ["alpha", "beta", "gamma"]
-        self.expect(self.distrikv("status"), 0, "! the removal of beta cannot finish: no other node", "node add")
+        self.expect(self.distrikv("status"), 0, "! the removal of beta cannot finish: no other node",
+                    "distrikv node add beta --host ")
 
 
 if __name__ == "__main__":
