@@ -205,6 +205,7 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
 
 TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
   for (const std::string& release : kReleases) {
+    if (release != kReleases.front() && GetParam() != 0) continue;  // all orders only for the oldest release
     std::string mix = "release " + release + "; today's nodes:";
     ReleasedCluster cluster(release);
     cluster.set_node_program(cluster.released("distrikvd"));

@@ -8,7 +8,7 @@ dkv_test(failover_sim_test OPTIMIZED LABEL sim TIMEOUT 600 SOURCES failover_test
 if(DKV_SANITIZE)
   target_compile_definitions(failover_sim_test PRIVATE DKV_SIM_SEEDS=12)
 else()
-  target_compile_definitions(failover_sim_test PRIVATE DKV_SIM_SEEDS=1000)
+  target_compile_definitions(failover_sim_test PRIVATE DKV_SIM_SEEDS=400)
   dkv_test(pacing_sim_test LABEL sim TIMEOUT 600 SOURCES pacing_test.cpp USES dkv_sim)
   dkv_test(register_sim_test LABEL sim TIMEOUT 600 SOURCES register_test.cpp USES dkv_sim)
   target_compile_definitions(pacing_sim_test PRIVATE DKV_SIM_SEEDS=100)

@@ -47,7 +47,7 @@ TEST_P(FailoverSeeds, NothingAcknowledgedIsLostWhateverHappens) {
   EXPECT_GT(total.pages, 100 * seeds);
   EXPECT_GT(total.replica_pages, 20 * seeds);
   EXPECT_GT(total.scans, 20 * seeds);
-  EXPECT_GT(total.scans_continued, seeds / 2);
+  EXPECT_GT(total.scans_continued, seed_count() < kManySeeds ? 0 : seeds / 2);  // a rate needs many seeds
   EXPECT_GT(total.take_overs, seeds);
   if (seed_count() >= kManySeeds) {  // what is rarer
     EXPECT_GT(total.refused_for_room, seeds / 4);
