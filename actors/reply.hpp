@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 #include "messages/rpc.hpp"
 #include "topology/members.hpp"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "messages/base64.hpp"
+#include "messages/codec/base64.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {

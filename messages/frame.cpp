@@ -3,9 +3,9 @@
 #include <xxhash.h>
 
 #include "messages/limits.hpp"
-#include "messages/little_endian.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/little_endian.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv {
 

@@ -4,10 +4,10 @@
 
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
-#include "messages/pack.hpp"
-#include "messages/pack_operation.hpp"
-#include "messages/pack_position.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/pack_operation.hpp"
+#include "messages/codec/pack_position.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv::rpc {
 

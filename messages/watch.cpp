@@ -1,7 +1,7 @@
 #include "messages/watch.hpp"
 
-#include "messages/pack.hpp"
-#include "messages/pack_position.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/pack_position.hpp"
 
 namespace dkv {
 

@@ -4,8 +4,8 @@
 #include <xxhash.h>
 
 #include "messages/limits.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 #include "topology/check.hpp"
 
 namespace dkv {

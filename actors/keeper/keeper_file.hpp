@@ -19,7 +19,7 @@
 #include <string>
 
 #include "actors/runtime/disk.hpp"
-#include "messages/ballot.hpp"
+#include "messages/peer/ballot.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {

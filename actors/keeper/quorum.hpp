@@ -6,7 +6,7 @@
 #include <map>
 
 #include "actors/keeper/rules.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {

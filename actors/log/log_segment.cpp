@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "messages/limits.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv {
 

@@ -8,7 +8,7 @@
 
 #include "actors/runtime/time.hpp"
 #include "messages/ids.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 
 namespace dkv {
 

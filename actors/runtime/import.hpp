@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
-#include "messages/records.hpp"
+#include "messages/peer/records.hpp"
 
 namespace dkv {
 

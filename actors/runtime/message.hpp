@@ -17,7 +17,7 @@
 #include "actors/runtime/time.hpp"
 #include "messages/content_type.hpp"
 #include "messages/frame.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 #include "messages/rpc.hpp"
 #include "messages/status.hpp"
 #include "messages/watch.hpp"
@@ -259,7 +259,7 @@ struct ImportBegun {
   Position at;
 };
 
-/// member -> checkpoint: add these records (see messages/records.hpp), a chunk as of `at`.
+/// member -> checkpoint: add these records (see messages/peer/records.hpp), a chunk as of `at`.
 struct ImportRecords {
   std::string records;
   std::string next_key;  // where the next chunk begins; empty: this is the last

@@ -4,7 +4,7 @@
 #include <bit>
 
 #include "actors/store/lmdb_layout.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv {
 

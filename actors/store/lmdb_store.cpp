@@ -20,7 +20,7 @@
 #include "actors/store/lmdb_prefetch.hpp"
 #include "actors/store/store_format.hpp"
 #include "messages/limits.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv {
 

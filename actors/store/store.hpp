@@ -16,7 +16,7 @@
 #include "actors/runtime/import.hpp"
 #include "actors/store/memtable.hpp"
 #include "messages/ids.hpp"
-#include "messages/records.hpp"
+#include "messages/peer/records.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {

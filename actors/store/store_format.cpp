@@ -4,7 +4,7 @@
 #include <cstring>
 #include <xxhash.h>
 
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv {
 

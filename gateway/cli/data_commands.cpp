@@ -11,7 +11,7 @@
 #include "gateway/http/batch.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
-#include "messages/pack.hpp"
+#include "messages/codec/pack.hpp"
 
 namespace dkv::cli {
 

@@ -3,7 +3,7 @@
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/log/log_segment.hpp"
 #include "actors/store/store_format.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 #include "tests/fuzz/target.hpp"
 
 namespace dkv::fuzz {

@@ -2,13 +2,13 @@
 #include <algorithm>
 
 #include "actors/runtime/zmq/zmtp_peer.hpp"
-#include "messages/base64.hpp"
+#include "messages/codec/base64.hpp"
 #include "messages/frame.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
-#include "messages/peer.hpp"
-#include "messages/records.hpp"
+#include "messages/peer/peer.hpp"
+#include "messages/peer/records.hpp"
 #include "messages/rpc.hpp"
 #include "tests/fuzz/target.hpp"
 #include "topology/codec.hpp"

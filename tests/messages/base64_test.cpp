@@ -1,4 +1,4 @@
-#include "messages/base64.hpp"
+#include "messages/codec/base64.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

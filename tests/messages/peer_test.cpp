@@ -1,10 +1,10 @@
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 #include <xxhash.h>
 
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 #include "tests/messages/mutate.hpp"
 #include "tests/messages/vector_json.hpp"
 

@@ -3,7 +3,7 @@
 #include <rapidcheck.h>
 
 #include "messages/limits.hpp"
-#include "messages/pack.hpp"
+#include "messages/codec/pack.hpp"
 #include "tests/messages/expect_equal.hpp"
 #include "tests/messages/mutate.hpp"
 #include "tests/messages/vector_json.hpp"

@@ -1,8 +1,8 @@
-#include "messages/unpack.hpp"
+#include "messages/codec/unpack.hpp"
 
 #include <gtest/gtest.h>
 
-#include "messages/pack.hpp"
+#include "messages/codec/pack.hpp"
 
 namespace dkv {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "messages/frame.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::test {

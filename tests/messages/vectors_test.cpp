@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "messages/records.hpp"
+#include "messages/peer/records.hpp"
 #include "messages/retry.hpp"
 #include "tests/messages/expect_equal.hpp"
 #include "tests/messages/vector_json.hpp"

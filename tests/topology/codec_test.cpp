@@ -6,7 +6,7 @@
 #include <rapidcheck.h>
 #include <set>
 
-#include "messages/pack.hpp"
+#include "messages/codec/pack.hpp"
 #include "topology/check.hpp"
 #include "topology/placement.hpp"
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "actors/runtime/time.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 
 namespace dkv::runtime {
 

@@ -5,7 +5,7 @@
 #include <type_traits>
 
 #include "messages/limits.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::runtime {

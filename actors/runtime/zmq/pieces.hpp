@@ -12,7 +12,7 @@
 #include <string>
 
 #include "actors/runtime/time.hpp"
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 
 namespace dkv::runtime {
 

@@ -1,5 +1,5 @@
 // What a primary gives to those who take a copy of it.
-#include "messages/records.hpp"
+#include "messages/peer/records.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
 
 namespace dkv::test {

@@ -16,7 +16,7 @@
 
 #include "actors/store/lmdb_layout.hpp"
 #include "actors/store/lmdb_store.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace {
 

@@ -11,7 +11,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb_store.hpp"
-#include "messages/little_endian.hpp"
+#include "messages/codec/little_endian.hpp"
 #include "tests/sim/random.hpp"
 
 namespace dkv {

@@ -4,7 +4,7 @@
 #include <pthread.h>
 
 #include "gateway/client/client.hpp"
-#include "messages/pack.hpp"
+#include "messages/codec/pack.hpp"
 #include "tests/actors/runtime/slow_link.hpp"
 #include "tests/gateway/client/fake_node.hpp"
 

@@ -1,9 +1,9 @@
 // A ballot as msgpack, the same between nodes and on a keeper's disk: [counter, node, process].
 #pragma once
 
-#include "messages/ballot.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/peer/ballot.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv {
 

@@ -1,11 +1,11 @@
-#include "messages/records.hpp"
+#include "messages/peer/records.hpp"
 
 #include <xxhash.h>
 
 #include "messages/limits.hpp"
-#include "messages/little_endian.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/little_endian.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv {
 

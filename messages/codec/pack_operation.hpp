@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "messages/operation.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv {
 

@@ -1,13 +1,13 @@
-#include "messages/peer.hpp"
+#include "messages/peer/peer.hpp"
 
 #include <xxhash.h>
 
 #include "messages/limits.hpp"
-#include "messages/little_endian.hpp"
-#include "messages/pack.hpp"
-#include "messages/pack_ballot.hpp"
-#include "messages/pack_position.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/little_endian.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/peer/pack_ballot.hpp"
+#include "messages/codec/pack_position.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv::peer {
 

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "messages/ballot.hpp"
+#include "messages/peer/ballot.hpp"
 #include "messages/ids.hpp"
 #include "messages/result.hpp"
 

@@ -1,7 +1,7 @@
-#include "messages/pack_operation.hpp"
+#include "messages/codec/pack_operation.hpp"
 
 #include "messages/limits.hpp"
-#include "messages/pack_position.hpp"
+#include "messages/codec/pack_position.hpp"
 
 namespace dkv {
 

@@ -1,4 +1,4 @@
-#include "messages/unpack.hpp"
+#include "messages/codec/unpack.hpp"
 
 #include <msgpack/null_visitor.hpp>
 #include <msgpack/parse.hpp>

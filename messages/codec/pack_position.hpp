@@ -2,8 +2,8 @@
 #pragma once
 
 #include "messages/ids.hpp"
-#include "messages/pack.hpp"
-#include "messages/unpack.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/codec/unpack.hpp"
 
 namespace dkv {
 
