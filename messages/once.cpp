@@ -2,10 +2,10 @@
 
 #include <xxhash.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 

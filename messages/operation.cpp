@@ -14,10 +14,8 @@ namespace dkv {
 const std::vector<OpCode>& all_operations() {
   static const std::vector<OpCode> all = [] {
     std::vector<OpCode> found;
-    for (unsigned number = 0; number <= UINT8_MAX; ++number) {
-      const auto code = static_cast<OpCode>(number);
-      if (!kind_of(code).name.empty()) found.push_back(code);
-    }
+    for (std::size_t number = 1; number <= kOperationCount; ++number)
+      found.push_back(static_cast<OpCode>(number));
     return found;
   }();
   return all;
@@ -57,7 +55,7 @@ Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
   }
   if (operation.ttl.kind == Ttl::Kind::limited && (operation.ttl.ms == 0 || operation.ttl.ms > kMaxTtlMs))
     return Error{Errc::bad_request, "a time to live is from 1 ms to 100 years"};
-  if (operation.code == OpCode::touch && operation.ttl.kind == Ttl::Kind::keep)
+  if (kind_of(operation.code).needs_ttl && operation.ttl.kind == Ttl::Kind::keep)
     return Error{Errc::bad_request, "a touch gives another time to live, or 'forever'"};
   return {};
 }

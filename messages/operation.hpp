@@ -35,32 +35,48 @@ struct Ttl {
 /// A hundred years.
 inline constexpr std::uint64_t kMaxTtlMs = std::uint64_t{36'525} * 24 * 60 * 60 * 1000;
 
-/// What there is to know of an operation where it is not executed. The doors and the clients go by this.
+/// One row of the operation table. The table drives the rpc encoding, validation, HTTP routes, batches,
+/// metric labels and retries. Only the executor (actors/execution) knows what an operation does.
 struct OperationKind {
-  std::string_view name;  // as people write it; empty: there is no such operation
-  bool writes = true;
+  std::string_view name;  // in batches, metrics and messages; empty: there is no such operation
+  bool writes = true;     // a write is not retried after an unknown outcome, unless it is idempotent
   bool takes_value = false;
   bool takes_amount = false;
   bool takes_ttl = false;
   bool needs_record = false;  // and so cannot have the condition that there is none
   bool answers_value = false;
+  bool needs_ttl = false;  // the TTL is required, and cannot be "keep"
+  /// The route is `http_method /v1/kv/{key}http_suffix`.
+  std::string_view http_method = "POST";
+  std::string_view http_suffix{};
 };
 
 constexpr OperationKind kind_of(OpCode code) {
   switch (code) {  // without a default: the compiler names what is missing
     case OpCode::get:
-      return {.name = "get", .writes = false, .answers_value = true};
+      return {.name = "get", .writes = false, .answers_value = true, .http_method = "GET"};
     case OpCode::put:
-      return {.name = "put", .takes_value = true, .takes_ttl = true};
+      return {.name = "put", .takes_value = true, .takes_ttl = true, .http_method = "PUT"};
     case OpCode::remove:
-      return {.name = "delete", .needs_record = true};
+      return {.name = "delete", .needs_record = true, .http_method = "DELETE"};
     case OpCode::increment:
-      return {.name = "increment", .takes_amount = true, .answers_value = true};
+      return {.name = "increment", .takes_amount = true, .answers_value = true, .http_suffix = "/incr"};
     case OpCode::touch:
-      return {.name = "touch", .takes_ttl = true, .needs_record = true};
+      return {.name = "touch",
+              .takes_ttl = true,
+              .needs_record = true,
+              .needs_ttl = true,
+              .http_suffix = "/touch"};
   }
   return {};
 }
+
+/// Operations are numbered from 1, without gaps.
+inline constexpr std::size_t kOperationCount = [] {
+  std::size_t count = 0;
+  while (!kind_of(static_cast<OpCode>(count + 1)).name.empty()) ++count;
+  return count;
+}();
 
 /// Each of them, in the order of their numbers.
 const std::vector<OpCode>& all_operations();

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "messages/content_type.hpp"
-#include "messages/limits.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/content_type.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv::rpc {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <xxhash.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/limits.hpp"
 #include "topology/check.hpp"
 
 namespace dkv {

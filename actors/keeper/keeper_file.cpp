@@ -3,11 +3,11 @@
 #include <optional>
 #include <xxhash.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/codec/pack.hpp"
-#include "messages/peer/pack_ballot.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/limits.hpp"
+#include "messages/peer/pack_ballot.hpp"
 
 namespace dkv {
 

@@ -19,8 +19,8 @@
 #include <string>
 
 #include "actors/runtime/disk.hpp"
-#include "messages/peer/ballot.hpp"
 #include "messages/ids.hpp"
+#include "messages/peer/ballot.hpp"
 
 namespace dkv {
 

@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <xxhash.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/little_endian.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 

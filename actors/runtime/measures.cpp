@@ -4,25 +4,12 @@
 
 namespace dkv {
 
-namespace {
-
-Asked asked_by(OpCode code) {
-  switch (code) {
-    case OpCode::get:
-      return Asked::get;
-    case OpCode::put:
-      return Asked::put;
-    case OpCode::remove:
-      return Asked::remove;
-    case OpCode::increment:
-      return Asked::increment;
-    case OpCode::touch:
-      return Asked::touch;
-  }
-  return Asked::several;
+std::string_view label_of(Asked asked) {
+  if (asked == Asked::several) return "several";
+  if (asked == Asked::scan) return "scan";
+  if (asked == Asked::node) return "node";
+  return kind_of(all_operations()[static_cast<std::size_t>(asked)]).name;
 }
-
-}  // namespace
 
 void Times::add(Duration took) {
   const auto bound = std::lower_bound(kBounds.begin(), kBounds.end(), took);

@@ -43,8 +43,11 @@ class Times {
 
 /// What clients ask for: an operation, several unlike ones in one request, a page of a scan, or something
 /// about the node.
-enum class Asked : std::uint8_t { get, put, remove, increment, touch, several, scan, node };
-inline constexpr std::size_t kAskedKinds = 8;
+enum class Asked : std::uint8_t { several = kOperationCount, scan, node };  // the operations come first
+inline constexpr std::size_t kAskedKinds = static_cast<std::size_t>(Asked::node) + 1;
+constexpr Asked asked_by(OpCode code) { return static_cast<Asked>(static_cast<int>(code) - 1); }
+/// The value of the metric label `operation`.
+std::string_view label_of(Asked asked);
 Asked asked_by(const rpc::Request& request);
 
 inline constexpr std::size_t kOutcomes = static_cast<std::size_t>(Errc::reused) + 1;

@@ -19,8 +19,8 @@
 #include "actors/store/lmdb_layout.hpp"
 #include "actors/store/lmdb_prefetch.hpp"
 #include "actors/store/store_format.hpp"
-#include "messages/limits.hpp"
 #include "messages/codec/little_endian.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 
@@ -159,9 +159,9 @@ struct LmdbStore::Environment {
   std::size_t map_bytes;  // address space, not disk
   std::size_t page_bytes = 0;
   bool map_is_full = false;  // why the last write failed
-  MDB_env* env = nullptr;  // null when it could not be opened again
-  char* map = nullptr;     // of its file; null where that is not known
-  MDB_dbi names = 0;       // describes the others
+  MDB_env* env = nullptr;    // null when it could not be opened again
+  char* map = nullptr;       // of its file; null where that is not known
+  MDB_dbi names = 0;         // describes the others
   MDB_dbi records = 0;
   MDB_dbi expiry = 0;
   MDB_dbi meta = 0;

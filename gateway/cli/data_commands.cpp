@@ -10,8 +10,8 @@
 #include "gateway/cli/printable.hpp"
 #include "gateway/http/batch.hpp"
 #include "gateway/json_bytes.hpp"
-#include "messages/limits.hpp"
 #include "messages/codec/pack.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv::cli {
 

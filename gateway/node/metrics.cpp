@@ -15,9 +15,6 @@ namespace dkv {
 
 namespace {
 
-constexpr std::array<const char*, kAskedKinds> kAsked = {"get",   "put",     "delete", "increment",
-                                                         "touch", "several", "scan",   "node"};
-
 std::string text_of(double value) {
   std::array<char, 64> text{};
   return {text.data(),
@@ -82,7 +79,10 @@ void for_requests(const Measures& measures, const Show& show) {
       const RequestMeasures& one = (*all)[kind];
       const bool any = std::any_of(one.outcomes.begin(), one.outcomes.end(),
                                    [](const Tally& outcome) { return outcome.value() > 0; });
-      if (any) show(std::string("door=\"") + door + "\",operation=\"" + kAsked[kind] + '"', one);
+      if (any)
+        show(std::string("door=\"") + door + "\",operation=\"" +
+                 std::string(label_of(static_cast<Asked>(kind))) + '"',
+             one);
     }
   }
 }

@@ -1,7 +1,7 @@
 #include "messages/codec/pack_operation.hpp"
 
-#include "messages/limits.hpp"
 #include "messages/codec/pack_position.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 
@@ -53,6 +53,30 @@ void pack_amount(Packer& out, std::int64_t amount) {
   out.boolean(amount < 0).uint(amount < 0 ? 0 - bits : bits);
 }
 
+/// Every operation but put is [code, key, value?, sign and amount?, ttl?], as its row in the table says.
+/// A write may add a condition.
+std::size_t required_fields(const OperationKind& kind) {
+  return 2U + (kind.takes_value ? 1U : 0U) + (kind.takes_amount ? 2U : 0U) + (kind.takes_ttl ? 1U : 0U);
+}
+
+/// A put is [code, key, value, report_created, condition, ttl], without the defaults at its end.
+void read_put(Unpacker& in, std::size_t fields, Operation& put) {
+  if (fields < 3 || fields > 6) in.fail();
+  put.value = in.bytes(kMaxRequestBytes);
+  if (fields > 3) put.report_created = in.boolean();
+  if (fields > 4) put.condition = read_condition(in);
+  if (fields > 5) put.ttl = read_ttl(in);
+}
+
+void pack_put(Packer& out, const Operation& put) {
+  const bool is_conditional = put.condition.kind != Condition::Kind::none;
+  const std::size_t fields = put.ttl != Ttl{} ? 6 : is_conditional ? 5 : put.report_created ? 4 : 3;
+  out.array(fields).uint(static_cast<std::uint64_t>(put.code)).bytes(put.key).bytes(put.value);
+  if (fields > 3) out.boolean(put.report_created);
+  if (fields > 4) pack_condition(out, put.condition);
+  if (fields > 5) pack_ttl(out, put.ttl);
+}
+
 }  // namespace
 
 Operation read_operation(Unpacker& in) {
@@ -62,68 +86,29 @@ Operation read_operation(Unpacker& in) {
   // Limits of keys and values are checked per operation by those who answer it, so that one bad key
   // does not refuse its neighbours.
   operation.key = in.bytes(kMaxRequestBytes);
-  switch (operation.code) {
-    case OpCode::get:
-      if (fields != 2) in.fail();
-      return operation;
-    case OpCode::put:
-      if (fields < 3 || fields > 6) in.fail();
-      operation.value = in.bytes(kMaxRequestBytes);
-      if (fields > 3) operation.report_created = in.boolean();
-      if (fields > 4) operation.condition = read_condition(in);
-      if (fields > 5) operation.ttl = read_ttl(in);
-      return operation;
-    case OpCode::remove:
-      if (fields != 2 && fields != 3) in.fail();
-      if (fields == 3) operation.condition = read_condition(in);
-      return operation;
-    case OpCode::increment:
-      if (fields != 4 && fields != 5) in.fail();
-      operation.amount = read_amount(in);
-      if (fields == 5) operation.condition = read_condition(in);
-      return operation;
-    case OpCode::touch:
-      if (fields != 3 && fields != 4) in.fail();
-      operation.ttl = read_ttl(in);
-      if (fields == 4) operation.condition = read_condition(in);
-      return operation;
+  if (operation.code == OpCode::put) {
+    read_put(in, fields, operation);
+    return operation;
   }
-  in.fail();
+  const OperationKind kind = kind_of(operation.code);
+  const bool is_conditional = kind.writes && fields == required_fields(kind) + 1;
+  if (kind.name.empty() || (fields != required_fields(kind) && !is_conditional)) in.fail();
+  if (kind.takes_value) operation.value = in.bytes(kMaxRequestBytes);
+  if (kind.takes_amount) operation.amount = read_amount(in);
+  if (kind.takes_ttl) operation.ttl = read_ttl(in);
+  if (is_conditional) operation.condition = read_condition(in);
   return operation;
 }
 
 void pack_operation(Packer& out, const Operation& operation) {
-  const auto begin = [&](std::size_t fields) {
-    out.array(fields).uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
-  };
-  const bool is_conditional = operation.condition.kind != Condition::Kind::none;
-  switch (operation.code) {
-    case OpCode::get:
-      return begin(2);
-    case OpCode::put: {
-      const std::size_t fields = operation.ttl != Ttl{}     ? 6
-                                 : is_conditional           ? 5
-                                 : operation.report_created ? 4
-                                                            : 3;
-      begin(fields);
-      out.bytes(operation.value);
-      if (fields > 3) out.boolean(operation.report_created);
-      if (fields > 4) pack_condition(out, operation.condition);
-      if (fields > 5) pack_ttl(out, operation.ttl);
-      return;
-    }
-    case OpCode::remove:
-      begin(is_conditional ? 3 : 2);
-      break;
-    case OpCode::increment:
-      begin(is_conditional ? 5 : 4);
-      pack_amount(out, operation.amount);
-      break;
-    case OpCode::touch:
-      begin(is_conditional ? 4 : 3);
-      pack_ttl(out, operation.ttl);
-      break;
-  }
+  if (operation.code == OpCode::put) return pack_put(out, operation);
+  const OperationKind kind = kind_of(operation.code);
+  const bool is_conditional = kind.writes && operation.condition.kind != Condition::Kind::none;
+  out.array(required_fields(kind) + (is_conditional ? 1 : 0));
+  out.uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
+  if (kind.takes_value) out.bytes(operation.value);
+  if (kind.takes_amount) pack_amount(out, operation.amount);
+  if (kind.takes_ttl) pack_ttl(out, operation.ttl);
   if (is_conditional) pack_condition(out, operation.condition);
 }
 

@@ -4,9 +4,9 @@
 
 #include <memory>
 
-#include "messages/operation.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/operation.hpp"
 
 namespace dkv {
 

@@ -1,9 +1,9 @@
 // A position, or a record's version, as msgpack: two integers, epoch and seq, in whatever array they stand.
 #pragma once
 
-#include "messages/ids.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/ids.hpp"
 
 namespace dkv {
 

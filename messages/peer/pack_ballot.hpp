@@ -1,9 +1,9 @@
 // A ballot as msgpack, the same between nodes and on a keeper's disk: [counter, node, process].
 #pragma once
 
-#include "messages/peer/ballot.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/peer/ballot.hpp"
 
 namespace dkv {
 

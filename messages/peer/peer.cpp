@@ -2,12 +2,12 @@
 
 #include <xxhash.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/codec/pack.hpp"
-#include "messages/peer/pack_ballot.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/limits.hpp"
+#include "messages/peer/pack_ballot.hpp"
 
 namespace dkv::peer {
 

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "messages/peer/ballot.hpp"
 #include "messages/ids.hpp"
+#include "messages/peer/ballot.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::peer {
@@ -378,12 +378,12 @@ struct PieceReceipt {
   bool operator==(const PieceReceipt&) const = default;
 };
 
-using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
-                          RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
-                          RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
-                          Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
-                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom,
-                          RegisterCastingVote>;
+using Body =
+    std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
+                 RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll, RegisterState,
+                 RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
+                 PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
+                 NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

@@ -1,7 +1,7 @@
 // What is read from disk, which may be damaged, or not ours.
 #include "actors/keeper/keeper_file.hpp"
-#include "actors/runtime/memory_disk.hpp"
 #include "actors/log/log_segment.hpp"
+#include "actors/runtime/memory_disk.hpp"
 #include "actors/store/store_format.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "tests/fuzz/target.hpp"

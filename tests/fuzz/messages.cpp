@@ -3,8 +3,8 @@
 
 #include "actors/runtime/zmq/zmtp_peer.hpp"
 #include "messages/codec/base64.hpp"
-#include "messages/frame.hpp"
 #include "messages/codec/little_endian.hpp"
+#include "messages/frame.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
 #include "messages/peer/peer.hpp"

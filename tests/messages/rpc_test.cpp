@@ -2,8 +2,8 @@
 #include <limits>
 #include <rapidcheck.h>
 
-#include "messages/limits.hpp"
 #include "messages/codec/pack.hpp"
+#include "messages/limits.hpp"
 #include "tests/messages/expect_equal.hpp"
 #include "tests/messages/mutate.hpp"
 #include "tests/messages/vector_json.hpp"

@@ -139,8 +139,7 @@ Address address(NodeId node, Role role, ShardId shard) {
 
 }  // namespace
 
-PeerPort::PeerPort(Shared& shared)
-    : shared_(shared), nodes_({.unread = kUnread, .linger = kLinger}) {
+PeerPort::PeerPort(Shared& shared) : shared_(shared), nodes_({.unread = kUnread, .linger = kLinger}) {
   learn(*shared.options.topology);
 }
 
@@ -324,7 +323,8 @@ void PeerPort::tidy() {
 }
 
 bool PeerPort::calls(TimePoint now) const {
-  return std::any_of(outgoing_.begin(), outgoing_.end(), [&](const auto& one) { return one.second.calls(now); });
+  return std::any_of(outgoing_.begin(), outgoing_.end(),
+                     [&](const auto& one) { return one.second.calls(now); });
 }
 
 std::string PeerPort::encode(peer::Body body) const {
