@@ -1,5 +1,6 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
+  add_subdirectory(coordinator)
   add_subdirectory(http)
   add_subdirectory(node)
   add_subdirectory(cli)

@@ -8,7 +8,7 @@
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/printable.hpp"
-#include "gateway/http/batch.hpp"
+#include "gateway/http/kv/batch.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/limits.hpp"

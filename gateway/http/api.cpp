@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <charconv>
 
-#include "gateway/http/batch.hpp"
-#include "gateway/http/conditions.hpp"
+#include "gateway/http/kv/batch.hpp"
+#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/json.hpp"
-#include "gateway/http/layout.hpp"
-#include "gateway/http/openapi.hpp"
-#include "gateway/http/scan.hpp"
-#include "gateway/http/watch.hpp"
+#include "gateway/http/admin/layout.hpp"
+#include "gateway/http/admin/openapi.hpp"
+#include "gateway/http/kv/scan.hpp"
+#include "gateway/http/kv/watch.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/no_reply.hpp"
 #include "topology/codec.hpp"

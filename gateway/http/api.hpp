@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/http/answer.hpp"
-#include "gateway/http/backend.hpp"
-#include "gateway/http/byte_budget.hpp"
-#include "gateway/http/key_request.hpp"
-#include "gateway/http/pages.hpp"
-#include "gateway/http/shard_names.hpp"
-#include "gateway/http/target.hpp"
+#include "gateway/http/server/answer.hpp"
+#include "gateway/coordinator/backend.hpp"
+#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/kv/key_request.hpp"
+#include "gateway/http/server/pages.hpp"
+#include "gateway/http/kv/shard_names.hpp"
+#include "gateway/http/server/target.hpp"
 
 namespace dkv::http {
 

@@ -18,7 +18,7 @@
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/memory_store.hpp"
 #include "actors/runtime/descriptor.hpp"
-#include "gateway/http/responder.hpp"
+#include "gateway/http/server/responder.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {

@@ -5,8 +5,8 @@
 #include <iostream>
 
 #include "gateway/client/client.hpp"
-#include "gateway/http/batch.hpp"
-#include "gateway/http/scan.hpp"
+#include "gateway/http/kv/batch.hpp"
+#include "gateway/http/kv/scan.hpp"
 #include "gateway/json_bytes.hpp"
 
 namespace dkv {

@@ -25,10 +25,8 @@ foreach(library dkv_messages dkv_topology)
 endforeach()
 set(http ${PROJECT_SOURCE_DIR}/gateway/http)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
-decoders(head ${http}/head.cpp ${http}/target.cpp ${http}/key_request.cpp ${http}/answer.cpp ${http}/api.cpp
-  ${http}/shard_names.cpp ${http}/watch.cpp
-  ${PROJECT_BINARY_DIR}/gateway/http/openapi.cpp)
-decoders(http ${http}/batch.cpp ${http}/conditions.cpp ${http}/json.cpp ${http}/layout.cpp ${http}/pages.cpp ${http}/scan.cpp)
+decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
+decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/scan.cpp ${http}/json.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/store_format.cpp ${actors}/runtime/memory_disk.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(zmtp ${actors}/runtime/zmq/zmtp_peer.cpp)

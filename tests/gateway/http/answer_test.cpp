@@ -1,10 +1,10 @@
 // The bytes of answers: those that are written without cpp-httplib are the same as it writes.
-#include "gateway/http/answer.hpp"
+#include "gateway/http/server/answer.hpp"
 
 #include <gtest/gtest.h>
 
 #include "gateway/http/api.hpp"
-#include "gateway/http/httplib_writer.hpp"
+#include "gateway/http/server/httplib_writer.hpp"
 #include "tests/gateway/http/fake_backend.hpp"
 
 namespace dkv::http {

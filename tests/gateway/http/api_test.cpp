@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "gateway/http/target.hpp"
+#include "gateway/http/server/target.hpp"
 #include "messages/once.hpp"
 #include "tests/gateway/http/fixture.hpp"
 

@@ -1,5 +1,5 @@
 // What a connection's memory and time are bounded by, part by part.
-#include "gateway/http/connection.hpp"
+#include "gateway/http/server/connection.hpp"
 
 #include <algorithm>
 #include <atomic>

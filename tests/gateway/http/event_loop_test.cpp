@@ -1,6 +1,6 @@
 // Requests for one key while their replies are on the way: none holds a thread, each gets its own answer, or
 // is told that there is none.
-#include "gateway/http/event_loop.hpp"
+#include "gateway/http/server/event_loop.hpp"
 
 #include <future>
 #include <gtest/gtest.h>

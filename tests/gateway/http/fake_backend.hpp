@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/http/backend.hpp"
+#include "gateway/coordinator/backend.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::testing {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <memory>
 
-#include "gateway/http/server.hpp"
+#include "gateway/http/server/server.hpp"
 #include "tests/gateway/http/fake_backend.hpp"
 #include "tests/gateway/http/raw_client.hpp"
 

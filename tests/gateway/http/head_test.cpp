@@ -1,4 +1,4 @@
-#include "gateway/http/head.hpp"
+#include "gateway/http/server/head.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Connections: order, keep-alive, idleness, stopping, binding.
-#include "gateway/http/server.hpp"
+#include "gateway/http/server/server.hpp"
 
 #include <atomic>
 #include <future>

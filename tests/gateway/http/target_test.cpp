@@ -1,4 +1,4 @@
-#include "gateway/http/target.hpp"
+#include "gateway/http/server/target.hpp"
 
 #include <gtest/gtest.h>
 

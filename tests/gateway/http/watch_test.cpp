@@ -1,5 +1,5 @@
 // Watches as server-sent events.
-#include "gateway/http/watch.hpp"
+#include "gateway/http/kv/watch.hpp"
 
 #include <thread>
 

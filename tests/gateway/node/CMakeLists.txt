@@ -1,1 +1,1 @@
-dkv_test(data_folder_test LABEL unit SOURCES client_pool_test.cpp clock_files_test.cpp data_folder_test.cpp forwarder_test.cpp machine_memory_test.cpp metrics_test.cpp shard_storage_test.cpp unreadable_page_test.cpp ../client/fake_node.cpp USES dkv_node dkv_client PkgConfig::zmq)
+dkv_test(data_folder_test LABEL unit SOURCES client_pool_test.cpp clock_files_test.cpp data_folder_test.cpp forwarder_test.cpp machine_memory_test.cpp metrics_test.cpp shard_storage_test.cpp unreadable_page_test.cpp ../client/fake_node.cpp USES dkv_node dkv_client dkv_coordinator PkgConfig::zmq)

@@ -1,4 +1,4 @@
-#include "gateway/node/client_pool.hpp"
+#include "gateway/coordinator/client_pool.hpp"
 
 #include <atomic>
 #include <gtest/gtest.h>

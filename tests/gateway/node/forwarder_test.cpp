@@ -1,4 +1,4 @@
-#include "gateway/node/forwarder.hpp"
+#include "gateway/coordinator/forwarder.hpp"
 
 #include <gtest/gtest.h>
 #include <map>

@@ -1,0 +1,3 @@
+dkv_library(dkv_coordinator
+  SOURCES client_pool.cpp forwarder.cpp
+  LINKS dkv_client dkv_runtime)

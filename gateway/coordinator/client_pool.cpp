@@ -1,0 +1,88 @@
+#include "gateway/coordinator/client_pool.hpp"
+
+#include <algorithm>
+
+namespace dkv {
+
+namespace {
+// Of the threads that serve requests, so many may wait for a client until the deadline.
+constexpr std::size_t kMostWaiting = 16;
+// The others wait only while clients become free: without any for so long, a shard is down.
+constexpr std::chrono::milliseconds kStandstill{250};
+
+Error none_is_free() { return {Errc::overloaded, "too many requests for other nodes are under way: retry"}; }
+}  // namespace
+
+template <class Call>
+auto ClientPool::with_client(const Call& call) -> std::optional<decltype(call(std::declval<Client&>()))> {
+  auto client = take();
+  if (!client) return std::nullopt;
+  try {
+    auto answer = call(*client);
+    give_back(std::move(client));
+    return answer;
+  } catch (...) {
+    give_back(std::nullopt);  // its place, for a new one
+    throw;
+  }
+}
+
+std::vector<OperationResult> ClientPool::execute(const rpc::Request& request,
+                                                 std::shared_ptr<Session> session) {
+  auto results = with_client(
+      [&](Client& client) { return client.execute_request(request, session, most_value_bytes_); });
+  if (results) return std::move(*results);
+  const Error error = none_is_free();
+  return {request.operations.size(), OperationResult::failed(error.code, error.message)};
+}
+
+Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
+  auto page = with_client([&](Client& client) { return client.scan(options); });
+  return page ? std::move(*page) : none_is_free();
+}
+
+std::optional<Client> ClientPool::take() {
+  std::unique_lock lock(mutex_);
+  if (free_.empty() && made_ == most_) {
+    const bool is_patient = waiting_ < kMostWaiting;
+    const auto deadline = Clock::now() + options_.deadline;
+    ++waiting_;
+    while (free_.empty() && made_ == most_ && !stopped_) {
+      const auto until = is_patient ? deadline : std::min(deadline, moved_on_ + kStandstill);
+      if (Clock::now() >= until) break;
+      freed_.wait_until(lock, until);
+    }
+    --waiting_;
+  }
+  if (stopped_) return std::nullopt;
+  if (!free_.empty()) {
+    // The one used last: its connections and its topology are the newest.
+    std::optional<Client> client(std::move(free_.back()));
+    free_.pop_back();
+    return client;
+  }
+  if (made_ == most_) return std::nullopt;
+  std::optional<Client> client(std::in_place, options_);
+  ++made_;
+  moved_on_ = Clock::now();
+  return client;
+}
+
+void ClientPool::stop() {
+  const std::lock_guard lock(mutex_);
+  stopped_ = true;
+  freed_.notify_all();
+}
+
+void ClientPool::give_back(std::optional<Client> client) {
+  const std::lock_guard lock(mutex_);
+  if (client) {
+    free_.push_back(std::move(*client));
+  } else {
+    --made_;
+  }
+  moved_on_ = Clock::now();
+  freed_.notify_one();
+}
+
+}  // namespace dkv

@@ -1,0 +1,185 @@
+#include "gateway/http/admin/layout.hpp"
+
+#include <array>
+#include <charconv>
+#include <tuple>
+
+#include "gateway/http/kv/scan.hpp"
+#include "topology/placement.hpp"
+#include "topology/toml.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::array<const char*, 5> kServices = {"http", "rpc", "events", "peer", "watch"};
+
+/// 0 when absent.
+template <class Number>
+Result<Number> number_of(const Parameters& parameters, const char* name) {
+  const std::string* text = parameters.find(name);
+  if (text == nullptr) return Number{0};
+  Number number = 0;
+  const char* end = text->data() + text->size();
+  const auto [at, error] = std::from_chars(text->data(), end, number);
+  if (error == std::errc() && at == end && number > 0) return number;
+  return Error{Errc::bad_request, std::string("the parameter '") + name + "' must be a number from 1 on"};
+}
+
+Result<std::vector<std::string>> addresses_of(const Parameters& parameters) {
+  const std::string* host = parameters.find("host");
+  if (host == nullptr)
+    return Error{Errc::bad_request,
+                 "the parameter 'host' is missing: the address that the node is reached at"};
+  ServicePorts ports{};
+  for (std::size_t i = 0; i < kServices.size(); ++i) {
+    const auto port = number_of<std::uint16_t>(parameters, kServices[i]);
+    if (!port) return port.error();
+    ports[i] = *port;
+  }
+  const std::string* clients = parameters.find("clients");
+  return node_addresses(*host, clients != nullptr ? *clients : "", ports);
+}
+
+std::vector<std::string> split(std::string_view text) {
+  std::vector<std::string> parts;
+  for (std::size_t at = 0; at <= text.size();) {
+    const std::size_t end = std::min(text.find(',', at), text.size());
+    parts.emplace_back(text.substr(at, end - at));
+    at = end + 1;
+  }
+  return parts;
+}
+
+Result<rpc::Control> read_node(const Request& request, const Target& target, Parameters& parameters) {
+  rpc::Control command;
+  auto name = percent_decode(target.path.substr(kNodesPath.size()), false);
+  if (!name) return name.error();
+  command.node = std::move(*name);
+  if (request.method == "DELETE") {
+    command.action = rpc::ControlAction::remove_node;
+    if (auto added = parameters.add(target.query, {"fewer-copies", "dry-run"}); !added) return added.error();
+    const auto fewer_will_do = read_confirmation(parameters, "fewer-copies");
+    if (!fewer_will_do) return fewer_will_do.error();
+    command.amount = *fewer_will_do ? 1 : 0;
+    return command;
+  }
+  command.action = rpc::ControlAction::add_node;
+  const auto added = parameters.add(
+      target.query, {"host", "clients", "http", "rpc", "events", "peer", "watch", "move", "dry-run"});
+  if (!added) return added.error();
+  const auto moves = read_confirmation(parameters, "move");
+  if (!moves) return moves.error();
+  if (*moves) command.action = rpc::ControlAction::move_node;
+  auto addresses = addresses_of(parameters);
+  if (!addresses) return addresses.error();
+  command.names = std::move(*addresses);
+  return command;
+}
+
+Result<rpc::Control> read_copy(const Request& request, const Target& target, Parameters& parameters) {
+  auto names = percent_decode(target.path.substr(kCopiesPath.size()), false);
+  if (!names) return names.error();
+  const std::size_t slash = names->find('/');
+  if (slash == std::string::npos) return Error{Errc::bad_request, "the path is /v1/copies/SHARD/NODE"};
+  rpc::Control command{
+      rpc::ControlAction::add_copy, names->substr(0, slash), names->substr(slash + 1), {}, 0};
+  const bool removes = request.method == "DELETE";
+  const auto added = removes ? parameters.add(target.query, {"copies", "dry-run"})
+                             : parameters.add(target.query, {"dry-run"});
+  if (!added) return added.error();
+  if (removes) {
+    command.action = rpc::ControlAction::remove_copy;
+    const auto copies = number_of<std::uint64_t>(parameters, "copies");
+    if (!copies) return copies.error();
+    command.amount = *copies;
+  }
+  return command;
+}
+
+/// 0 when absent.
+Result<std::uint64_t> weight_of(const Parameters& parameters) {
+  auto weight = number_of<std::uint64_t>(parameters, "weight");
+  if (!weight || *weight <= kMaxWeight) return weight;
+  return Error{Errc::bad_request, "a shard's weight is 1 to " + std::to_string(kMaxWeight)};
+}
+
+/// With nodes the shard is to be added; else it is there, and is to have another weight.
+Result<rpc::Control> read_shard(const Request& request, const Target& target, Parameters& parameters) {
+  auto name = percent_decode(target.path.substr(kShardsPath.size()), false);
+  if (!name) return name.error();
+  rpc::Control command{rpc::ControlAction::remove_shard, std::move(*name), "", {}, 0};
+  const bool removes = request.method == "DELETE";
+  const auto added = removes ? parameters.add(target.query, {"dry-run"})
+                             : parameters.add(target.query, {"nodes", "weight", "store", "dry-run"});
+  if (!added) return added.error();
+  if (removes) return command;
+  const auto weight = weight_of(parameters);
+  if (!weight) return weight.error();
+  command.amount = *weight;
+  const std::string* nodes = parameters.find("nodes");
+  const std::string* store = parameters.find("store");
+  if (nodes == nullptr && (*weight == 0 || store != nullptr)) {
+    return Error{Errc::bad_request,
+                 "the parameter 'nodes' is missing: who is to have copies, the first as primary"};
+  }
+  command.action = nodes != nullptr ? rpc::ControlAction::add_shard : rpc::ControlAction::weigh_shard;
+  if (nodes != nullptr) command.names = split(*nodes);
+  if (store != nullptr) command.node = *store;
+  return command;
+}
+
+Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters) {
+  const auto added = parameters.add(target.query, {"pause", "resume", "stop", "limit", "dry-run"});
+  if (!added) return added.error();
+  rpc::Control command{rpc::ControlAction::rebalance, "", "", {}, 0};
+  const std::tuple<const char*, rpc::ControlAction, std::uint64_t> flags[] = {
+      {"pause", rpc::ControlAction::limit_moves, 0},
+      {"resume", rpc::ControlAction::limit_moves, kAnyMoveRate},
+      {"stop", rpc::ControlAction::stop_moves, 0}};
+  int chosen = 0;
+  for (const auto& [name, action, amount] : flags) {
+    const auto is_set = read_confirmation(parameters, name);
+    if (!is_set) return is_set.error();
+    if (!*is_set) continue;
+    command.action = action;
+    command.amount = amount;
+    ++chosen;
+  }
+  const auto mib = number_of<std::uint32_t>(parameters, "limit");
+  if (!mib) return mib.error();
+  if (*mib > 0) {
+    command.action = rpc::ControlAction::limit_moves;
+    command.amount = std::min<std::uint64_t>(std::uint64_t{*mib} << 10, kAnyMoveRate);
+    ++chosen;
+  }
+  if (chosen > 1) return Error{Errc::bad_request, "give one of 'pause', 'resume', 'stop' and 'limit'"};
+  return command;
+}
+
+Result<rpc::Control> read_keepers(const Target& target, Parameters& parameters) {
+  if (auto added = parameters.add(target.query, {"nodes", "dry-run"}); !added) return added.error();
+  const std::string* nodes = parameters.find("nodes");
+  if (nodes == nullptr)
+    return Error{Errc::bad_request, "the parameter 'nodes' is missing: delhi,mumbai,pune"};
+  return rpc::Control{rpc::ControlAction::give_keepers, "", "", split(*nodes), 0};
+}
+
+}  // namespace
+
+Result<rpc::Control> read_layout(const Request& request, const Target& target) {
+  if (!request.body.empty()) return Error{Errc::bad_request, "this request takes no body"};
+  Parameters parameters;
+  auto command = target.path.starts_with(kNodesPath)    ? read_node(request, target, parameters)
+                 : target.path.starts_with(kCopiesPath) ? read_copy(request, target, parameters)
+                 : target.path.starts_with(kShardsPath) ? read_shard(request, target, parameters)
+                 : target.path == kRebalancePath        ? read_rebalance(target, parameters)
+                                                        : read_keepers(target, parameters);
+  if (!command) return command;
+  const auto only_tells = read_flag(parameters, "dry-run");
+  if (!only_tells) return only_tells.error();
+  command->only_tells = *only_tells;
+  return command;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,51 @@
+// What header fields ask for beside the target: conditions (RFC 9110, 13), a session, and the name of a write
+// that is to be done once (as in draft-ietf-httpapi-idempotency-key-header).
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gateway/http/server/head.hpp"
+#include "messages/once.hpp"
+#include "messages/operation.hpp"
+#include "messages/session.hpp"
+
+namespace dkv::http {
+
+/// A version as an ETag: "epoch-seq", quotes included.
+std::string etag(const Position& version);
+
+/// A condition that a primary can check by itself: one version or *. Errors: bad_request for anything else.
+Result<Condition> write_condition(const Fields& fields);
+
+/// The versions that a field names, or * for any. What is a tag but no version of ours is never there.
+struct Tags {
+  bool any = false;
+  std::vector<Position> versions{};
+  bool has(Position present) const;
+};
+
+/// If-Match and If-None-Match in their general form.
+struct Preconditions {
+  std::optional<Tags> wanted{};  // If-Match: a 412 for any other. Weak tags never match (RFC 9110, 13.1.1)
+  Tags known{};                  // If-None-Match: a 304 or 412 for these. Weak tags match too (13.1.2)
+
+  /// The condition under which a write may proceed, given that the key was seen at version `present` (zero:
+  /// missing). Nothing if the preconditions fail.
+  std::optional<Condition> for_write(Position present) const;
+};
+/// Errors: bad_request for what is no list of tags.
+Result<Preconditions> read_condition(const Fields& fields);
+
+/// By X-Session: nothing where the request is of none; empty where one begins. Errors: bad_request.
+Result<std::shared_ptr<Session>> session_of(const Fields& fields);
+
+/// The other way round.
+std::string session_text(const Session& session);
+
+/// By Idempotency-Key; nothing where the write has no name. Errors: bad_request.
+Result<OnceId> once_id(const Fields& fields);
+
+}  // namespace dkv::http

@@ -1,0 +1,232 @@
+#include "gateway/http/kv/key_request.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include "gateway/http/server/answer.hpp"
+#include "gateway/http/kv/scan.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::string_view kIncrement = "/incr";
+constexpr std::string_view kTouch = "/touch";
+constexpr std::string_view kFormType = "application/x-www-form-urlencoded";
+constexpr std::string_view kMultipartType = "multipart/form-data";
+
+bool is_of_type(std::string_view content_type, std::string_view wanted) {
+  const auto type = content_type.substr(0, content_type.find_first_of("; \t"));
+  return std::equal(type.begin(), type.end(), wanted.begin(), wanted.end(),
+                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
+}
+
+/// The type that a body is stored with. A form's is what curl says where nobody has told it anything; and what
+/// a value without a type is read as needs no record.
+std::string type_to_keep(const Request& request) {
+  const bool says_nothing =
+      is_of_type(request.content_type, kFormType) || request.content_type == kUntypedValue;
+  return std::string(says_nothing ? "" : request.content_type);
+}
+
+/// Refuses a body that is only a part of a value, or has one inside.
+Result<void> check_is_value(const Request& request) {
+  if (request.fields.content_range)
+    return Error{Errc::bad_request, "a value is stored as a whole: a Content-Range is not taken"};
+  if (is_of_type(request.content_type, kMultipartType)) {
+    return Error{
+        Errc::bad_request,
+        "a multipart form is not taken: send the value itself, with curl --data-binary or -T, not -F"};
+  }
+  return {};
+}
+
+Result<std::int64_t> amount(const std::string* value) {
+  if (!value) return std::int64_t{1};
+  std::int64_t number = 0;
+  const char* end = value->data() + value->size();
+  const auto [at, error] = std::from_chars(value->data(), end, number);
+  if (error == std::errc() && at == end) return number;
+  return Error{Errc::bad_request, "the parameter 'by' must be a signed 64-bit integer in decimal"};
+}
+
+Result<void> take_write_condition(KeyRequest& asked, const Fields& fields) {
+  if (const auto simple = write_condition(fields)) {
+    asked.condition = *simple;
+    return {};
+  }
+  auto tags = read_condition(fields);
+  if (!tags) return tags.error();
+  asked.tags = std::move(*tags);
+  asked.checks_tags = true;
+  // No record has this version, so the first attempt only reports the present one. The hash lets the primary
+  // notice an Idempotency-Key that is reused with other tags.
+  const std::string text =
+      std::string(fields.if_match.value_or("")).append("\n").append(fields.if_none_match.value_or(""));
+  asked.condition = {Condition::Kind::version, {Epoch{UINT64_MAX}, Seq{OnceId::of(text).number}}};
+  return {};
+}
+
+/// Takes `forward`, `read` of a read and `ack` of a write, and what the fields ask for.
+Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fields& fields) {
+  auto session = session_of(fields);
+  if (!session) return session.error();
+  asked.session = std::move(*session);
+  const auto passes_on = read_flag(parameters, "forward");
+  if (!passes_on) return passes_on.error();
+  asked.forward = *passes_on;
+  if (asked.code == OpCode::get) {
+    const auto mode = parse_read_mode(parameters.find("read"));
+    if (!mode) return mode.error();
+    asked.read = *mode;
+    auto of_read = read_condition(fields);
+    if (!of_read) return of_read.error();
+    asked.tags = std::move(*of_read);
+    return {};
+  }
+  const auto mode = parse_ack_mode(parameters.find("ack"));
+  if (!mode) return mode.error();
+  asked.ack = *mode;
+  if (auto taken = take_write_condition(asked, fields); !taken) return taken;
+  const auto name = once_id(fields);
+  if (!name) return name.error();
+  asked.once = *name;
+  if (const std::string* text = parameters.find("ttl")) {
+    const auto wanted_ttl = parse_ttl(*text);
+    if (!wanted_ttl) return wanted_ttl.error();
+    asked.ttl = *wanted_ttl;
+  } else if (asked.code == OpCode::touch) {
+    return Error{Errc::bad_request, "the parameter 'ttl' is missing: 30s, say, or forever"};
+  }
+  return {};
+}
+
+// ---- /v1/kv/{key} ----
+
+Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {
+  Parameters parameters;
+  const auto added = asked.code == OpCode::get ? parameters.add(target.query, {"read", "forward"})
+                     : asked.code == OpCode::increment
+                         ? parameters.add(target.query, {"by", "ack", "forward"})
+                     : asked.code == OpCode::remove ? parameters.add(target.query, {"ack", "forward"})
+                                                    : parameters.add(target.query, {"ack", "ttl", "forward"});
+  if (!added) return added.error();
+  if (auto taken = take_mode(asked, parameters, request.fields); !taken) return taken;
+  if (asked.code != OpCode::increment) return {};
+  const auto by = amount(parameters.find("by"));
+  if (!by) return by.error();
+  asked.amount = *by;
+  return {};
+}
+
+Result<KeyRequest> read_full(KeyRequest asked, const Request& request, const Target& target) {
+  asked.code = request.method == "PUT"      ? OpCode::put
+               : request.method == "DELETE" ? OpCode::remove
+               : request.method == "POST"   ? OpCode::increment  // or a touch, by its path
+                                            : OpCode::get;
+  std::string_view path = target.path.substr(kKeyPrefix.size());
+  if (asked.code == OpCode::increment) {
+    const bool is_touch = path.ends_with(kTouch);
+    if (!is_touch && !path.ends_with(kIncrement)) {
+      return Error{Errc::bad_request,
+                   "POST is for /v1/kv/KEY/incr and /v1/kv/KEY/touch; a value is stored with PUT"};
+    }
+    path.remove_suffix(is_touch ? kTouch.size() : kIncrement.size());
+    if (is_touch) asked.code = OpCode::touch;
+  }
+  auto key = percent_decode(path, false);
+  if (!key) return key.error();
+  asked.owned->key = std::move(*key);
+  if (const auto taken = take_parameters(asked, request, target); !taken) return taken.error();
+  if (asked.code == OpCode::put) {
+    if (const auto is_value = check_is_value(request); !is_value) return is_value.error();
+    asked.report_created = true;
+    asked.owned->value = request.body;
+    asked.owned->content_type = type_to_keep(request);
+  } else if (!request.body.empty()) {
+    return no_body_expected();
+  }
+  return asked;
+}
+
+// ---- /get, /set, /delete ----
+
+/// Key, value and modes from the query and, for POST, from a form body or a raw one (the value).
+Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const Target& target) {
+  asked.is_simple = true;
+  asked.code = target.path == "/set" ? OpCode::put : target.path == "/delete" ? OpCode::remove : OpCode::get;
+  const bool is_set = asked.code == OpCode::put;
+  if (is_set && request.method == "POST") {
+    if (const auto is_value = check_is_value(request); !is_value) return is_value.error();
+  }
+  const bool form = request.method == "POST" && is_of_type(request.content_type, kFormType);
+  const bool raw_value = is_set && request.method == "POST" && !form && !request.body.empty();
+  if (!form && !raw_value && !request.body.empty()) return no_body_expected();
+
+  Parameters parameters;
+  for (const auto source : {target.query, form ? request.body : std::string_view()}) {
+    const auto added = asked.code == OpCode::get ? parameters.add(source, {"key", "read", "forward"})
+                       : is_set ? parameters.add(source, {"key", "value", "ttl", "ack", "forward"})
+                                : parameters.add(source, {"key", "ack", "forward"});
+    if (!added) return added.error();
+  }
+  if (const auto taken = take_mode(asked, parameters, request.fields); !taken) return taken.error();
+  const auto* key = parameters.find("key");
+  if (!key) return Error{Errc::bad_request, "the parameter 'key' is missing"};
+  asked.owned->key = *key;
+  if (!is_set) return asked;
+  const auto* value = parameters.find("value");
+  if (value && raw_value)
+    return Error{Errc::bad_request, "the value is given twice: as a parameter and as the body"};
+  const bool empty_body_meant = request.method == "POST" && !form && !request.content_type.empty();
+  const bool no_value = !value && !raw_value && !empty_body_meant;
+  if (no_value)
+    return Error{Errc::bad_request, "the parameter 'value' is missing; an empty value is sent as 'value='"};
+  asked.owned->value = value ? *value : std::string(request.body);
+  if (!value) asked.owned->content_type = type_to_keep(request);
+  return asked;
+}
+
+}  // namespace
+
+Operation KeyRequest::operation() const {
+  return {code,   owned->key, owned->value, report_created,      condition,
+          amount, ttl,        once.number,  owned->content_type, code == OpCode::get};
+}
+
+rpc::Request KeyRequest::request() const {
+  rpc::Request request;
+  request.read = read;
+  request.ack = ack;
+  request.client_id = once.client_id;
+  request.operations.push_back(operation());
+  request.session = session;
+  request.owner = owned;
+  return request;
+}
+
+bool KeyRequest::prepare_next_attempt(rpc::Reply& reply) {
+  if (!checks_tags) return false;
+  auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  if (!results || results->size() != 1 || results->front().code != Errc::condition_failed) return false;
+  const auto next = tags.for_write(results->front().version);
+  if (!next) return false;
+  if (next->kind == Condition::Kind::missing && kind_of(code).needs_record) {
+    results->front() = OperationResult::failed(Errc::not_found, "no such key");
+    return false;
+  }
+  condition = *next;
+  // The primary keeps each attempt's outcome, so a repeated request replays the same attempts.
+  if (once) ++once.number;
+  return true;
+}
+
+Result<KeyRequest> read_key_request(const Request& request, const Target& target) {
+  KeyRequest asked;
+  asked.origin = target.origin;
+  asked.is_head = request.method == "HEAD";
+  return target.path.starts_with(kKeyPrefix) ? read_full(std::move(asked), request, target)
+                                             : read_simple(std::move(asked), request, target);
+}
+
+}  // namespace dkv::http

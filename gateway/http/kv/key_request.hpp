@@ -1,0 +1,58 @@
+// A request for one key, read from either form of the API: /v1/kv/{key}, or /get, /set and /delete.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/server/head.hpp"
+#include "gateway/http/server/target.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv::http {
+
+inline constexpr std::string_view kKeyPrefix = "/v1/kv/";
+/// The Content-Type of a value that was stored without one.
+inline constexpr std::string_view kUntypedValue = "application/octet-stream";
+
+/// What is asked of one key, and what its answer depends on.
+struct KeyRequest {
+  /// What the bytes of the operation live in until the backend is done with them.
+  struct Owned {
+    std::string key;
+    std::string value;
+    std::string content_type{};  // of the value; empty: none
+  };
+
+  std::string_view origin;  // path and query for a redirect: a view into the request
+  OpCode code = OpCode::get;
+  ReadMode read = ReadMode::linearizable;
+  AckMode ack = AckMode::committed;
+  bool is_simple = false;  // by /get, /set or /delete
+  bool is_head = false;    // its answer has no body
+  bool forward = false;    // to the key's owner, in place of a redirect
+  bool report_created = false;
+  Condition condition{};
+  std::int64_t amount = 0;
+  Ttl ttl{};
+  Preconditions tags{};
+  bool checks_tags = false;  // a write whose preconditions do not fit into one Condition
+  OnceId once{};
+  std::shared_ptr<Session> session{};  // goes up to what the answer shows
+  std::string page{};  // the origin of a page that may read the answer
+  std::shared_ptr<Owned> owned = std::make_shared<Owned>();
+
+  Operation operation() const;
+  /// What the backend is asked.
+  rpc::Request request() const;
+  /// With `checks_tags`, a failed attempt reveals the record's version. If `tags` allow that version, makes
+  /// request() a write over it and returns true. Otherwise leaves the final answer in `reply`.
+  bool prepare_next_attempt(rpc::Reply& reply);
+};
+
+/// Errors: bad_request.
+Result<KeyRequest> read_key_request(const Request& request, const Target& target);
+
+}  // namespace dkv::http

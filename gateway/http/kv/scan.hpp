@@ -1,0 +1,34 @@
+// GET and DELETE /v1/kv: which records are meant, and the JSON of the answers. README.md in this folder has
+// the format.
+#pragma once
+
+#include <string>
+
+#include "gateway/http/server/target.hpp"
+#include "messages/scan.hpp"
+
+namespace dkv::http {
+
+class Parameters;
+
+/// A parameter that is true, false or left out. Errors: bad_request.
+Result<bool> read_flag(const Parameters& parameters, const char* name);
+/// The same for a flag that deletes data or changes the cluster: "name=" is an error too.
+Result<bool> read_confirmation(const Parameters& parameters, const char* name);
+
+/// From the query. Errors: bad_request.
+Result<ScanOptions> read_scan(const Target& target);
+struct RemoveAsked {
+  RemoveOptions options;
+  AckMode ack = AckMode::committed;
+};
+Result<RemoveAsked> read_remove(const Target& target);
+
+/// {"items":[{"key":…,"value":…,"etag":…},{"prefix":…},…],"cursor":…}
+std::string page_json(const ScanResult& page, bool keys_only);
+/// {"count":…,"cursor":…}
+std::string count_json(const ScanResult& counted);
+/// {"deleted":…,"cursor":…}
+std::string removed_json(const RemovedKeys& removed);
+
+}  // namespace dkv::http

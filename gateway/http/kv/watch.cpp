@@ -1,0 +1,88 @@
+#include "gateway/http/kv/watch.hpp"
+
+#include <algorithm>
+
+#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/scan.hpp"
+#include "gateway/json_bytes.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::http {
+
+namespace {
+using Json = nlohmann::ordered_json;
+
+std::string lines(std::string_view name, const Json& data) {
+  return "event: " + std::string(name) + "\ndata: " + data.dump() + "\n";
+}
+bool is_event_name(std::string_view text) {
+  return !text.empty() && text.size() <= 32 && std::all_of(text.begin(), text.end(), [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+  });
+}
+}  // namespace
+
+Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
+  Parameters parameters;
+  if (const auto added = parameters.add(target.query, {"prefix", "after", "keys_only", "open"}); !added)
+    return added.error();
+  WatchAsked asked;
+  if (const std::string* prefix = parameters.find("prefix")) asked.prefix = *prefix;
+  if (asked.prefix.size() > kMaxKeyBytes)
+    return Error{Errc::bad_request, "the parameter 'prefix' is longer than any key"};
+  const auto keys_only = read_flag(parameters, "keys_only");
+  if (!keys_only) return keys_only.error();
+  asked.keys_only = *keys_only;
+  if (const std::string* name = parameters.find("open")) asked.opening = *name;
+  if (!is_event_name(asked.opening))
+    return Error{Errc::bad_request, "the parameter 'open' names an event: 1 to 32 letters, digits and '_'"};
+  // A client that connects again by itself sends the header; it has come further than its URL says.
+  const std::string* after = parameters.find("after");
+  const std::string_view place = fields.last_event_id ? *fields.last_event_id
+                                 : after              ? *after
+                                                      : std::string_view();
+  // A session's token is one too: up to where a scan has shown the shards.
+  auto session = parse_session(place);
+  auto from = session ? Result<ShardPositions>(std::move(session->seen)) : parse_positions(place);
+  if (!from) {
+    return Error{Errc::bad_request,
+                 std::string(fields.last_event_id ? "Last-Event-ID" : "the parameter 'after'") + " is " +
+                     from.error().message};
+  }
+  asked.from = std::move(*from);
+  return asked;
+}
+
+std::string stream_head(std::string_view date,
+                        const std::vector<std::pair<std::string_view, std::string>>& headers) {
+  std::string head = "HTTP/1.1 200 OK\r\nContent-Type: " + std::string(kStreamType) +
+                     "\r\nDate: " + std::string(date) +
+                     "\r\nCache-Control: no-store\r\nX-Accel-Buffering: no\r\nConnection: close\r\n";
+  for (const auto& [name, value] : headers) head.append(name).append(": ").append(value).append("\r\n");
+  return head + "\r\n";
+}
+
+std::string event_data(const WatchedEvent& event, bool keys_only) {
+  Json data = Json::object();
+  const bool is_put = event.type == EventType::put;
+  set_bytes(data, "key", event.key);
+  if (is_put && !keys_only) set_bytes(data, "value", event.value);
+  data["etag"] = etag(event.position);
+  if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
+  return lines(is_put ? "put" : "delete", data);
+}
+
+std::string gap_data(const WatchNews& gap) {
+  const bool is_old = gap.kind == WatchNews::Kind::too_old;
+  Json data = Json::object();
+  data["shard"] = gap.shard_name;
+  data["reason"] = is_old ? "too_old" : "diverged";
+  data["message"] =
+      is_old ? "events were left out: either a shard was removed before this watch had read all its "
+               "events, or this shard's log no longer reaches back to them. Read the keys again"
+             : "events were left out: the shard's history is another one than was watched. What "
+               "follows has come after; read the keys again";
+  return lines("gap", data);
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,139 @@
+#include "gateway/http/server/answer.hpp"
+
+#include <algorithm>
+#include <array>
+#include <strings.h>
+
+#include "gateway/http/json.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+using Header = std::pair<std::string_view, std::string_view>;
+
+/// More than any answer has: those of its own, and six that all have.
+constexpr std::size_t kMaxHeaders = 32;
+
+std::string_view reason(int status) {
+  switch (status) {
+    case 200:
+      return "OK";
+    case 201:
+      return "Created";
+    case 204:
+      return "No Content";
+    case 304:
+      return "Not Modified";
+    case 307:
+      return "Temporary Redirect";
+    case 400:
+      return "Bad Request";
+    case 403:
+      return "Forbidden";
+    case 404:
+      return "Not Found";
+    case 405:
+      return "Method Not Allowed";
+    case 408:
+      return "Request Timeout";
+    case 409:
+      return "Conflict";
+    case 411:
+      return "Length Required";
+    case 412:
+      return "Precondition Failed";
+    case 413:
+      return "Payload Too Large";
+    case 414:
+      return "URI Too Long";
+    case 415:
+      return "Unsupported Media Type";
+    case 417:
+      return "Expectation Failed";
+    case 422:
+      return "Unprocessable Entity";
+    case 429:
+      return "Too Many Requests";
+    case 431:
+      return "Request Header Fields Too Large";
+    case 503:
+      return "Service Unavailable";
+    case 504:
+      return "Gateway Timeout";
+    case 505:
+      return "HTTP Version Not Supported";
+    case 507:
+      return "Insufficient Storage";
+    default:
+      return "Internal Server Error";
+  }
+}
+
+/// The order of a std::multimap that does not tell upper case from lower, which is httplib's.
+bool comes_before(std::string_view a, std::string_view b) {
+  const int order = ::strncasecmp(a.data(), b.data(), std::min(a.size(), b.size()));
+  return order < 0 || (order == 0 && a.size() < b.size());
+}
+
+}  // namespace
+
+Answer error_answer(int status, std::string_view code, std::string_view message) {
+  return {status, "application/json", error_json(code, message), {}};
+}
+
+Answer answer_to(const Error& error) {
+  auto answer = error_answer(http_status(error.code), name_of(error.code), error.message);
+  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  return answer;
+}
+
+Answer no_room() {
+  return answer_to(Error{Errc::overloaded, "too many large answers are being sent: wait, then retry"});
+}
+
+Answer plain(int status, std::string_view body) { return {status, "text/plain", std::string(body), {}}; }
+
+Error no_body_expected() { return {Errc::bad_request, "this request takes no body"}; }
+
+const std::string& DateText::now() {
+  const std::time_t now = std::time(nullptr);
+  if (now == time_) return text_;
+  std::tm parts{};
+  ::gmtime_r(&now, &parts);
+  std::array<char, 32> text{};
+  text_.assign(text.data(), std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &parts));
+  time_ = now;
+  return text_;
+}
+
+void append_answer(const Answer& answer, bool head_only, std::string_view connection, std::string_view date,
+                   std::string& output) {
+  const std::string length = std::to_string(answer.body.size());
+  std::array<Header, kMaxHeaders> headers;
+  std::size_t count = 0;
+  std::size_t bytes = 64 + (head_only ? 0 : answer.body.size());
+  const auto add = [&](std::string_view name, std::string_view value) {
+    if (count == headers.size()) return;
+    auto place = count++;
+    for (; place > 0 && comes_before(name, headers[place - 1].first); --place)
+      headers[place] = headers[place - 1];
+    headers[place] = {name, value};
+    bytes += name.size() + value.size() + 4;
+  };
+  add("Cache-Control", kCacheControl);
+  if (!connection.empty()) add("Connection", connection);
+  if (has_length(answer)) add("Content-Length", length);
+  if (!answer.content_type.empty()) add("Content-Type", answer.content_type);
+  add("Date", date);
+  for (const auto& [name, value] : answer.headers) add(name, value);
+  output.reserve(output.size() + bytes);
+  output.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  output.append(reason(answer.status)).append("\r\n");
+  for (std::size_t i = 0; i < count; ++i)
+    output.append(headers[i].first).append(": ").append(headers[i].second).append("\r\n");
+  output.append("\r\n");
+  if (!head_only) output.append(answer.body);
+}
+
+}  // namespace dkv::http

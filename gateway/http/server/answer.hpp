@@ -1,0 +1,60 @@
+// An answer of the API, and its bytes. cpp-httplib writes what a worker answers; this writes the same bytes
+// for what is answered without one (tests/gateway/http/answer_test.cpp compares them).
+#pragma once
+
+#include <ctime>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/kv/watch.hpp"
+#include "messages/result.hpp"
+
+namespace dkv::http {
+
+struct Answer {
+  int status = 200;
+  std::string_view content_type;  // one of the program's; empty: no Content-Type
+  std::string body;
+  std::vector<std::pair<std::string_view, std::string>> headers;  // their names are the program's
+  std::shared_ptr<const WatchAsked> watch{};                      // it is an event stream
+  std::optional<ByteBudget::Share> room{};  // for a body that must be sent: without it one may be refused
+};
+
+/// An answer with a JSON error body.
+Answer error_answer(int status, std::string_view code, std::string_view message);
+/// The one of this error, with Retry-After where that helps.
+Answer answer_to(const Error& error);
+/// The one for which there is no memory.
+Answer no_room();
+Answer plain(int status, std::string_view body);
+/// Of a request with a body where none is taken.
+Error no_body_expected();
+
+/// What Date says, as RFC 9110, 5.6.7 writes it; made once a second. One thread only.
+class DateText {
+ public:
+  const std::string& now();
+
+ private:
+  std::time_t time_ = 0;
+  std::string text_;
+};
+
+/// Whoever keeps an answer asks here before it is used again: reads stay linearizable behind a cache.
+inline constexpr std::string_view kCacheControl = "no-cache";
+/// Whether it says how long its body is (RFC 9110, 8.6).
+inline bool has_length(const Answer& answer) {
+  return answer.status != 204 && answer.status != 304 && answer.content_type != kStreamType;
+}
+
+/// Appends the answer's bytes, for a status that the API has for a key. `connection`: what the header of this
+/// name says; empty: there is none.
+void append_answer(const Answer& answer, bool head_only, std::string_view connection, std::string_view date,
+                   std::string& output);
+
+}  // namespace dkv::http

@@ -1,0 +1,101 @@
+#include "gateway/http/server/chunked_body.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace dkv::http {
+
+namespace {
+
+/// A chunk's size with what follows it; senders write some bytes.
+constexpr std::size_t kMaxSizeLineBytes = 256;
+/// The fields after the last chunk, together.
+constexpr std::size_t kMaxTrailerBytes = std::size_t{8} << 10;
+
+Refusal bad_chunk(std::string message) { return {400, "bad_request", std::move(message)}; }
+
+bool is_no_text(char c) { return (static_cast<unsigned char>(c) < 0x20 && c != '\t') || c == 0x7f; }
+
+}  // namespace
+
+std::variant<std::size_t, Refusal> ChunkedBody::take(std::string_view bytes) {
+  std::size_t taken = 0;
+  while (part_ != Part::end) {
+    const auto rest = bytes.substr(taken);
+    auto more = part_ == Part::data ? take_data(rest) : take_line(rest);
+    if (std::holds_alternative<Refusal>(more)) return more;
+    if (std::get<std::size_t>(more) == 0) break;
+    taken += std::get<std::size_t>(more);
+  }
+  return taken;
+}
+
+/// Nothing while the line is not whole.
+std::variant<std::size_t, Refusal> ChunkedBody::take_line(std::string_view bytes) {
+  const std::size_t most = part_ == Part::trailer    ? kMaxTrailerBytes - trailer_bytes_
+                           : part_ == Part::data_end ? 2
+                                                     : kMaxSizeLineBytes;
+  const auto end = bytes.substr(0, most).find('\n');
+  if (end == bytes.npos) {
+    if (bytes.size() < most) return std::size_t{0};
+    return bad_chunk(part_ == Part::data_end ? "a chunk is longer than its size says"
+                                             : "a chunk's size, or what follows the last chunk, is too long");
+  }
+  if (end == 0 || bytes[end - 1] != '\r') return bad_chunk("a line between chunks ends without CR LF");
+  const auto line = bytes.substr(0, end - 1);
+  if (std::any_of(line.begin(), line.end(), is_no_text))
+    return bad_chunk("a line between chunks holds a control character");
+  if (auto refusal = end_line(line)) return *refusal;
+  return end + 1;
+}
+
+std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
+  if (part_ == Part::trailer) {
+    trailer_bytes_ += line.size() + 2;
+    if (line.empty()) part_ = Part::end;
+    return std::nullopt;
+  }
+  if (part_ == Part::data_end) {
+    if (!line.empty()) return bad_chunk("a chunk is longer than its size says");
+    part_ = Part::size;
+    return std::nullopt;
+  }
+  auto digits = line.substr(0, line.find(';'));
+  // White space may precede an extension (RFC 9112, 7.1.1).
+  if (digits.size() < line.size()) digits = digits.substr(0, digits.find_last_not_of(" \t") + 1);
+  const auto [at, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
+  if (digits.empty() || at != digits.data() + digits.size())
+    return bad_chunk("a chunk's size must be a hex number");
+  if (error != std::errc() || left_ > limits_.body_bytes - body_.size()) return too_large_body(limits_);
+  part_ = left_ == 0 ? Part::trailer : Part::data;
+  return std::nullopt;
+}
+
+std::variant<std::size_t, Refusal> ChunkedBody::take_data(std::string_view bytes) {
+  const auto piece = bytes.substr(0, left_);
+  if (!make_room(piece.size()))
+    return Refusal{429, "overloaded", "too many large bodies are being received: wait, then retry"};
+  body_.append(piece);
+  left_ -= piece.size();
+  if (left_ == 0) part_ = Part::data_end;
+  return piece.size();
+}
+
+/// Grows by doubling, into a string of its own: one that grows in place may take twice what it is asked for.
+bool ChunkedBody::make_room(std::size_t bytes) {
+  if (body_.size() + bytes <= body_.capacity()) return true;
+  const std::size_t wanted =
+      std::min(std::max(body_.size() + bytes, body_.capacity() * 2), limits_.body_bytes);
+  if (wanted > kSmallBytes) {
+    auto share = memory_.take(wanted);
+    if (!share) return false;
+    share_ = std::move(*share);
+  }
+  std::string larger;
+  larger.reserve(wanted);
+  larger += body_;
+  body_ = std::move(larger);
+  return true;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,419 @@
+#include "gateway/http/server/connection.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <limits>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "gateway/http/server/responder.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+/// What one read takes, or of a large body at least.
+constexpr std::size_t kReadBytes = std::size_t{16} << 10;
+/// Pipelined answers are gathered up to here before they are written.
+constexpr std::size_t kFlushBytes = std::size_t{64} << 10;
+/// After so many requests in a row a connection lets others have its thread.
+constexpr int kRequestsPerTurn = 32;
+/// And after so many bytes of a large answer,
+constexpr std::size_t kSentPerTurn = std::size_t{256} << 10;
+/// or so many reads of what is dropped.
+constexpr int kDrainsPerTurn = 16;
+/// Buffers that grew beyond this are given back.
+constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
+/// An idle connection keeps buffers up to this size, so that small requests allocate nothing.
+constexpr std::size_t kIdleBufferBytes = std::size_t{4} << 10;
+
+/// Assigning an empty or short string would keep the capacity.
+void free_buffer(std::string& buffer) { std::string().swap(buffer); }
+
+}  // namespace
+
+void InputBuffer::consume(std::size_t bytes) {
+  begin_ += bytes;
+  if (begin_ == end_) begin_ = end_ = 0;
+  const auto left = end_ - begin_;
+  if (storage_.size() > kKeptBufferBytes && left < kKeptBufferBytes / 2) resize(left);
+}
+
+char* InputBuffer::room(std::size_t bytes, std::size_t expected) {
+  if (room() < bytes && begin_ > 0) {
+    std::memmove(storage_.data(), storage_.data() + begin_, end_ - begin_);
+    end_ -= begin_;
+    begin_ = 0;
+  }
+  // Growing by doubling keeps the copying in proportion to what arrived, not to what was announced.
+  if (room() < bytes) resize(std::max(end_ + bytes, std::min(storage_.size() * 2, expected)));
+  return storage_.data() + end_;
+}
+
+void InputBuffer::append(std::string_view bytes) {
+  std::memcpy(room(bytes.size(), std::numeric_limits<std::size_t>::max()), bytes.data(), bytes.size());
+  add(bytes.size());
+}
+
+/// To a string of its own: one that grows in place may take twice what it is asked for.
+void InputBuffer::resize(std::size_t bytes) {
+  std::string other(bytes, '\0');
+  end_ -= begin_;
+  std::memcpy(other.data(), storage_.data() + begin_, end_);
+  begin_ = 0;
+  storage_.swap(other);
+}
+
+void InputBuffer::release() {
+  free_buffer(storage_);
+  begin_ = end_ = 0;
+}
+
+Connection::Connection(int fd, Shared& shared)
+    : fd_(fd),
+      shared_(shared),
+      scanner_(shared.limits.head),
+      input_pace_(shared.limits.transfer_timeout, shared.limits.min_bytes_per_second),
+      output_pace_(input_pace_) {
+  ++shared_.open;
+}
+
+Connection::~Connection() {
+  ::close(fd_);
+  --shared_.open;
+}
+
+void Connection::expect_input(bool has_ended) {
+  is_readable_ = true;
+  has_ended_ = has_ended_ || has_ended;
+}
+
+bool Connection::has_large_body() const {
+  return phase_ == Phase::body && (chunked_ || body_bytes_ > kSmallBytes);
+}
+
+Wait Connection::serve(Responder& responder, bool timed_out) {
+  if (timed_out && !keeps_up()) return time_out(responder);
+  must_wait_ = false;
+  if (reply_) finish(responder);
+  int answered = 0;
+  while (true) {
+    while (takes_requests() && output_bytes() < kFlushBytes && take_request(responder)) ++answered;
+    const bool took_all = output_bytes() < kFlushBytes;
+    switch (flush()) {
+      case Progress::failed:
+        return {};
+      case Progress::none:
+        return {Wait::For::output, output_pace_.deadline(), false};
+      case Progress::more:
+        return {Wait::For::turn, {}, false};
+      case Progress::some:
+        break;
+    }
+    if (must_wait_) return {Wait::For::thread, {}, false};
+    if (phase_ == Phase::reply) return {Wait::For::reply, {}, false};
+    if (phase_ == Phase::closing) return drain();
+    if (phase_ == Phase::stream) return {Wait::For::events, {}, false};
+    if (answered >= kRequestsPerTurn) return {Wait::For::turn, {}, false};
+    if (!took_all) continue;
+    const bool leaves_next = responder.may_wait() && phase_ == Phase::head;
+    if (!is_readable_ || leaves_next) return wait_for_input();
+    switch (receive()) {
+      case Progress::failed:
+        return {};
+      case Progress::none:
+        return wait_for_input();
+      case Progress::some:
+      case Progress::more:
+        break;
+    }
+    if (input_is_late()) return time_out(responder);
+  }
+}
+
+/// Answers the next request if all of it is there. False: something else has to come first.
+bool Connection::take_request(Responder& responder) {
+  if (phase_ == Phase::head) return take_head(responder);
+  if (chunked_) return take_chunks(responder);
+  if (input_.view().size() < head_bytes_ + body_bytes_) return false;
+  // The input may have moved while the body came: views into the head are made anew.
+  const auto head = parse_head(input_.view().substr(0, head_bytes_), shared_.limits.head);
+  return respond(responder, std::get<Head>(head), input_.view().substr(head_bytes_, body_bytes_));
+}
+
+bool Connection::take_head(Responder& responder) {
+  if (input_.view().empty()) return false;
+  const auto scanned = scanner_.scan(input_.view());
+  if (const auto* refusal = std::get_if<Refusal>(&scanned)) {
+    refuse(responder, *refusal);
+    return false;
+  }
+  const auto& length = std::get<std::optional<std::size_t>>(scanned);
+  if (!length) {
+    if (!input_deadline_) input_deadline_ = Clock::now() + shared_.limits.head_timeout;
+    return false;
+  }
+  const auto parsed = parse_head(input_.view().substr(0, *length), shared_.limits.head);
+  if (const auto* refusal = std::get_if<Refusal>(&parsed)) {
+    refuse(responder, *refusal);
+    return false;
+  }
+  const auto& head = std::get<Head>(parsed);
+  head_bytes_ = *length;
+  body_bytes_ = head.content_length;
+  const bool is_whole = !head.chunked && input_.view().size() >= head_bytes_ + body_bytes_;
+  if (!is_whole) return begin_body(responder, head);
+  return respond(responder, head, input_.view().substr(head_bytes_, body_bytes_));
+}
+
+/// The head is whole, its body is not, or nobody knows yet. Returns what take_request() does.
+bool Connection::begin_body(Responder& responder, const Head& head) {
+  const bool body_is_held_back = head.expect_continue && input_.view().size() == head_bytes_;
+  if (!responder.may_wait() && (body_is_held_back || head.chunked || body_bytes_ > kSmallBytes)) {
+    must_wait_ = true;
+    scanner_.reset();
+    return false;
+  }
+  if (body_is_held_back &&
+      responder.redirect({head.method, head.target, head.content_type, "", head.fields}, output_)) {
+    end_without_body();
+    return false;
+  }
+  if (body_bytes_ > kSmallBytes) {
+    auto share = shared_.bodies.take(body_bytes_);
+    if (!share) {
+      refuse(responder, {429, "overloaded", "too many large bodies are being received: wait, then retry"});
+      return false;
+    }
+    body_share_ = std::move(*share);
+  }
+  if (body_is_held_back) output_ += "HTTP/1.1 100 Continue\r\n\r\n";
+  phase_ = Phase::body;
+  if (head.chunked) {
+    chunked_.emplace(Chunked{std::string(input_.view().substr(0, head_bytes_)),
+                             ChunkedBody(shared_.limits.head, shared_.bodies)});
+    input_.consume(std::exchange(head_bytes_, 0));
+  }
+  input_pace_.begin(received_bytes(), Clock::now());
+  return chunked_ && take_chunks(responder);
+}
+
+bool Connection::take_chunks(Responder& responder) {
+  const auto taken = chunked_->body.take(input_.view());
+  if (const auto* refusal = std::get_if<Refusal>(&taken)) {
+    refuse(responder, *refusal);
+    return false;
+  }
+  input_.consume(std::get<std::size_t>(taken));
+  if (!chunked_->body.is_whole()) return false;
+  const auto head = parse_head(chunked_->head, shared_.limits.head);
+  return respond(responder, std::get<Head>(head), chunked_->body.view());
+}
+
+/// Of a request under way, as far as its pace goes by it: in a body without a length, what belongs to the
+/// body.
+std::size_t Connection::received_bytes() const {
+  return chunked_ ? chunked_->body.view().size() : input_.view().size();
+}
+
+/// True: it has been answered.
+bool Connection::respond(Responder& responder, const Head& head, std::string_view body) {
+  closes_ = !head.keep_alive;
+  is_http_1_0_ = head.http_1_0;
+  auto outcome = responder.respond({head.method, head.target, head.content_type, body, head.fields},
+                                   connection_header(), output_);
+  must_wait_ = outcome.must_wait;
+  if (must_wait_) {
+    scanner_.reset();  // whoever may wait reads it anew
+    return false;
+  }
+  if (outcome.question) {
+    question_ = std::move(outcome.question);
+    phase_ = Phase::reply;
+    return false;
+  }
+  // At most one large answer waits: no further request is taken up before it has been sent.
+  answer_share_ = std::move(outcome.share);
+  watch_ = std::move(outcome.watch);
+  watch_ ? begin_stream() : end_request();
+  return true;
+}
+
+/// Answers the request whose reply has come.
+void Connection::finish(Responder& responder) {
+  auto outcome = responder.finish(*question_, *reply_, connection_header(), output_);
+  large_body_ = std::move(outcome.body);
+  answer_share_ = std::move(outcome.share);
+  question_.reset();
+  reply_.reset();
+  end_request();
+}
+
+std::string_view Connection::connection_header() const {
+  if (closes_ || shared_.stopping) return "close";
+  return is_http_1_0_ ? "keep-alive" : "";
+}
+
+void Connection::end_request() {
+  const bool close = closes_ || shared_.stopping;
+  input_.consume(head_bytes_ + body_bytes_);
+  chunked_.reset();
+  body_share_.release();
+  scanner_.reset();
+  input_deadline_.reset();
+  phase_ = close ? Phase::closing : Phase::head;
+  // Closing with bytes unread resets the connection, and the client may lose the answer.
+  drains_ = close && !input_.view().empty();
+}
+
+/// Nothing more is read: a stream is the last answer of its connection.
+void Connection::begin_stream() {
+  input_.release();
+  chunked_.reset();
+  phase_ = Phase::stream;
+}
+
+void Connection::refuse(Responder& responder, const Refusal& refusal) {
+  // The head may be malformed or incomplete, so look at its bytes.
+  const std::string_view head = chunked_ ? std::string_view(chunked_->head) : input_.view();
+  responder.refuse(refusal, head.starts_with("HEAD ") || head.starts_with("\r\nHEAD "), output_);
+  end_without_body();
+}
+
+/// The answer is there, and what the client may still send is not wanted.
+void Connection::end_without_body() {
+  input_.release();
+  chunked_.reset();
+  body_share_.release();
+  input_deadline_.reset();
+  phase_ = Phase::closing;
+  drains_ = true;
+}
+
+/// Whether input has missed its deadline.
+bool Connection::input_is_late() {
+  const auto now = Clock::now();
+  if (phase_ != Phase::body) return input_deadline_ && now > *input_deadline_;
+  input_pace_.update(received_bytes(), now);
+  return now > input_pace_.deadline();
+}
+
+/// A deadline has passed. False: by the transfer's own fault. The system reports a socket writable only
+/// when a third of its buffer is free: a slow client may have taken enough without a report.
+bool Connection::keeps_up() {
+  if (!output_waits_) return false;
+  switch (flush()) {
+    case Progress::failed:
+      return false;
+    case Progress::none:
+      return Clock::now() < output_pace_.deadline();
+    case Progress::some:
+    case Progress::more:
+      return true;
+  }
+  return false;
+}
+
+Wait Connection::time_out(Responder& responder) {
+  const bool has_begun = phase_ == Phase::body || !input_.view().empty();
+  const bool mid_request = phase_ != Phase::closing && has_begun && output_bytes() == 0;
+  if (mid_request) {
+    refuse(responder, {408, "timeout", "the request did not arrive in time"});
+    static_cast<void>(flush());  // as far as it goes: this client has had its time
+  }
+  return {};
+}
+
+Wait Connection::wait_for_input() {
+  if (phase_ == Phase::body) return {Wait::For::input, input_pace_.deadline(), false};
+  if (!input_.view().empty()) return {Wait::For::input, *input_deadline_, false};
+  if (input_.room() > kIdleBufferBytes) input_.release();
+  if (output_.capacity() > kIdleBufferBytes) free_buffer(output_);
+  return {Wait::For::input, Clock::now() + shared_.limits.idle_timeout, true};
+}
+
+/// The last answer has been sent. A client that is still sending would never read it if the connection
+/// closed now: what it sends is dropped, within bounds, until it has seen that nobody listens.
+Wait Connection::drain() {
+  if (!drains_ || shared_.stopping) return {};
+  if (!write_ended_) {
+    ::shutdown(fd_, SHUT_WR);
+    write_ended_ = true;
+    input_deadline_ = Clock::now() + shared_.limits.drain_timeout;
+  }
+  for (int reads = 0; drained_ < shared_.limits.drain_bytes; ++reads) {
+    if (reads == kDrainsPerTurn) return {Wait::For::turn, {}, false};
+    input_.release();
+    switch (receive()) {
+      case Progress::failed:
+        return {};
+      case Progress::none:
+        return {Wait::For::input, *input_deadline_, false};
+      case Progress::some:
+      case Progress::more:
+        drained_ += input_.view().size();
+    }
+  }
+  return {};
+}
+
+/// some: all output is sent; none: the client does not take it now; more: it does, but others have waited.
+Connection::Progress Connection::flush() {
+  const std::size_t end_of_turn = written_ + kSentPerTurn;
+  while (written_ < output_bytes()) {
+    if (written_ >= end_of_turn) return Progress::more;
+    const bool in_body = written_ >= output_.size();
+    const auto piece = in_body ? std::string_view(large_body_).substr(written_ - output_.size())
+                               : std::string_view(output_).substr(written_);
+    const int more = in_body || large_body_.empty() ? 0 : MSG_MORE;
+    const auto sent =
+        ::send(fd_, piece.data(), std::min(piece.size(), kSentPerTurn), MSG_DONTWAIT | MSG_NOSIGNAL | more);
+    if (sent >= 0) {
+      written_ += static_cast<std::size_t>(sent);
+    } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
+      const auto now = Clock::now();
+      output_waits_ ? output_pace_.update(written_, now) : output_pace_.begin(written_, now);
+      output_waits_ = true;
+      return Progress::none;
+    } else if (errno != EINTR) {
+      return Progress::failed;
+    }
+  }
+  output_.clear();
+  if (output_.capacity() > kKeptBufferBytes) free_buffer(output_);
+  free_buffer(large_body_);
+  written_ = 0;
+  output_waits_ = false;
+  answer_share_.release();
+  return Progress::some;
+}
+
+/// some: input came; none: not now; failed: the client has closed or is gone.
+Connection::Progress Connection::receive() {
+  std::array<char, kReadBytes> piece;
+  const bool is_large_body = has_large_body() && !chunked_;
+  char* const room =
+      is_large_body ? input_.room(kReadBytes, head_bytes_ + body_bytes_ + kReadBytes) : piece.data();
+  const std::size_t size = is_large_body ? input_.room() : piece.size();
+  while (true) {
+    const auto received = ::recv(fd_, room, size, MSG_DONTWAIT);
+    if (received > 0) {
+      const auto bytes = static_cast<std::size_t>(received);
+      is_large_body ? input_.add(bytes) : input_.append({room, bytes});
+      // Less than there was room for is all there was: the system says when there is more, but not again that
+      // the client has ended. Of a large body more comes soon.
+      is_readable_ = bytes == size || has_ended_ || is_large_body;
+      return Progress::some;
+    }
+    if (received == 0) return Progress::failed;
+    if (errno == EAGAIN || errno == EWOULDBLOCK) {
+      is_readable_ = false;
+      return Progress::none;
+    }
+    if (errno != EINTR) return Progress::failed;
+  }
+}
+
+}  // namespace dkv::http

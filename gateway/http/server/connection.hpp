@@ -1,0 +1,178 @@
+// One client connection as a state machine: reads requests, has them answered, writes the answers, and
+// says what it waits for when it cannot go on. It never holds a thread while it waits, so idle, half-sent and
+// slow connections cost memory only, and that is bounded:
+//   - the head by HeadLimits; the body by its limit and, when large, by Shared::bodies;
+//   - answers: no further request is taken up while kFlushBytes of output wait to be sent, and a large
+//     answer has its share of Shared::answers until the client has taken it;
+//   - buffers that grew for a large one shrink when it is done.
+// Every wait has a deadline. One request of a connection is under way at a time: answers come in order.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/chunked_body.hpp"
+#include "gateway/http/server/head.hpp"
+#include "gateway/http/server/pace.hpp"
+#include "gateway/http/kv/watch.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv::http {
+
+class Responder;
+struct KeyRequest;
+
+using Clock = std::chrono::steady_clock;
+
+struct ConnectionLimits {
+  HeadLimits head;
+  std::chrono::milliseconds head_timeout{5'000};    // from a request's first byte to the end of its head
+  std::chrono::milliseconds idle_timeout{620'000};  // between requests
+  // Of each such time a body, or an answer, must move what it moves at the least rate.
+  std::chrono::milliseconds transfer_timeout{10'000};
+  std::size_t min_bytes_per_second = std::size_t{64} << 10;
+  std::chrono::milliseconds drain_timeout{10'000};  // after a refusal: for the client to read it
+  std::size_t drain_bytes = std::size_t{64} << 20;
+};
+
+/// What the connections of one server share.
+struct Shared {
+  ConnectionLimits limits;
+  ByteBudget bodies;                    // large ones, while they arrive and are acted upon
+  ByteBudget answers;                   // large ones, until they are sent
+  std::atomic<std::size_t> open{0};     // connections
+  std::atomic<std::size_t> streams{0};  // of them, event streams
+  std::atomic<bool> stopping{false};    // answer what is there, then close
+};
+
+/// What a connection waits for.
+struct Wait {
+  enum class For {
+    nothing,  ///< it is finished: close it
+    input,
+    output,
+    turn,    ///< others have been kept waiting
+    thread,  ///< of a responder that may wait
+    reply,   ///< the backend's, to question()
+    events,  ///< it is a stream from now on: see streams.hpp
+  };
+  For what = For::nothing;
+  Clock::time_point deadline;
+  bool idle = false;  // between requests: may be closed at any time without loss
+};
+
+/// Bytes received and not yet used.
+class InputBuffer {
+ public:
+  std::string_view view() const { return {storage_.data() + begin_, end_ - begin_}; }
+  void consume(std::size_t bytes);
+  /// Room for at least `bytes` more; then tell how many came. When it grows, then for no more than
+  /// `expected` in all, unless these bytes need it.
+  char* room(std::size_t bytes, std::size_t expected);
+  std::size_t room() const { return storage_.size() - end_; }
+  void add(std::size_t bytes) { end_ += bytes; }
+  void append(std::string_view bytes);
+  void release();
+
+ private:
+  void resize(std::size_t bytes);
+
+  std::string storage_;
+  std::size_t begin_ = 0;
+  std::size_t end_ = 0;
+};
+
+class Connection {
+ public:
+  /// Owns the socket.
+  Connection(int fd, Shared& shared);
+  ~Connection();
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  int fd() const { return fd_; }
+  /// What it watches, once it is an event stream.
+  const std::shared_ptr<const WatchAsked>& watch() const { return watch_; }
+  /// There may be something to read. `has_ended`: and the client sends nothing after it.
+  void expect_input(bool has_ended);
+  /// Goes as far as it can. `timed_out`: the last wait's deadline has passed.
+  Wait serve(Responder& responder, bool timed_out);
+  /// Whether it receives a large body: that takes a thread's time, and others wait meanwhile.
+  bool has_large_body() const;
+
+  /// What the backend is to be asked, while it waits for that.
+  KeyRequest& question() { return *question_; }
+  /// The reply to it: serve() goes on from there.
+  void take(rpc::Reply reply) { reply_ = std::move(reply); }
+
+ private:
+  enum class Phase { head, body, reply, closing, stream };
+  enum class Progress { some, none, more, failed };
+
+  bool takes_requests() const { return phase_ == Phase::head || phase_ == Phase::body; }
+  bool take_request(Responder& responder);
+  bool take_head(Responder& responder);
+  bool begin_body(Responder& responder, const Head& head);
+  bool take_chunks(Responder& responder);
+  bool respond(Responder& responder, const Head& head, std::string_view body);
+  void finish(Responder& responder);
+  std::string_view connection_header() const;
+  void end_request();
+  std::size_t output_bytes() const { return output_.size() + large_body_.size(); }
+  std::size_t received_bytes() const;
+  void begin_stream();
+  void refuse(Responder& responder, const Refusal& refusal);
+  void end_without_body();
+  bool input_is_late();
+  bool keeps_up();
+  Wait time_out(Responder& responder);
+  Wait wait_for_input();
+  Wait drain();
+  Progress flush();
+  Progress receive();
+
+  const int fd_;
+  Shared& shared_;
+  InputBuffer input_;
+  std::string output_;
+  std::string large_body_;   // goes out after it
+  std::size_t written_ = 0;  // of both
+  HeadScanner scanner_;
+  Phase phase_ = Phase::head;
+  std::size_t head_bytes_ = 0;  // once the head is whole
+  std::size_t body_bytes_ = 0;
+  ByteBudget::Share body_share_;
+  /// A body without a length. It is put together beside the input, and so is its head, which is needed then.
+  struct Chunked {
+    std::string head;
+    ChunkedBody body;
+  };
+  std::optional<Chunked> chunked_;
+  bool closes_ = false;  // after the answer to the request under way
+  bool is_http_1_0_ = false;
+  std::unique_ptr<KeyRequest>
+      question_;  // its views are into the input, which stays as it is until the reply
+  std::optional<rpc::Reply> reply_;
+  bool must_wait_ = false;  // the request under way is for a responder that may
+  ByteBudget::Share answer_share_;
+  std::shared_ptr<const WatchAsked> watch_;
+  std::size_t drained_ = 0;
+  bool drains_ = false;  // closing: what the client still sends is read and dropped first
+  bool write_ended_ = false;
+  bool output_waits_ = false;
+  bool is_readable_ = false;
+  bool has_ended_ = false;                           // the client's sending
+  std::optional<Clock::time_point> input_deadline_;  // of a head, or of draining
+  Pace input_pace_;                                  // of a body
+  Pace output_pace_;                                 // while output waits
+};
+
+using ConnectionPtr = std::unique_ptr<Connection>;
+
+}  // namespace dkv::http

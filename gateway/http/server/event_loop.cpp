@@ -1,0 +1,404 @@
+#include "gateway/http/server/event_loop.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <span>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <system_error>
+#include <unistd.h>
+
+#include "messages/no_reply.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Connections accepted before the others are looked at again.
+constexpr int kAcceptsPerTurn = 64;
+/// How long to let be when the system has no descriptors left: the listener would report itself forever.
+constexpr std::chrono::milliseconds kAcceptPause{50};
+/// Deadlines may be missed by this: to look for them takes time.
+constexpr std::chrono::milliseconds kDeadlineSlack{5};
+/// A question's request id ends with its connection's descriptor. The names of shards are asked for as 0.
+constexpr int kDescriptorBits = 24;
+constexpr std::uint64_t kNamesQuestion = 0;
+/// Whoever passes a request on ends it after the same time, and may say more of it.
+constexpr std::chrono::milliseconds kForwardSlack{500};
+/// Reads that the backend is asked at a time: each reply may hold a value of the largest size.
+constexpr std::size_t kMostReads = 64;
+/// How often the sockets are looked at before requests that have come are handed on.
+constexpr int kMostRounds = 8;
+
+/// Writes wait so long for others that are likely to come: those of clients whose last ones were answered
+/// together. One sync of the disk is then for all of them.
+constexpr std::chrono::microseconds kGatherTime{100};
+
+/// As epoll_wait, but for less than a millisecond too. Negative: for ever.
+int wait_for_events(int epoll, std::span<epoll_event> events, std::chrono::nanoseconds time) {
+  const auto size = static_cast<int>(events.size());
+  // Linux before 5.11 lacks the call (ENOSYS), and older container runtimes forbid it (EPERM).
+  thread_local bool has_pwait2 = true;
+  if (has_pwait2) {
+    const timespec limit{time.count() / 1'000'000'000, time.count() % 1'000'000'000};
+    const int count = ::epoll_pwait2(epoll, events.data(), size, time < 0ns ? nullptr : &limit, nullptr);
+    if (count >= 0 || errno == EINTR) return count;
+    has_pwait2 = false;
+  }
+  const auto ms = time < 0ns ? -1 : std::chrono::ceil<std::chrono::milliseconds>(time).count();
+  return ::epoll_wait(epoll, events.data(), size, static_cast<int>(ms));
+}
+
+/// False when the system has no memory for it.
+bool watch(int epoll, int operation, int fd, std::uint32_t events) {
+  epoll_event event{};
+  event.events = events;
+  event.data.fd = fd;
+  return ::epoll_ctl(epoll, operation, fd, &event) == 0;
+}
+
+/// Each change is told once, so that nothing has to be set anew between requests.
+constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
+
+}  // namespace
+
+EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend,
+                     ToWorker to_worker)
+    : listener_(listener),
+      shared_(shared),
+      options_(options),
+      api_(api),
+      backend_(backend),
+      to_worker_(std::move(to_worker)),
+      responder_(api, shared) {
+  const bool watches = watch(epoll_.get(), EPOLL_CTL_ADD, listener_.get(), EPOLLIN) &&
+                       watch(epoll_.get(), EPOLL_CTL_ADD, mailbox_.bell(), EPOLLIN | EPOLLET);
+  if (!watches) throw std::system_error(errno, std::system_category(), "epoll");
+}
+
+EventLoop::~EventLoop() { end(); }
+
+void EventLoop::start() {
+  thread_ = std::thread([this] { run(); });
+}
+
+void EventLoop::stop() {
+  // Here, so that nobody can connect any more when this returns; the thread closes it.
+  if (thread_.joinable() && !std::exchange(was_stopped_, true)) ::shutdown(listener_.get(), SHUT_RDWR);
+  mailbox_.stop();
+}
+
+void EventLoop::end() {
+  if (!thread_.joinable()) return;
+  stop();
+  mailbox_.end();
+  thread_.join();
+}
+
+// ---- the thread ----
+
+void EventLoop::run() {
+  int rounds = 0;
+  while (!ends_) {
+    const bool something_came = wait();
+    const auto now = Clock::now();
+    expire(now);
+    resume_accepting(now);
+    // More may have come meanwhile: fewer and larger batches cost every thread less.
+    const bool gathers = something_came && questions_.size() + waiting_reads_.size() < kMostReads;
+    if (gathers && ++rounds < kMostRounds) continue;
+    rounds = 0;
+    submit();
+  }
+}
+
+/// Whether anything has happened on a socket.
+bool EventLoop::wait() {
+  std::array<epoll_event, 256> events;
+  const int count = wait_for_events(epoll_.get(), events, patience());
+  read_mail();
+  for (const int fd : std::exchange(next_turn_, {})) on_events(fd, 0);
+  for (int i = 0; i < count; ++i) {
+    const auto& event = events[static_cast<std::size_t>(i)];
+    event.data.fd == listener_.get() ? accept_all() : on_events(event.data.fd, event.events);
+  }
+  return count > 0;
+}
+
+/// Until the next deadline.
+std::chrono::nanoseconds EventLoop::patience() {
+  auto until = look_at_busy_;
+  if (!idle_.empty()) until = std::min(until, idle_.front().deadline);
+  if (accepts_again_) until = std::min(until, *accepts_again_);
+  if (!writes_.empty()) until = std::min(until, gathers_until_);
+  if (!next_turn_.empty() || may_submit() || !mailbox_.may_sleep()) return 0ns;
+  if (until == Clock::time_point::max()) return -1ns;
+  return std::clamp<std::chrono::nanoseconds>(until - Clock::now(), 0ns, 1min);
+}
+
+void EventLoop::read_mail() {
+  mailbox_.read(mail_);
+  for (auto& reply : mail_.replies) answer(std::move(reply));
+  mail_.replies.clear();
+  if (mail_.stops && !std::exchange(stops_, true)) close_all_but_asking();
+  for (auto& [connection, wait] : mail_.connections) {
+    // What happened while it was away was told to nobody: it is told anew.
+    if (watch(epoll_.get(), EPOLL_CTL_MOD, connection->fd(), kAllChanges))
+      settle(hold(std::move(connection)), wait);
+  }
+  mail_.connections.clear();
+  if (!std::exchange(ends_, mail_.ends) && ends_) {
+    while (!busy_.empty()) busy_.front().question != 0 ? give_up(busy_.begin()) : void(let_go(busy_.begin()));
+  }
+}
+
+// ---- accepting ----
+
+void EventLoop::accept_all() {
+  for (int i = 0; i < kAcceptsPerTurn; ++i) {
+    if (!accept_one()) return;
+  }
+}
+
+bool EventLoop::accept_one() {
+  const int fd = ::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC);
+  if (fd >= 0) {
+    admit(fd);
+    return true;
+  }
+  switch (errno) {
+    case EAGAIN:
+      return false;
+    case EMFILE:
+    case ENFILE:
+    case ENOBUFS:
+    case ENOMEM:
+      if (close_longest_idle()) return true;
+      pause_accepting();
+      return false;
+    default:
+      return true;  // of that one connection, which is gone (accept(2), "Error handling")
+  }
+}
+
+void EventLoop::admit(int fd) {
+  const int on = 1;
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  auto connection = std::make_unique<Connection>(fd, shared_);
+  if (shared_.open > options_.max_connections && !close_longest_idle()) return;
+  if (!watch(epoll_.get(), EPOLL_CTL_ADD, fd, kAllChanges)) return;
+  await(hold(std::move(connection)), Clock::now() + shared_.limits.idle_timeout, true);
+}
+
+void EventLoop::pause_accepting() {
+  watch(epoll_.get(), EPOLL_CTL_MOD, listener_.get(), 0);
+  accepts_again_ = Clock::now() + kAcceptPause;
+}
+
+void EventLoop::resume_accepting(Clock::time_point now) {
+  if (!accepts_again_ || now < *accepts_again_) return;
+  accepts_again_.reset();
+  if (!stops_) watch(epoll_.get(), EPOLL_CTL_MOD, listener_.get(), EPOLLIN);
+}
+
+bool EventLoop::close_longest_idle() {
+  if (idle_.empty()) return false;
+  let_go(idle_.begin());
+  return true;
+}
+
+// ---- connections ----
+
+EventLoop::List::iterator EventLoop::hold(ConnectionPtr connection) {
+  const int fd = connection->fd();
+  busy_.push_back({std::move(connection)});
+  return held_[fd] = std::prev(busy_.end());
+}
+
+/// Closes it, unless somebody takes it.
+ConnectionPtr EventLoop::let_go(List::iterator held) {
+  auto connection = std::move(held->connection);
+  held_.erase(connection->fd());
+  (held->is_idle ? idle_ : busy_).erase(held);
+  return connection;
+}
+
+void EventLoop::await(List::iterator held, Clock::time_point deadline, bool is_idle) {
+  List& from = held->is_idle ? idle_ : busy_;
+  List& to = is_idle ? idle_ : busy_;
+  to.splice(to.end(), from, held);
+  held->is_idle = is_idle;
+  held->deadline = deadline;
+  if (!is_idle) look_at_busy_ = std::min(look_at_busy_, deadline);
+}
+
+void EventLoop::on_events(int fd, std::uint32_t events) {
+  const auto found = held_.find(fd);
+  if (found == held_.end()) return;  // the bell, or one that is elsewhere or closed
+  const auto held = found->second;
+  if (events == EPOLLOUT && held->is_idle) return;
+  if ((events & ~std::uint32_t{EPOLLOUT}) != 0)
+    held->connection->expect_input((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
+  if (held->question == 0) serve(held, false);
+}
+
+void EventLoop::serve(List::iterator held, bool timed_out) {
+  if (held->connection->has_large_body()) return to_worker_(let_go(held), timed_out);
+  settle(held, held->connection->serve(responder_, timed_out));
+}
+
+void EventLoop::settle(List::iterator held, const Wait& wait) {
+  switch (wait.what) {
+    case Wait::For::reply:
+      return ask(held);
+    case Wait::For::thread:
+      return to_worker_(let_go(held), false);
+    case Wait::For::turn:
+      next_turn_.push_back(held->connection->fd());
+      return await(held, Clock::time_point::max(), false);
+    case Wait::For::input:
+    case Wait::For::output:
+      if (!stops_) return await(held, wait.deadline, wait.idle);
+      break;
+    case Wait::For::nothing:
+    case Wait::For::events:  // is for workers alone
+      break;
+  }
+  let_go(held);
+}
+
+void EventLoop::expire(Clock::time_point now) {
+  while (!idle_.empty() && idle_.front().deadline <= now) let_go(idle_.begin());
+  if (now < look_at_busy_) return;
+  std::vector<List::iterator> late;
+  look_at_busy_ = Clock::time_point::max();
+  for (auto held = busy_.begin(); held != busy_.end(); ++held) {
+    held->deadline <= now ? late.push_back(held)
+                          : void(look_at_busy_ = std::min(look_at_busy_, held->deadline));
+  }
+  look_at_busy_ = std::max(look_at_busy_, now + kDeadlineSlack);
+  for (const auto held : late) held->question != 0 ? give_up(held) : serve(held, true);
+}
+
+void EventLoop::close_all_but_asking() {
+  listener_.close();
+  while (!idle_.empty()) let_go(idle_.begin());
+  for (auto held = busy_.begin(); held != busy_.end();) {
+    const auto one = held++;
+    if (one->question == 0) let_go(one);
+  }
+}
+
+// ---- questions to the backend ----
+
+void EventLoop::ask(List::iterator held) {
+  if (auto names = api_.shard_names().question()) {
+    names->request_id = kNamesQuestion;
+    questions_.push_back(std::move(*names));  // before the other: its reply comes first
+  }
+  number(*held);
+  held->is_passed_on = false;
+  if (held->connection->question().code == OpCode::get) {
+    waiting_reads_.push_back(held->question);
+  } else {
+    if (writes_.empty()) gathers_until_ = Clock::now() + kGatherTime;
+    writes_.push_back(question_of(*held));
+  }
+  await(held, Clock::now() + options_.call_timeout, false);
+}
+
+/// The node has said that another one has the key, and so that nothing was done: it is still done once at
+/// most.
+void EventLoop::pass_on(List::iterator held) {
+  number(*held);
+  held->is_passed_on = true;
+  forwards_.push_back(question_of(*held));
+  await(held, Clock::now() + options_.call_timeout + kForwardSlack, false);
+}
+
+/// Keeps the deadline, which bounds the number of attempts.
+void EventLoop::ask_again(Held& held) {
+  number(held);
+  (held.is_passed_on ? forwards_ : questions_).push_back(question_of(held));
+}
+
+void EventLoop::number(Held& held) {
+  held.question = ++last_question_ << kDescriptorBits | static_cast<std::uint64_t>(held.connection->fd());
+}
+
+rpc::Request EventLoop::question_of(const Held& held) const {
+  auto request = held.connection->question().request();
+  request.request_id = held.question;
+  return request;
+}
+
+void EventLoop::submit() {
+  for (; reads_ < kMostReads && !waiting_reads_.empty(); waiting_reads_.pop_front()) {
+    const auto held = asker(waiting_reads_.front());
+    if (held == busy_.end()) continue;  // it has given up
+    held->reads = true;
+    ++reads_;
+    questions_.push_back(question_of(*held));
+  }
+  hand_over(questions_, &Backend::submit);
+  if (writes_.size() >= answered_writes_ || Clock::now() >= gathers_until_) {
+    if (!writes_.empty()) answered_writes_ = 0;
+    hand_over(writes_, &Backend::submit);
+  }
+  hand_over(forwards_, &Backend::pass_on);
+}
+
+void EventLoop::hand_over(std::vector<rpc::Request>& requests,
+                          void (Backend::*to)(std::vector<rpc::Request>)) {
+  if (requests.empty()) return;
+  std::vector<std::uint64_t> ids;
+  ids.reserve(requests.size());
+  for (const auto& request : requests) ids.push_back(request.request_id);
+  try {
+    (backend_.*to)(std::exchange(requests, {}));
+  } catch (const std::exception&) {
+    for (const auto id : ids)
+      answer({id, Error{Errc::internal, "the request failed inside the server: its outcome is unknown"}});
+  }
+}
+
+bool EventLoop::may_submit() const {
+  return !questions_.empty() || !forwards_.empty() || (reads_ < kMostReads && !waiting_reads_.empty());
+}
+
+/// Who waits for the reply to a question; the end of busy_ when nobody does any more.
+EventLoop::List::iterator EventLoop::asker(std::uint64_t question) {
+  const auto found = held_.find(static_cast<int>(question & ((1U << kDescriptorBits) - 1)));
+  return found == held_.end() || found->second->question != question ? busy_.end() : found->second;
+}
+
+void EventLoop::answer(rpc::Reply reply) {
+  if (reply.request_id == kNamesQuestion) {
+    static_cast<void>(api_.shard_names().learn(reply));
+    return;
+  }
+  const auto held = asker(reply.request_id);
+  if (held == busy_.end()) return;  // it comes too late
+  KeyRequest& asked = held->connection->question();
+  if (asked.session && reply.session) asked.session->take(*reply.session);
+  if (!held->is_passed_on && Api::is_to_be_passed_on(asked, reply)) return pass_on(held);
+  if (asked.prepare_next_attempt(reply)) return ask_again(*held);
+  held->question = 0;
+  if (asked.code != OpCode::get) ++answered_writes_;
+  if (std::exchange(held->reads, false)) --reads_;
+  held->connection->take(std::move(reply));
+  serve(held, false);
+}
+
+/// Without a reply in time.
+void EventLoop::give_up(List::iterator held) {
+  const auto id = held->question;
+  answer({id, rpc::no_reply(kind_of(held->connection->question().code).writes)});
+}
+
+}  // namespace dkv::http

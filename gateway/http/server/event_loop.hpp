@@ -1,0 +1,131 @@
+// The thread that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
+// requests, hands those for one key to the backend many at a time, and writes the answers when the replies
+// have come. What has to wait for something else, or sends or receives much, goes to a worker and comes back.
+// It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
+//
+// Why not httplib's own accept loop: it ends for good on any error but EMFILE, has a backlog of 5, and
+// gives each connection a thread for its lifetime.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <list>
+#include <sys/epoll.h>
+#include <thread>
+#include <unordered_map>
+#include <vector>
+
+#include "actors/runtime/descriptor.hpp"
+#include "gateway/http/server/mailbox.hpp"
+#include "gateway/http/server/responder.hpp"
+
+namespace dkv::http {
+
+class EventLoop {
+ public:
+  /// Takes a connection that the loop does not serve now; `timed_out`: its deadline has passed.
+  using ToWorker = std::function<void(ConnectionPtr, bool timed_out)>;
+
+  struct Options {
+    std::size_t max_connections = 10'000;
+    std::chrono::milliseconds call_timeout{5'000};  // for the backend's reply
+  };
+
+  /// Owns `listener`, a listening, non-blocking socket. Throws std::system_error when the system has no
+  /// descriptors left.
+  EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend, ToWorker to_worker);
+  /// end()
+  ~EventLoop();
+  EventLoop(const EventLoop&) = delete;
+  EventLoop& operator=(const EventLoop&) = delete;
+
+  /// From here on `to_worker` is called. Throws std::system_error when the system has no threads left.
+  void start();
+  /// Any thread: a connection that a worker has served as far as it could.
+  void add(ConnectionPtr connection, const Wait& wait) { mailbox_.add(std::move(connection), wait); }
+  /// Any thread: what the backend has replied to what it was given.
+  void take(std::vector<rpc::Reply> replies) { mailbox_.add(std::move(replies)); }
+  /// Has the listener and every connection closed that has no request under way, the others after their
+  /// answers. Never waits. Idempotent; one thread at a time.
+  void stop();
+  /// stop(), and ends the thread: who still waits for a reply is told that there is none. Idempotent.
+  void end();
+
+ private:
+  struct Held {
+    ConnectionPtr connection;
+    Clock::time_point deadline{};
+    std::uint64_t question = 0;  // the request id of the one whose reply it waits for
+    bool reads = false;          // and it is one of those in reads_
+    bool is_passed_on = false;
+    bool is_idle = false;
+  };
+  using List = std::list<Held>;
+
+  void run();
+  bool wait();
+  std::chrono::nanoseconds patience();
+  void read_mail();
+
+  void accept_all();
+  bool accept_one();
+  void admit(int fd);
+  void pause_accepting();
+  void resume_accepting(Clock::time_point now);
+  bool close_longest_idle();
+
+  List::iterator hold(ConnectionPtr connection);
+  ConnectionPtr let_go(List::iterator held);
+  void await(List::iterator held, Clock::time_point deadline, bool is_idle);
+  void on_events(int fd, std::uint32_t events);
+  void serve(List::iterator held, bool timed_out);
+  void settle(List::iterator held, const Wait& wait);
+  void expire(Clock::time_point now);
+  void close_all_but_asking();
+
+  void ask(List::iterator held);
+  void pass_on(List::iterator held);
+  void ask_again(Held& held);
+  void number(Held& held);
+  rpc::Request question_of(const Held& held) const;
+  List::iterator asker(std::uint64_t question);
+  bool may_submit() const;
+  void submit();
+  void hand_over(std::vector<rpc::Request>& requests, void (Backend::*to)(std::vector<rpc::Request>));
+  void answer(rpc::Reply reply);
+  void give_up(List::iterator held);
+
+  Descriptor listener_;
+  Shared& shared_;
+  const Options options_;
+  Api& api_;
+  Backend& backend_;
+  const ToWorker to_worker_;
+  Descriptor epoll_{::epoll_create1(EPOLL_CLOEXEC)};
+  Mailbox mailbox_;
+  bool was_stopped_ = false;  // known to whoever stops it
+
+  // All below is the thread's own.
+  Mailbox::Mail mail_;
+  Responder responder_;
+  std::unordered_map<int, List::iterator> held_;  // by descriptor
+  List idle_;  // in the order of their deadlines, which is that of becoming idle
+  List busy_;
+  Clock::time_point look_at_busy_ = Clock::time_point::max();  // none of their deadlines is earlier
+  std::vector<int> next_turn_;
+  std::vector<rpc::Request> questions_;      // to be submitted
+  std::vector<rpc::Request> writes_;         // to be submitted too, once no more are likely to come
+  Clock::time_point gathers_until_;          // while there are some
+  std::size_t answered_writes_ = 0;          // since some were submitted: as many may come
+  std::vector<rpc::Request> forwards_;       // to be passed on
+  std::deque<std::uint64_t> waiting_reads_;  // then too, by request id, when there are fewer than allowed
+  std::size_t reads_ = 0;                    // that have been submitted, and not answered
+  std::uint64_t last_question_ = 0;
+  bool stops_ = false;
+  bool ends_ = false;
+  std::optional<Clock::time_point> accepts_again_;
+  std::thread thread_;
+};
+
+}  // namespace dkv::http

@@ -1,0 +1,65 @@
+#include "gateway/http/server/mailbox.hpp"
+
+#include <cerrno>
+#include <sys/eventfd.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace dkv::http {
+
+Mailbox::Mailbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  if (bell_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
+}
+
+void Mailbox::add(std::vector<rpc::Reply> replies) {
+  const std::lock_guard lock(mutex_);
+  if (mail_.replies.empty()) {
+    mail_.replies = std::move(replies);
+  } else {
+    std::move(replies.begin(), replies.end(), std::back_inserter(mail_.replies));
+  }
+  ring();
+}
+
+void Mailbox::add(ConnectionPtr connection, const Wait& wait) {
+  const std::lock_guard lock(mutex_);
+  mail_.connections.emplace_back(std::move(connection), wait);
+  ring();
+}
+
+void Mailbox::stop() {
+  const std::lock_guard lock(mutex_);
+  mail_.stops = true;
+  ring();
+}
+
+void Mailbox::end() {
+  const std::lock_guard lock(mutex_);
+  mail_.ends = true;
+  ring();
+}
+
+bool Mailbox::may_sleep() {
+  const std::lock_guard lock(mutex_);
+  sleeps_ = !is_new_;
+  return sleeps_;
+}
+
+void Mailbox::read(Mail& mail) {
+  const std::lock_guard lock(mutex_);
+  sleeps_ = is_new_ = false;
+  mail.replies.swap(mail_.replies);
+  mail.connections.swap(mail_.connections);
+  mail.stops = mail_.stops;
+  mail.ends = mail_.ends;
+}
+
+/// With the lock held.
+void Mailbox::ring() {
+  is_new_ = true;
+  if (!std::exchange(sleeps_, false)) return;
+  const std::uint64_t once = 1;
+  static_cast<void>(!::write(bell_.get(), &once, sizeof once));
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,105 @@
+#include "gateway/http/server/pages.hpp"
+
+#include <algorithm>
+
+#include "topology/endpoint.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::string_view kButton =
+    "<!doctype html>\n<meta charset=\"utf-8\">\n<title>distri-kv</title>\n"
+    "<p>This address changes a record. Any page could have sent you here, so nothing has been done yet.</p>\n"
+    "<form method=\"post\">";
+constexpr std::string_view kForwards = "<input type=\"hidden\" name=\"forward\" value=\"true\">";
+constexpr std::string_view kButtonEnd = "<button>Do it</button></form>\n";
+
+std::string_view without_scheme(std::string_view origin) {
+  const std::size_t at = origin.find("://");
+  return at == std::string_view::npos ? std::string_view() : origin.substr(at + 3);
+}
+
+/// "[::1]:80" becomes "::1".
+std::string_view name_in(std::string_view host) {
+  if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
+  return host.substr(0, host.find(':'));
+}
+
+Answer another_site() {
+  return error_answer(403, "cross_site",
+                      "a page of another site may not change anything; nothing was done. The node's option "
+                      "--allow-origin allows it");
+}
+
+/// So that who typed the address can do it.
+Answer ask_with_button(const Target& target) {
+  const bool says_forward = target.query.find("forward") != std::string_view::npos;
+  std::string page(kButton);
+  if (!says_forward) page += kForwards;
+  page += kButtonEnd;
+  // No other page shows this one in a frame, under a button of its own.
+  return {403,
+          "text/html; charset=utf-8",
+          std::move(page),
+          {{"Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'"}}};
+}
+
+}  // namespace
+
+Pages::Pages(std::vector<std::string> allowed, std::string own)
+    : allowed_(std::move(allowed)), own_(std::move(own)) {}
+
+std::optional<Answer> Pages::refusal(const Request& request, const Target& target) const {
+  const Fields& fields = request.fields;
+  const bool is_read = request.method == "GET" || request.method == "HEAD" || request.method == "OPTIONS";
+  const bool writes_by_get = request.method == "GET" && (target.path == "/set" || target.path == "/delete");
+  if (is_read && !writes_by_get) return std::nullopt;
+  if (fields.origin) {
+    if (is_allowed(*fields.origin) || is_ours(*fields.origin, fields.host.value_or(""))) return std::nullopt;
+    return another_site();
+  }
+  if (!writes_by_get) return std::nullopt;  // browsers name the origin of all others
+  const std::string_view site = fields.fetch_site.value_or("");
+  if (site == "cross-site" || site == "same-site") return another_site();
+  // Over plain HTTP a browser says nothing more of a GET, and an image in any page sends one.
+  if (site.empty() && fields.user_agent.value_or("").starts_with("Mozilla/")) return ask_with_button(target);
+  return std::nullopt;
+}
+
+std::string_view Pages::reader(const Fields& fields) const {
+  return fields.origin && is_allowed(*fields.origin) ? *fields.origin : std::string_view();
+}
+
+bool Pages::is_allowed(std::string_view origin) const {
+  return std::any_of(allowed_.begin(), allowed_.end(),
+                     [&](const std::string& one) { return one == "*" || same_name(one, origin); });
+}
+
+/// A page of this node. A foreign name may have been made to point here, and its page would be of the same
+/// origin: so a name must be one that we know.
+bool Pages::is_ours(std::string_view origin, std::string_view host) const {
+  if (host.empty() || !same_name(without_scheme(origin), host)) return false;
+  const std::string_view name = name_in(host);
+  return parse_address(name).has_value() || same_name(name, "localhost") || same_name(name, own_);
+}
+
+void let_read(std::string_view origin, Answer& answer) {
+  if (origin.empty()) return;
+  const auto allow = std::find_if(answer.headers.begin(), answer.headers.end(),
+                                  [](const auto& header) { return header.first == "Allow"; });
+  if (allow != answer.headers.end()) {  // what a browser asks before it sends the request itself
+    std::string methods = allow->second;
+    answer.headers.emplace_back("Access-Control-Allow-Methods", std::move(methods));
+    answer.headers.emplace_back(
+        "Access-Control-Allow-Headers",
+        "Content-Type, If-Match, If-None-Match, Idempotency-Key, Last-Event-ID, X-Session");
+    answer.headers.emplace_back("Access-Control-Max-Age", "600");
+  }
+  answer.headers.emplace_back("Access-Control-Allow-Origin", std::string(origin));
+  answer.headers.emplace_back("Access-Control-Expose-Headers",
+                              "ETag, Location, Retry-After, X-Session, X-Shard, X-TTL-Ms");
+  answer.headers.emplace_back("Vary", "Origin");
+}
+
+}  // namespace dkv::http

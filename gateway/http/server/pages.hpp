@@ -1,0 +1,39 @@
+// Pages that a browser shows. Its user does not see what they ask for. So a page of another site may change
+// nothing here and read no answer, unless its origin is allowed. Programs notice nothing: they send none of
+// the headers by which browsers tell.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/http/server/answer.hpp"
+#include "gateway/http/server/head.hpp"
+#include "gateway/http/server/target.hpp"
+
+namespace dkv::http {
+
+class Pages {
+ public:
+  /// `allowed`: origins such as "https://app.example.org", or "*" for any. `own`: the host that clients know
+  /// this node by.
+  Pages(std::vector<std::string> allowed, std::string own);
+
+  /// The answer to a write that a page must not ask for; nothing where it may be done.
+  std::optional<Answer> refusal(const Request& request, const Target& target) const;
+  /// The origin of the page that asks, if it is allowed to see the answer; else empty.
+  std::string_view reader(const Fields& fields) const;
+
+ private:
+  bool is_allowed(std::string_view origin) const;
+  bool is_ours(std::string_view origin, std::string_view host) const;
+
+  const std::vector<std::string> allowed_;
+  const std::string own_;
+};
+
+/// Has the browser show the answer to a page of this origin; does nothing where it is empty.
+void let_read(std::string_view origin, Answer& answer);
+
+}  // namespace dkv::http

@@ -1,0 +1,161 @@
+#include "gateway/http/server/server.hpp"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+#include "actors/runtime/tcp.hpp"
+#include "gateway/http/api.hpp"
+#include "gateway/http/server/event_loop.hpp"
+#include "gateway/http/server/exchange.hpp"
+#include "gateway/http/server/streams.hpp"
+#include "gateway/http/server/workers.hpp"
+#include "topology/endpoint.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Room for form fields around a value of the largest size.
+constexpr std::size_t kBodySlackBytes = 4096;
+/// How often stop() looks whether all have been answered.
+constexpr std::chrono::milliseconds kStopStep{1};
+
+http::ConnectionLimits limits_of(const HttpServerOptions& options) {
+  http::ConnectionLimits limits;
+  limits.head.body_bytes = options.max_value_bytes + kBodySlackBytes;
+  limits.head_timeout = options.head_timeout;
+  limits.idle_timeout = options.idle_timeout;
+  limits.transfer_timeout = options.transfer_timeout;
+  limits.drain_timeout = options.transfer_timeout;
+  limits.min_bytes_per_second = options.min_bytes_per_second;
+  limits.drain_bytes = options.max_value_bytes * 4 + kBodySlackBytes;
+  return limits;
+}
+
+std::uint16_t port_of(int listener) {
+  sockaddr_storage name{};
+  socklen_t size = sizeof name;
+  ::getsockname(listener, reinterpret_cast<sockaddr*>(&name), &size);
+  // Both families keep the port in the same place.
+  return ntohs(reinterpret_cast<const sockaddr_in*>(&name)->sin_port);
+}
+
+}  // namespace
+
+class HttpServer::Impl {
+ public:
+  Impl(HttpServerOptions options, Backend& backend)
+      : options_(std::move(options)),
+        backend_(backend),
+        shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes),
+                http::ByteBudget(options_.max_answer_memory_bytes)},
+        api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
+              std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
+              options_.allowed_origins, options_.own_host, options_.is_foreign},
+             backend, shared_.answers) {}
+
+  ~Impl() {
+    close();
+    if (workers_) workers_->end();
+    if (loop_) loop_->end();
+  }
+
+  Result<void> start() {
+    auto listener = listen_on({options_.host, options_.port}, "http");
+    if (!listener) return listener.error();
+    port_ = port_of(listener->get());
+    try {
+      streams_ = std::make_unique<http::Streams>(
+          shared_, options_.max_stream_memory_bytes,
+          [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); });
+      loop_ = std::make_unique<http::EventLoop>(
+          listener->release(), shared_, http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_,
+          backend_, [this](http::ConnectionPtr connection, bool timed_out) {
+            workers_->add(std::move(connection), timed_out);
+          });
+      for (std::size_t i = 0; i < options_.threads; ++i)
+        exchanges_.push_back(std::make_unique<http::Exchange>(api_, shared_, options_.max_streams));
+      workers_ = std::make_unique<http::Workers>(
+          options_.threads, [this](std::size_t worker, http::ConnectionPtr connection, bool timed_out) {
+            serve(*exchanges_[worker], std::move(connection), timed_out);
+          });
+      streams_->start();
+      loop_->start();
+    } catch (const std::system_error& error) {
+      return Error{Errc::io_error, std::string("http: cannot start: ") + error.what()};
+    }
+    return {};
+  }
+
+  void stop() {
+    close();
+    // Now each connection that is left has a request under way, and closes after its answer.
+    const auto end = http::Clock::now() + options_.stop_grace;
+    while (shared_.open > 0 && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
+  }
+
+  void take(std::vector<rpc::Reply> replies) {
+    if (loop_) loop_->take(std::move(replies));
+  }
+
+  void tell(const WatchNews& news) {
+    if (streams_) streams_->tell(news);
+  }
+
+  void announce(const Topology& topology) {
+    if (streams_) streams_->announce(topology);
+  }
+
+  std::uint16_t port() const { return port_; }
+  HttpServer::Open open() const { return {shared_.open, shared_.streams}; }
+
+ private:
+  void close() {
+    shared_.stopping = true;
+    if (loop_) loop_->stop();
+    if (streams_) streams_->stop();
+  }
+
+  void serve(http::Responder& exchange, http::ConnectionPtr connection, bool timed_out) {
+    const auto wait = connection->serve(exchange, timed_out);
+    if (wait.what == http::Wait::For::events) {
+      streams_->add(std::move(connection));
+    } else if (wait.what != http::Wait::For::nothing) {
+      loop_->add(std::move(connection), wait);
+    }
+  }
+
+  const HttpServerOptions options_;
+  Backend& backend_;
+  http::Shared shared_;
+  http::Api api_;
+  std::vector<std::unique_ptr<http::Exchange>> exchanges_;
+  std::uint16_t port_ = 0;
+  std::unique_ptr<http::Streams> streams_;
+  std::unique_ptr<http::EventLoop> loop_;
+  std::unique_ptr<http::Workers> workers_;
+};
+
+HttpServer::HttpServer(HttpServerOptions options, Backend& backend)
+    : impl_(std::make_unique<Impl>(std::move(options), backend)) {}
+
+HttpServer::~HttpServer() = default;
+
+Result<void> HttpServer::start() { return impl_->start(); }
+
+void HttpServer::stop() { impl_->stop(); }
+
+void HttpServer::tell(const WatchNews& news) { impl_->tell(news); }
+
+void HttpServer::announce(const Topology& topology) { impl_->announce(topology); }
+
+void HttpServer::take(std::vector<rpc::Reply> replies) { impl_->take(std::move(replies)); }
+
+std::uint16_t HttpServer::port() const { return impl_->port(); }
+
+HttpServer::Open HttpServer::open() const { return impl_->open(); }
+
+}  // namespace dkv

@@ -1,0 +1,89 @@
+// The HTTP door of a node: serves the API (README.md in this folder) on one address, from a Backend.
+//
+// Requests for one key are served by an event loop, without a thread for each (event_loop.hpp); others by
+// threads, with cpp-httplib (exchange.hpp). Before both there is what it lacks: a strict head (head.hpp), and
+// keys taken apart byte for byte (target.hpp). Bounded: connections, heads, bodies, the memory of large
+// bodies and of large answers, every wait.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gateway/coordinator/backend.hpp"
+#include "messages/limits.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+struct HttpServerOptions {
+  std::string host = "127.0.0.1";  // an address, or a name of this machine
+  std::uint16_t port = 8080;       // 0: any free one
+  std::string node_name;           // of this node, never redirected to
+  std::size_t max_value_bytes = kMaxValueBytes;
+  bool forwards = false;  // requests for other nodes' keys, where it would redirect
+  /// Whether another cluster has taken over this HTTP endpoint. Optional; any thread; must not wait.
+  std::function<bool(const std::string&)> is_foreign{};
+  /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
+  std::vector<std::string> allowed_origins{};
+  std::string own_host{};
+  std::size_t threads = 64;  // for requests that are not for one key: so many are under way at once
+  std::size_t max_connections = 10'000;
+  std::size_t max_streams = 5'000;  // of them
+  /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
+  std::size_t max_stream_memory_bytes = std::size_t{256} << 20;
+  // Over all connections: large bodies until they are acted upon, large answers until they are sent.
+  std::size_t max_body_memory_bytes = std::size_t{256} << 20;
+  std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
+
+  std::chrono::milliseconds call_timeout{5'000};  // for the backend's answer
+  std::chrono::milliseconds head_timeout{5'000};  // from a request's first byte to the end of its head
+  /// Between requests. Longer than load balancers keep theirs, 60 to 600 s: if ours ended first, a request
+  /// could come just then, and they would answer 502.
+  std::chrono::milliseconds idle_timeout{620'000};
+  // In each such time a body, or an answer, must move what it moves at min_bytes_per_second.
+  std::chrono::milliseconds transfer_timeout{10'000};
+  std::size_t min_bytes_per_second = std::size_t{64} << 10;
+  std::chrono::milliseconds stop_grace{700};  // for requests in progress
+};
+
+class HttpServer {
+ public:
+  /// `backend` must outlive the server.
+  HttpServer(HttpServerOptions options, Backend& backend);
+  /// stop() without its grace. Who still waits for a reply to a request for one key is told that there is
+  /// none; calls of the backend are waited for.
+  ~HttpServer();
+  HttpServer(const HttpServer&) = delete;
+  HttpServer& operator=(const HttpServer&) = delete;
+
+  /// Binds and serves; call it once. Errors: in_use when the address belongs to somebody else, bad_request
+  /// for a host that is none or not this machine's, io_error for what the system lacks.
+  Result<void> start();
+  /// What a watch that this server has opened is told: from the watcher's thread, never waits.
+  void tell(const WatchNews& news);
+  /// Lets open watches follow the cluster. From any thread once start() has returned; never waits.
+  void announce(const Topology& topology);
+  /// What the backend replies to what it was given by Backend::submit(): from any thread, never waits.
+  void take(std::vector<rpc::Reply> replies);
+  /// Accepts nothing more, closes what is idle or half sent and every event stream, answers what is in
+  /// progress if that takes no longer than the grace, and returns within a second. Idempotent.
+  void stop();
+  /// The bound port; 0 before start().
+  std::uint16_t port() const;
+  struct Open {
+    std::size_t connections = 0;
+    std::size_t streams = 0;  // of them
+  };
+  Open open() const;
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace dkv

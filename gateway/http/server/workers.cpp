@@ -1,0 +1,45 @@
+#include "gateway/http/server/workers.hpp"
+
+namespace dkv::http {
+
+Workers::Workers(std::size_t count, Serve serve) : serve_(std::move(serve)) {
+  for (std::size_t worker = 0; worker < count; ++worker)
+    threads_.emplace_back([this, worker] { run(worker); });
+}
+
+Workers::~Workers() { end(); }
+
+void Workers::add(ConnectionPtr connection, bool timed_out) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (ends_) return;
+    queue_.push_back({std::move(connection), timed_out});
+  }
+  came_.notify_one();
+}
+
+void Workers::end() {
+  {
+    const std::lock_guard lock(mutex_);
+    ends_ = true;
+  }
+  came_.notify_all();
+  for (auto& thread : threads_) thread.join();
+  threads_.clear();
+}
+
+void Workers::run(std::size_t worker) {
+  Task task;
+  while (next(task)) serve_(worker, std::move(task.connection), task.timed_out);
+}
+
+bool Workers::next(Task& task) {
+  std::unique_lock lock(mutex_);
+  came_.wait(lock, [this] { return ends_ || !queue_.empty(); });
+  if (queue_.empty()) return false;
+  task = std::move(queue_.front());
+  queue_.pop_front();
+  return true;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,50 @@
+// The threads that serve connections where that may take long: each waits for the backend's answer within
+// it. The queue is bounded by the number of connections.
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "gateway/http/server/connection.hpp"
+
+namespace dkv::http {
+
+class Workers {
+ public:
+  /// `worker` tells the threads apart, from 0.
+  using Serve = std::function<void(std::size_t worker, ConnectionPtr, bool timed_out)>;
+
+  Workers(std::size_t count, Serve serve);
+  /// end()
+  ~Workers();
+  Workers(const Workers&) = delete;
+  Workers& operator=(const Workers&) = delete;
+
+  /// Any thread. After end() the connection is closed instead.
+  void add(ConnectionPtr connection, bool timed_out);
+  /// Lets the threads end once the queue is empty, and waits for each, however long its call takes.
+  /// Idempotent.
+  void end();
+
+ private:
+  struct Task {
+    ConnectionPtr connection;
+    bool timed_out = false;
+  };
+
+  void run(std::size_t worker);
+  bool next(Task& task);
+
+  const Serve serve_;
+  std::mutex mutex_;
+  std::condition_variable came_;
+  std::deque<Task> queue_;
+  bool ends_ = false;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace dkv::http
