@@ -15,10 +15,10 @@ asking=()
 # lock_run_folder DIR: waits for other scripts that start or stop nodes in it.
 lock_run_folder() {
   [[ -w $1 && (! -e $1/$run_marker || -w $1/$run_marker) ]] ||
-    fail "the run folder $1 cannot be written to: it belongs to somebody else." "Work as that user, or give another folder with --run-dir."
+    fail "the run folder $1 is not writable." "Run as its owner, or choose another folder with --run-dir."
   exec {run_lock}>>"$1/$run_marker"
-  flock --wait 120 "$run_lock" || fail "another script has been starting or stopping nodes in $1 for two minutes." \
-    "Wait for it, or end it, then try again."
+  flock --wait 120 "$run_lock" || fail "another script has held the lock on $1 for two minutes." \
+    "Wait for it or stop it, then try again."
 }
 
 unlock_run_folder() { exec {run_lock}>&-; }
@@ -30,7 +30,7 @@ topology_of_run() { if [[ -f $1/$run_marker ]]; then head -n 1 -- "$1/$run_marke
 find_cluster() {
   if [[ -d $run_dir ]]; then run_dir=$(cd -- "$run_dir" && pwd -P); fi
   topology=$(topology_of_run "$run_dir")
-  [[ -n $topology ]] || fail "no cluster was started in $(display_path "$run_dir")." "Type $(script run-multi)$(run_dir_option "$run_dir") first."
+  [[ -n $topology ]] || fail "no cluster was started in $(display_path "$run_dir")." "Run $(script run-multi)$(run_dir_option "$run_dir") first."
 }
 
 # run_dir_option DIR: the option that makes the scripts use this run folder; nothing for the default one.
@@ -109,7 +109,7 @@ stop_nodes() {
     done
   done
   for node in "${!pids[@]}"; do
-    warn "$node (pid ${pids[$node]}) did not end within $seconds s of SIGTERM: killing it. Nothing acknowledged is lost; please report $run_dir/$node/log."
+    warn "$node (pid ${pids[$node]}) did not exit within $seconds s of SIGTERM; killing it. No acknowledged write is lost. Please report this with $run_dir/$node/log."
     kill -KILL "${pids[$node]}" 2>/dev/null || true
     while is_node "${pids[$node]}" "$node" "$run_dir/$node/data"; do sleep 0.1; done
   done
@@ -124,8 +124,8 @@ refuse_data_in_use() {
   for lock in "${locks[@]}"; do
     [[ -f $lock ]] || continue
     flock --nonblock "$lock" true ||
-      fail "a process ($(<"$lock")) still works on $(display_path "${lock%/lock}"), but is not known to be a node of this run folder." \
-        "End it, then type this command again."
+      fail "process $(<"$lock") is using $(display_path "${lock%/lock}"), but is not a known node of this run folder." \
+        "Stop it and try again."
   done
 }
 
@@ -139,8 +139,8 @@ remove_stale_pids() {
 # programs_folder PROGRAM...: prints where they are.
 programs_folder() {
   local folder=${DISTRIKV_BIN:-$root/build/release/bin} program advice
-  advice="Type $(script build)$(printf ' --target %s' "$@") first."
-  if [[ -n ${DISTRIKV_BIN:-} ]]; then advice="DISTRIKV_BIN names that folder: name the right one, or unset it."; fi
+  advice="Run $(script build)$(printf ' --target %s' "$@") first."
+  if [[ -n ${DISTRIKV_BIN:-} ]]; then advice="Correct or unset DISTRIKV_BIN."; fi
   for program in "$@"; do
     [[ -x $folder/$program ]] || fail "$program is not in $folder." "$advice"
   done
@@ -168,7 +168,7 @@ take_nodes() {
 # read_topology BIN FILE: the nodes of a topology file.
 read_topology() {
   local lines
-  lines=$("$1/distrikv" topology show --plain --topology "$2") || fail "the topology file cannot be used, see above."
+  lines=$("$1/distrikv" topology show --plain --topology "$2") || fail "cannot load the topology file; see the error above."
   take_nodes "$lines"
 }
 

@@ -4,8 +4,8 @@
 # shard_name ARGUMENT...: sets shard to the one name that is given.
 shard_name() {
   local LC_ALL=C
-  (($# == 1)) || usage_error "give the name of one shard."
-  [[ $1 =~ ^[a-z0-9][a-z0-9-]*$ ]] || usage_error "\"$1\" is no name of a shard: it has a-z, 0-9 and -, and begins with a letter or a digit."
+  (($# == 1)) || usage_error "expected exactly one shard name."
+  [[ $1 =~ ^[a-z0-9][a-z0-9-]*$ ]] || usage_error "invalid shard name \"$1\": use a-z, 0-9 and -, starting with a letter or a digit."
   shard=$1
 }
 
@@ -17,8 +17,8 @@ open_cluster() {
   lock_run_folder "$run_dir"
   read_nodes "$bin" "$run_dir"
   for node in "${names[@]}"; do
-    [[ ${http[$node]} == 127.* ]] || fail "the node $node has no loopback address, but ${http[$node]%:*}." \
-      "Add and remove its cluster's nodes and shards by hand: $(display_path "$bin/distrikv") --help"
+    [[ ${http[$node]} == 127.* ]] || fail "node $node is at ${http[$node]%:*}, which is not a loopback address." \
+      "Change this cluster with the CLI instead: $(display_path "$bin/distrikv") --help"
   done
   start_missing
   if ((${#starting[@]})); then wait_until_ready; else wait_until_ready >/dev/null; fi
@@ -43,11 +43,11 @@ members_of() {
 
 # drop_node NODE: once the cluster has no need of it, ends it and deletes its folder.
 drop_node() {
-  ask node remove "$1" >/dev/null || fail "the node $1 was not removed, see above." "Type this again to go on."
+  ask node remove "$1" >/dev/null || fail "node $1 was not removed; see the error above." "Run the command again to resume."
   forget_node "$run_dir" "$1"
 }
 
 # The shards there are, for people.
 shards_now() { printf '%s\n' "${roles_now[@]}" | tr , '\n' | sed -n 's/^primary://p' | sort | paste -sd ' '; }
 
-trap 'warn "interrupted. Type the same again, and it goes on where it was."; exit 130' INT
+trap 'warn "interrupted. Run the command again to resume."; exit 130' INT

@@ -40,7 +40,7 @@ what_it_joins() {
 start_node() {
   local node=$1 folder=$run_dir/$1 within=() joining
   if [[ -n $namespaces ]]; then within=(ip netns exec "$namespaces-$node"); fi
-  mkdir -p -- "$folder/data" || fail "cannot make the folder $folder/data." "Mend that, or give another folder with --run-dir."
+  mkdir -p -- "$folder/data" || fail "cannot create the folder $folder/data." "Check its permissions, or choose another folder with --run-dir."
   log_size[$node]=$(stat --format %s -- "$folder/log" 2>/dev/null || echo 0)
   what_it_joins "$node"
   (
@@ -91,7 +91,7 @@ declare -A roles_now=() http_now=()
 read_cluster() {
   local lines='' node endpoint roles
   if read_newest; then lines=$("${asking[@]}" "$bin/distrikv" topology show --plain --node "$knower") || true; fi
-  [[ -n $lines ]] || fail "the cluster does not answer." "Type this again in a moment."
+  [[ -n $lines ]] || fail "the cluster is not responding." "Try again in a moment."
   roles_now=() http_now=()
   while read -r node endpoint _ roles; do
     roles_now["$node"]=$roles
@@ -101,7 +101,7 @@ read_cluster() {
 
 # A node that the cluster has removed, by a command of somebody's or of a script that was interrupted.
 take_removal() {
-  step "The cluster has removed the node $1: deleting its folder"
+  step "Node $1 was removed from the cluster; deleting its folder"
   forget_node "$run_dir" "$1"
 }
 
@@ -115,9 +115,9 @@ take_death() {
   rm -f -- "$folder/pid"
   printf '\n' >&2
   tail -n 15 -- "$folder/log" | sed 's/^/    /' >&2
-  fail "$node ended while starting; the end of its log stands above." \
-    "All of it: $(display_path "$folder/log")" \
-    "When you have mended what it names, type this command again; nodes that run are left alone."
+  fail "$node exited during startup; its last log lines are shown above." \
+    "Full log: $(display_path "$folder/log")" \
+    "Fix the problem and try again. Running nodes are not affected."
 }
 
 show_progress() {
@@ -141,9 +141,9 @@ wait_until_ready() {
     ((${#waiting[@]})) || break
     if ((SECONDS >= deadline)); then
       printf '\n'
-      fail "after $timeout s these nodes are not ready: ${waiting[*]}" \
-        "What they wait for: ${asking[*]:+${asking[*]} }curl http://${http[${waiting[0]}]}/v1/status" \
-        "Their logs: $(display_path "$run_dir")/<node>/log"
+      fail "nodes not ready after $timeout s: ${waiting[*]}" \
+        "Details: ${asking[*]:+${asking[*]} }curl http://${http[${waiting[0]}]}/v1/status" \
+        "Logs: $(display_path "$run_dir")/<node>/log"
     fi
     if ((SECONDS >= look)); then read_newest || true; look=$((SECONDS + 5)); fi
     sleep 0.2

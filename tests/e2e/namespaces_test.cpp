@@ -106,7 +106,7 @@ TEST_F(NamespacesScript, RefusesWhatItCannotDoAndChangesNothing) {
   const Finished other = script("up", {"--no-build", "--topology", DKV_SOURCE "/topology/india.toml"});
   EXPECT_EQ(other.code, 1);
   EXPECT_NE(other.err.find("/24"), std::string::npos) << other.err;
-  EXPECT_NE(script("status").out.find("All links are whole"), std::string::npos);
+  EXPECT_NE(script("status").out.find("No links are cut"), std::string::npos);
 }
 
 TEST_F(NamespacesScript, DownTakesNoNetworkFromAProcessThatItDoesNotKnow) {

@@ -103,7 +103,7 @@ TEST_F(Scripts, RunMultiShowsWhyANodeEnded) {
   const Listener occupant(base_ + "2:8080");  // the address of shard-2
   const Finished failed = run_multi();
   EXPECT_EQ(failed.code, 1) << failed.out;
-  EXPECT_NE(failed.err.find("shard-2 ended"), std::string::npos) << failed.err;
+  EXPECT_NE(failed.err.find("shard-2 exited"), std::string::npos) << failed.err;
   EXPECT_NE(failed.err.find("in use"), std::string::npos) << "the end of its log: " << failed.err;
 }
 

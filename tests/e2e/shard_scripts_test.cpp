@@ -57,7 +57,7 @@ TEST_F(ShardScripts, FourCitiesBecomeFiveAndFourAgain) {
   EXPECT_NE(load.out.find(", pune "), std::string::npos) << "it has some of the keys: " << load.out;
   const Finished again = script("add-shard", {"pune"});
   EXPECT_EQ(again.code, 0) << again.err;
-  EXPECT_NE(again.out.find("is there"), std::string::npos) << again.out;
+  EXPECT_NE(again.out.find("already exists"), std::string::npos) << again.out;
 
   const std::vector<pid_t> pids = {pid_of("pune"), pid_of("pune-replica")};
   const Finished removed = script("remove-shard", {"pune"});
