@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "messages/compat.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
@@ -184,7 +185,8 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
     if (!is_member(shard, leaving.id)) continue;
     const auto node = room_for(shard, without, folders, copies);
     const bool fewer_would_do = has_staying_copy(without, shard);
-    if (!node && (command.amount != 1 || !fewer_would_do)) return no_room_for(shard, fewer_would_do);
+    if (!node && (!compat::allows_fewer_copies(command) || !fewer_would_do))
+      return no_room_for(shard, fewer_would_do);
     if (!node) continue;
     change.shards.push_back({shard.change, shard, false});
     change.shards.back().next.replicas.push_back(*node);
@@ -267,15 +269,16 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
     return refusal(command.node + " leads shard " + shard->name + ": another copy must lead first");
   TopologyChange change = layout_of(topology);
   change.shards.push_back(without_copy(*shard, id));
-  if (shard->replicas.size() < command.amount) {
+  if (shard->replicas.size() < compat::min_copies(command)) {
     return refusal("shard " + shard->name + " has " + std::to_string(shard->replicas.size()) +
-                   " other copies, and " + std::to_string(command.amount) + " are wanted: add one first");
+                   " other copies, and " + std::to_string(compat::min_copies(command)) +
+                   " are wanted: add one first");
   }
   const std::size_t left = change.shards.back().next.in_sync.size() + 1;
-  if (left >= command.amount) return checked(topology, std::move(change));
+  if (left >= compat::min_copies(command)) return checked(topology, std::move(change));
   return Step{std::nullopt, "shard " + shard->name + " would have " + std::to_string(left) +
                                 " copies in sync without that on " + command.node + ", and " +
-                                std::to_string(command.amount) + " are wanted"};
+                                std::to_string(compat::min_copies(command)) + " are wanted"};
 }
 
 /// Nodes that are to be keepers, and keepers that are not: as the names say.

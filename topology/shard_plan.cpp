@@ -3,6 +3,7 @@
 #include <array>
 #include <set>
 
+#include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/placement.hpp"
 #include "topology/plan_step.hpp"
@@ -82,9 +83,10 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
   shard.id = ShardId{std::max(topology.last_shard, topology.shards.back().id).value + 1};
   shard.name = command.shard;
   shard.weight = 0;  // no slots, until all its copies are in sync
-  if (command.node == name_of(StoreKind::memory)) {
+  const std::string& store = compat::store_name(command);
+  if (store == name_of(StoreKind::memory)) {
     shard.store = StoreKind::memory;
-  } else if (!command.node.empty() && command.node != name_of(StoreKind::lmdb)) {
+  } else if (!store.empty() && store != name_of(StoreKind::lmdb)) {
     return refusal("a shard's store is \"lmdb\" or \"memory\"");
   }
   for (const std::string& name : command.names) {
@@ -101,8 +103,9 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
 }
 
 Planned add_shard(const Topology& topology, const rpc::Control& command) {
-  if (command.amount > kMaxWeight) return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
-  const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(command.amount, 1));
+  if (compat::weight(command) > kMaxWeight)
+    return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
+  const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command), 1));
   const ShardInfo* known = topology.find_shard(command.shard);
   PlacementEdit edit = placement_of(topology);
   if (known == nullptr) {
@@ -116,9 +119,10 @@ Planned add_shard(const Topology& topology, const rpc::Control& command) {
     if (node == nullptr || !is_member(*known, node->id))
       return refusal("there is a shard \"" + command.shard + "\" already, with no copy on " + name);
   }
-  if (!command.node.empty() && command.node != name_of(known->store))
+  const std::string& store = compat::store_name(command);
+  if (!store.empty() && store != name_of(known->store))
     return refusal("there is a shard \"" + command.shard + "\" already, with store " + name_of(known->store));
-  if (known->weight > 0 && command.amount != 0 && weight != known->weight)
+  if (known->weight > 0 && compat::weight(command) != 0 && weight != known->weight)
     return refusal("there is a shard \"" + command.shard + "\" already, with weight " +
                    std::to_string(known->weight));
   if (known->weight > 0) return arrival_of_share(topology, *known);
@@ -159,10 +163,10 @@ Planned remove_shard(const Topology& topology, const rpc::Control& command) {
 Planned weigh_shard(const Topology& topology, const rpc::Control& command) {
   const ShardInfo* shard = topology.find_shard(command.shard);
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
-  if (command.amount == 0 || command.amount > kMaxWeight)
+  if (compat::weight(command) == 0 || compat::weight(command) > kMaxWeight)
     return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
   if (shard->weight == 0) return refusal("shard " + shard->name + " is being added or removed");
-  const auto weight = static_cast<std::uint32_t>(command.amount);
+  const auto weight = static_cast<std::uint32_t>(compat::weight(command));
   if (shard->weight == weight) return arrival_of_share(topology, *shard);
   PlacementEdit edit = placement_of(topology);
   edit.weights.emplace_back(shard->id, weight);
@@ -178,9 +182,9 @@ Planned aim(const Topology& topology, const SlotMap& goal) {
 }
 
 Planned limit_moves(const Topology& topology, const rpc::Control& command) {
-  if (topology.move_rate == command.amount) return Step{};
+  if (topology.move_rate == compat::move_rate_kib(command)) return Step{};
   PlacementEdit edit = placement_of(topology);
-  edit.move_rate = command.amount;
+  edit.move_rate = compat::move_rate_kib(command);
   return place(topology, std::move(edit));
 }
 
@@ -215,7 +219,7 @@ std::size_t slots_steps_done(const Topology& topology, const rpc::Control& comma
       if (shard == nullptr) return 2;
       return shard->weight == 0 ? 1 : 0;
     case rpc::ControlAction::weigh_shard:
-      return shard != nullptr && shard->weight == command.amount ? 1 : 0;
+      return shard != nullptr && shard->weight == compat::weight(command) ? 1 : 0;
     case rpc::ControlAction::rebalance:
     case rpc::ControlAction::await_moves:
       return goal_of(topology) == balanced(topology) ? 1 : 0;

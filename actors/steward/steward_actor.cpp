@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/runtime/jitter.hpp"
+#include "messages/compat.hpp"
 
 namespace dkv {
 
@@ -21,10 +22,6 @@ constexpr Duration kSurveyLifetime = 2s;
 constexpr Duration kProbeInterval = 250ms;
 /// Longer than the CLI pauses before it sends a command again.
 constexpr Duration kResentWithin = 5s;
-
-Error under_way(const std::string& what) {
-  return {Errc::unavailable, "under way: " + what + ". Send the command again to go on"};
-}
 
 std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
   std::string names;
@@ -129,14 +126,14 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
     return wait(no_majority(command.wanted));
   }
   if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
-  if (!is_surveyed) return wait(under_way("checking which nodes answer"));
+  if (!is_surveyed) return wait(compat::in_progress("checking which nodes answer"));
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = next_step(*topology_, command.wanted, command.survey.answers);
   if (!step) return step.error();
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
   if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
   if (command.wanted.only_tells) return "nothing was changed; first: " + step->awaits;
-  return wait(under_way(step->awaits));
+  return wait(compat::in_progress(step->awaits));
 }
 
 /// Proposes the change once the live state of the cluster allows it.
@@ -150,12 +147,14 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   if (auto quorum = check_quorum(*topology_, change, command.survey.answers); !quorum && rules_.keep_quorum)
     return quorum.error();
   if (command.wanted.only_tells) {
-    const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(command.wanted.amount, 1));
+    const auto weight =
+        static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command.wanted), 1));
     return "nothing was changed; first: " + describe(*topology_, change, weight);
   }
   if (auto confirmed = confirm_copies(command, change, now, out); !confirmed)
     return now < command.began + kPatience ? Outcome() : Outcome(confirmed.error());
-  if (now + kChangeLifetime >= command.began + kPatience) return under_way("preparing the next step");
+  if (now + kChangeLifetime >= command.began + kPatience)
+    return compat::in_progress("preparing the next step");
   if (change.placement && !change.placement->removed.empty() && now < learnt_at_ + kFollowersHearWithin) {
     command.wake_at = learnt_at_ + kFollowersHearWithin;
     return std::nullopt;
@@ -181,8 +180,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   const auto& nodes = topology_->nodes;
   const bool is_complete =
       !survey.answers.empty() && std::all_of(nodes.begin(), nodes.end(), [&](const NodeInfo& node) {
-        const bool is_subject =
-            node.name == command.wanted.node && !rpc::concerns_slots(command.wanted.action);
+        const bool is_subject = node.name == compat::subject_node(command.wanted);
         return survey.answers.contains(node.id) || (is_subject && topology_->is_changed());
       });
   if (is_complete || now >= survey.began + kAnswersWithin) return true;
@@ -250,7 +248,7 @@ void StewardActor::probe_releases(TimePoint now, Effects& out) {
 Error StewardActor::no_majority(const rpc::Control& wanted) const {
   std::string text = "this node does not reach a majority of the keepers; the request changed nothing";
   const auto& keepers = topology_->keepers;
-  if (keepers.size() == 1 && topology_->find_node(keepers[0].node)->name == wanted.node)
+  if (keepers.size() == 1 && topology_->find_node(keepers[0].node)->name == compat::subject_node(wanted))
     text += ". " + wanted.node +
             " is the only keeper: start it, and make another node the keeper first. If it cannot listen on "
             "its address, start it with --host ADDRESS and repeat this command";

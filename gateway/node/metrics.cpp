@@ -11,6 +11,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "messages/compat.hpp"
+
 namespace dkv {
 
 namespace {
@@ -151,7 +153,7 @@ void add_members(const NodeStatus& status, Page& page) {
   family("distrikv_copy_committed", "The last event that this copy knows to be committed.",
          [](const auto& one) { return one.commit.value; });
   family("distrikv_copy_lag", "Events that a replica is behind its primary.",
-         [](const auto& one) { return one.primary ? 0U : one.lag_events; });
+         [](const auto& one) { return compat::replication_lag(one); });
 }
 
 /// Only a shard's primary reports these.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "messages/compat.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::sim {
@@ -247,7 +248,8 @@ class LayoutRun : public Life {
     const TopologyPtr newest = cluster_.newest();
     if (newest->shards.size() >= kMostShards) return;
     rpc::Control command{ControlAction::add_shard, "added-" + std::to_string(++shards_added_), "", {}, 0};
-    command.node = name_of(random().chance(100'000) ? StoreKind::memory : newest->shards[0].store);
+    compat::set_store_name(command,
+                           name_of(random().chance(100'000) ? StoreKind::memory : newest->shards[0].store));
     std::vector<NodeId> nodes = shuffled_nodes(*newest, random());
     nodes.resize(std::min<std::size_t>(nodes.size(), 1 + random().below(2)));
     for (const NodeId node : nodes) command.names.push_back(newest->find_node(node)->name);
