@@ -14,6 +14,7 @@
 #include "actors/replica/replica_actor.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/disk.hpp"
+#include "actors/safety_rule.hpp"
 
 namespace dkv {
 
@@ -41,7 +42,7 @@ struct NodeOptions {
   /// At its start: what the clocks of volatile shards begin with.
   MachineTime machine;
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
-  bool shares_time = true;  // what a test may break: nodes go by one clock in each shard
+  SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
 
 /// Opens what a member keeps on disk.

@@ -1,21 +1,22 @@
 // What a test may break in the register, to see that it would be noticed.
 #pragma once
 
+#include "actors/safety_rule.hpp"
+
 namespace dkv {
 
-/// All true in the product.
 struct RegisterRules {
-  bool persist_promises = true;    // what is promised or accepted is on disk before it is answered
-  bool tell_folders_apart = true;  // a keeper counts only with the folder that the topology names
-  bool need_majority = true;       // of the keepers, in each phase
-  bool fresh_ballots = true;       // a ballot is used once, over restarts too
-  bool read_at_start = true;       // R11: nobody is told anything before this process's own full round
-  bool exact_change = true;        // R12: a change is made from the state that it was made for, or not at all
-  bool ask_all_nodes = true;       // R21: a register that was lost begins from what all nodes remember
-  bool never_older = true;  // R21: what a node remembers counts, though the keepers have something older
-  bool confirm_copies = true;  // C1: a copy is removed only after the remaining ones have answered
-  bool keep_quorum = true;     // C2: a keeper is replaced only while the others are a live majority
-  bool casting_vote = true;    // C3: a keeper that is being replaced votes when only its vote is missing
+  SafetyRule persist_promises{};    // what is promised or accepted is on disk before it is answered
+  SafetyRule tell_folders_apart{};  // a keeper counts only with the folder that the topology names
+  SafetyRule need_majority{};       // of the keepers, in each phase
+  SafetyRule fresh_ballots{};       // a ballot is used once, over restarts too
+  SafetyRule read_at_start{};       // R11: nobody is told anything before this process's own full round
+  SafetyRule exact_change{};    // R12: a change is made from the state that it was made for, or not at all
+  SafetyRule ask_all_nodes{};   // R21: a register that was lost begins from what all nodes remember
+  SafetyRule never_older{};     // R21: what a node remembers counts, though the keepers have something older
+  SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
+  SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
+  SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing
 };
 
 }  // namespace dkv

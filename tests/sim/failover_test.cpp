@@ -52,8 +52,8 @@ INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenari
 TEST(Failover, ALostWriteIsNoticedByWhatClientsAreTold) {
   const FailoverResult result =
       run_scenario(*find_scenario("both-end-while-a-disk-is-slow"), [](NodeOptions& options) {
-        options.replica_rules.sync_first = false;
-        options.member_rules.vouched_first = false;  // or the copies would be compared
+        options.replica_rules.sync_first = SafetyRule::disabled();
+        options.member_rules.vouched_first = SafetyRule::disabled();  // or the copies would be compared
       });
   EXPECT_TRUE(std::any_of(
       result.violations.begin(), result.violations.end(),

@@ -61,15 +61,15 @@ std::uint64_t first_seed_that_notices(const RegisterRules& rules) {
 TEST(SimulatedRegister, NoticesAKeeperThatCountsThoughItLostItsFolder) {
   if (seed_count() < kManySeeds) GTEST_SKIP() << "a sanitizer looks at the code, not at the seeds";
   RegisterRules rules;
-  rules.tell_folders_apart = false;
-  rules.never_older = false;  // or what others remember makes up for it
+  rules.tell_folders_apart = SafetyRule::disabled();
+  rules.never_older = SafetyRule::disabled();  // or what others remember makes up for it
   EXPECT_NE(first_seed_that_notices(rules), 0U);
 }
 
 TEST(SimulatedRegister, NoticesQuorumsThatAreNoMajority) {
   if (seed_count() < kManySeeds) GTEST_SKIP() << "a sanitizer looks at the code, not at the seeds";
   RegisterRules rules;
-  rules.need_majority = false;
+  rules.need_majority = SafetyRule::disabled();
   EXPECT_NE(first_seed_that_notices(rules), 0U);
 }
 

@@ -48,7 +48,7 @@ TEST(WatchSeeds, ItIsNoticedWhenWatchersAreToldWhatIsNotCommitted) {  // R17
   bool noticed = false;
   for (std::uint64_t seed = 1; seed <= 60 && !noticed; ++seed) {
     FailoverOptions options{.seed = seed, .watches = true};
-    options.breaks = [](NodeOptions& node) { node.primary.committed_only = false; };
+    options.breaks = [](NodeOptions& node) { node.primary.committed_only = SafetyRule::disabled(); };
     noticed = !run_failover(options).violations.empty();
   }
   EXPECT_TRUE(noticed);

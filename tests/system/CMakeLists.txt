@@ -9,4 +9,4 @@ foreach(path ${modules})
   set_tests_properties(system.${module} PROPERTIES LABELS e2e TIMEOUT 400 COST 500
     ENVIRONMENT "DKV_PROGRAMS=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_SOURCE_DIR}/gateway/python;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
-add_dependencies(tests-e2e distrikv distrikvd)
+add_dependencies(tests-e2e distrikv distrikvd distrikv-sim)

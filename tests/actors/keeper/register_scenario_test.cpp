@@ -229,9 +229,9 @@ std::uint64_t in_the_register_after_a_restart(const RegisterRules& rules) {
   return table.read(1, {1, 3});
 }
 
-RegisterRules without(bool RegisterRules::*rule) {
+RegisterRules without(SafetyRule RegisterRules::*rule) {
   RegisterRules rules;
-  rules.*rule = false;
+  rules.*rule = SafetyRule::disabled();
   return rules;
 }
 
