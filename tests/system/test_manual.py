@@ -1,0 +1,123 @@
+"""The manual's examples work as printed, and its references exist. tests/README.md has the conventions."""
+
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+import tomllib
+import unittest
+
+from manual import REPOSITORY_PATH, Example, Page, exists, source_files
+from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
+from system_test import SystemTest
+
+DOCS = ROOT / "gateway/docs"
+PRINTED_NETWORK = "127.0.0."
+SEPARATOR = "<end of example>"
+
+
+def run_in_one_shell(commands: list[str], cluster: Cluster) -> list[str]:
+    """Returns the output of each command that started. Kills what the commands leave running."""
+    (cluster.folder / ".curlrc").write_text('no-progress-meter\nnoproxy = "*"\n', encoding="utf-8")
+    environment = {**os.environ, "PATH": f"{PROGRAMS}:{os.environ['PATH']}", "CURL_HOME": str(cluster.folder),
+                   "DISTRIKV_NODES": ",".join(map(cluster.rpc, cluster.hosts))}
+    script = f"separate() {{ local code=$?; printf '{SEPARATOR}'; return $code; }}\n" + "\nseparate\n".join(commands)
+    with tempfile.TemporaryFile() as output:
+        with subprocess.Popen(["bash", "-c", script.replace(PRINTED_NETWORK, cluster.network)], env=environment,
+                              cwd=cluster.folder / "shell", stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                              start_new_session=True) as shell:
+            try:
+                shell.wait(2 * PATIENCE_S)
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(shell.pid, signal.SIGKILL)
+        output.seek(0)
+        return output.read().decode(errors="replace").replace(cluster.network, PRINTED_NETWORK).split(SEPARATOR)
+
+
+class Examples(SystemTest):
+    def four_cities(self) -> Cluster:
+        """The cluster of scripts/run-multi, with its pid files, on a loopback network of its own."""
+        cluster: Cluster = self.cluster(shards={}, keepers=(), start=False)
+        topology = (ROOT / "topology/india.toml").read_text(encoding="utf-8").replace(PRINTED_NETWORK, cluster.network)
+        cluster.topology_file.write_text(topology, encoding="utf-8")
+        cluster.hosts = {node["name"]: node["host"] for node in tomllib.loads(topology)["node"]}
+        cluster.start(*cluster.hosts)
+        for node, process in cluster.processes.items():
+            folder = cluster.folder / "shell/.run" / node
+            folder.mkdir(parents=True)
+            (folder / "pid").write_text(str(process.pid), encoding="utf-8")
+        cluster.wait_ready(*cluster.hosts)
+        cluster.wait_healthy()
+        return cluster
+
+    def check_examples(self, path: pathlib.Path) -> None:
+        examples = list(Page(path).examples())
+        self.assertTrue(examples, f"{path} has no console block")
+        outputs = run_in_one_shell([example.command for example in examples], self.four_cities())
+        wrong = [f"\n$ {example.command}\n-- expected:\n{example.output}-- actual:\n{output}"
+                 for example, output in zip(examples, outputs) if not example.accepts(output)]
+        if wrong:
+            self.fail("".join(wrong))
+        self.assertEqual(len(outputs), len(examples), f"the shell exited early: {outputs[-1]}")
+
+    def test_readme(self) -> None:
+        self.check_examples(ROOT / "README.md")
+
+    def test_http(self) -> None:
+        self.check_examples(DOCS / "http.md")
+
+    def test_cli(self) -> None:
+        self.check_examples(DOCS / "cli.md")
+
+    def test_operations(self) -> None:
+        self.check_examples(DOCS / "operations.md")
+
+    def test_the_sample_topology_file_loads(self) -> None:
+        [sample] = Page(DOCS / "configuration.md").blocks("toml")
+        with tempfile.NamedTemporaryFile("w", suffix=".toml") as file:
+            print(sample, file=file, flush=True)
+            subprocess.check_output([PROGRAMS / "distrikv", "topology", "show", "--topology", file.name])
+
+    def test_every_node_option_is_documented(self) -> None:
+        option = re.compile(r"--[a-z][a-z-]+")
+        offered = set(option.findall(subprocess.check_output([PROGRAMS / "distrikvd", "--help"], text=True)))
+        self.assertIn("--data", offered)
+        self.assertEqual(offered - set(option.findall(Page(DOCS / "configuration.md").text)), set())
+
+    def test_every_metric_is_documented(self) -> None:
+        metrics = self.cluster({"s": ["a"]}, ["a"]).http("a", "GET", "/metrics").body.decode()
+        self.assertEqual(set(re.findall(r"# TYPE (\w+)", metrics)),
+                         set(re.findall(r"\b(?:distrikv|process)_\w+", Page(DOCS / "operations.md").text)))
+
+
+class References(unittest.TestCase):
+    maxDiff = None
+
+    def test_links_anchors_and_paths_exist(self) -> None:
+        self.assertEqual([f"{page.path.relative_to(ROOT)}: {target}" for page in map(Page, source_files("*.md"))
+                          for target in [*page.broken_links(), *page.missing_paths()]], [])
+
+    def test_pages_named_in_sources_exist(self) -> None:
+        sources = [file for pattern in ("*.?pp", "*.py", "*.toml", "*.json") for file in source_files(pattern)]
+        self.assertEqual([f"{file.relative_to(ROOT)}: {path}" for file in sources
+                          for line in file.read_text(encoding="utf-8", errors="replace").splitlines() if ".md" in line
+                          for path in REPOSITORY_PATH.findall(line) if path.endswith(".md") and not exists(path)], [])
+
+
+class Checker(unittest.TestCase):
+    def test_only_dots_and_white_space_may_differ(self) -> None:
+        example = Example("", "200 OK\n...\nETag: ...\n\nAda\n")
+        self.assertTrue(example.accepts('200  OK\r\nDate: today\r\nETag: "1-2"\r\n\r\nAda'))
+        for wrong in ("", "200 OK Ada", "200 OK ETag: 1 Adam", "error 200 OK ETag: 1 Ada"):
+            self.assertFalse(example.accepts(wrong), wrong)
+        self.assertFalse(Example("", "").accepts("error"))
+
+    def test_broken_references_are_found(self) -> None:
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "page.md")
+        path.write_text("# A `b`\n[1](#a-b) [2](page.md#c) [3](gone.md) `scripts/test` `scripts/gone`", encoding="utf-8")
+        self.assertEqual(list(Page(path).broken_links()), ["page.md#c", "gone.md"])
+        self.assertEqual(Page(path).missing_paths(), ["scripts/gone"])
