@@ -1,8 +1,18 @@
 find_package(ZLIB REQUIRED)
+set(parser_sources console.cpp global_options.cpp main.cpp parser.cpp usage.cpp)
+set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
+  data/key_commands.cpp data/printable.cpp data/range_commands.cpp data/record_reader.cpp data/record_sink.cpp
+  data/table_records.cpp data/text_input.cpp data/watch_command.cpp)
+set(cluster_sources cluster/check_command.cpp cluster/cluster_view.cpp cluster/diagnosis.cpp cluster/layout_change.cpp
+  cluster/layout_commands.cpp cluster/moves.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
+  cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
 dkv_program(distrikv
-  SOURCES main.cpp check_command.cpp cluster_view.cpp commands.cpp data_commands.cpp key_commands.cpp layout_commands.cpp layout_options.cpp moves.cpp
-    primary_commands.cpp printable.cpp record_reader.cpp status_command.cpp table.cpp text_input.cpp
-    json_records.cpp record_sink.cpp table_records.cpp topology_commands.cpp watch_command.cpp
+  SOURCES ${parser_sources} ${data_sources} ${cluster_sources}
   USES dkv_client dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB)
+# One unity source per folder, so that CLI11 is compiled once.
+set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
+foreach(group parser data cluster)
+  set_source_files_properties(${${group}_sources} PROPERTIES UNITY_GROUP ${group})
+endforeach()
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)

@@ -37,6 +37,12 @@ class CompletionTest(unittest.TestCase):
     def test_offers_the_words_that_an_option_takes(self):
         self.assertEqual(complete("set", "city", "Delhi", "--ack", ""), ["committed", "local"])
         self.assertEqual(complete("import", "--format", "m"), ["msgpack"])
+        self.assertEqual(complete("import", "--format", "t"), ["tsv"])
+        self.assertEqual(complete("export", "--format", ""), ["json", "msgpack"])
+
+    def test_offers_a_command_after_a_flag_but_not_as_the_value_of_an_option(self):
+        self.assertEqual(complete("--json", "exp"), ["export"])
+        self.assertEqual(complete("--node", "exp"), [])
 
     def test_leaves_files_to_bash(self):
         self.assertEqual(complete("status", "--topology", ""), [])

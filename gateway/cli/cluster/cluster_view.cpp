@@ -1,0 +1,180 @@
+#include "gateway/cli/cluster/cluster_view.hpp"
+
+#include <algorithm>
+
+#include "messages/compat.hpp"
+#include "topology/lineage.hpp"
+#include "topology/members.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Replaces the status of each node that belongs to another cluster with the error in_use.
+void reject_foreign_nodes(const Topology& known, std::vector<Result<NodeStatus>>& statuses) {
+  for (std::size_t i = 0; i < statuses.size(); ++i) {
+    if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
+    const std::string& endpoint = known.nodes[i].rpc;
+    // A client that knows its cluster would not return a foreign topology.
+    const auto other =
+        Client({.seeds = {endpoint}, .deadline = std::chrono::seconds(1)}).whole_topology_of(endpoint);
+    if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
+      statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
+  }
+}
+
+/// Who told the client its topology may have been behind, and clients are not told all of it.
+TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vector<std::string>& endpoints,
+                      const std::vector<Result<NodeStatus>>& statuses) {
+  std::uint64_t version = known->version;
+  const std::string* teller = nullptr;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    if (!statuses[i] || statuses[i]->topology_version < version) continue;
+    if (teller != nullptr && statuses[i]->topology_version == version) continue;
+    version = statuses[i]->topology_version;
+    teller = &endpoints[i];
+  }
+  if (teller == nullptr) return known;
+  if (auto whole = client.whole_topology_of(*teller))
+    return std::make_shared<const Topology>(std::move(*whole));
+  // It is of an older release, which has no more to tell.
+  const auto told = client.topology_of(*teller);
+  return told ? *told : known;
+}
+
+}  // namespace
+
+std::string list(const std::vector<std::string>& names) {
+  std::string text;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (i > 0) text += i + 1 == names.size() ? " and " : ", ";
+    text += names[i];
+  }
+  return text;
+}
+
+std::string duties_of(const Topology& topology, NodeId node) {
+  std::string duties;
+  for (const ShardInfo& shard : topology.shards) {
+    if (!is_member(shard, node)) continue;
+    duties += (duties.empty() ? "" : " and ") + std::string(shard.primary == node ? "primary" : "replica") +
+              " of shard " + shard.name;
+  }
+  return duties;
+}
+
+bool waits_for_operator(const MemberStatus& copy) {
+  return compat::state_of(copy) == compat::State::contradicted ||
+         compat::state_of(copy) == compat::State::empty || compat::state_of(copy) == compat::State::replaced;
+}
+
+bool is_read_only(const MemberStatus& member) { return compat::state_of(member) == compat::State::read_only; }
+
+std::uint64_t lag_of(const MemberStatus& member) {
+  if (member.ready) return compat::replication_lag(member);
+  return compat::replication_lag(member) + member.head.value - std::min(member.head, member.durable).value;
+}
+
+const MemberStatus* ClusterView::member(NodeId node, ShardId shard) const {
+  for (const Answer& answer : answers) {
+    if (answer.node->id != node || !answer.status) continue;
+    for (const MemberStatus& member : answer.status->members) {
+      if (member.shard == shard) return &member;
+    }
+  }
+  return nullptr;
+}
+
+bool ClusterView::answers_at(NodeId node) const {
+  return std::any_of(answers.begin(), answers.end(),
+                     [&](const Answer& answer) { return answer.node->id == node && answer.status; });
+}
+
+const NodeInfo* ClusterView::server_of(ShardId shard) const {
+  for (const Answer& answer : answers) {
+    const MemberStatus* here = member(answer.node->id, shard);
+    if (here != nullptr && here->primary && (here->ready || is_read_only(*here))) return answer.node;
+  }
+  return nullptr;
+}
+
+bool ClusterView::takes_writes(ShardId shard) const {
+  const NodeInfo* server = server_of(shard);
+  return server != nullptr && member(server->id, shard)->ready;
+}
+
+std::size_t ClusterView::slots_of(ShardId shard) const {
+  const SlotMap& slots = topology->slots;
+  return static_cast<std::size_t>(std::count(slots.begin(), slots.end(), shard));
+}
+
+std::vector<std::string> ClusterView::silent_nodes() const {
+  std::vector<std::string> names;
+  for (const Answer& answer : answers) {
+    if (!answer.status) names.push_back(answer.node->name);
+  }
+  return names;
+}
+
+std::vector<std::string> ClusterView::available_nodes() const {
+  std::vector<std::string> names;
+  for (const Answer& answer : answers) {
+    if (answer.status && !contains(topology->leaving, answer.node->id)) names.push_back(answer.node->name);
+  }
+  return names;
+}
+
+bool ClusterView::has_register_majority() const {
+  const auto& keepers = topology->keepers;
+  const auto reached = std::count_if(keepers.begin(), keepers.end(), [&](const Keeper& keeper) {
+    return reached_by(name_of(keeper.node)) > 0;
+  });
+  // Each keeper may reach only itself.
+  const bool one_reaches_enough = std::any_of(answers.begin(), answers.end(), [](const Answer& answer) {
+    return answer.status && !answer.status->isolated;
+  });
+  return one_reaches_enough && static_cast<std::size_t>(reached) > keepers.size() / 2;
+}
+
+std::size_t ClusterView::reached_by(const std::string& keeper) const {
+  std::size_t count = 0;
+  for (const Answer& answer : answers) {
+    if (!answer.status) continue;
+    for (const KeeperStatus& seen : answer.status->keepers)
+      count += seen.node == keeper && seen.reached ? 1 : 0;
+  }
+  return count;
+}
+
+SyncState ClusterView::sync_state(const ShardInfo& shard, NodeId node) const {
+  const MemberStatus* primary = member(shard.primary, shard.id);
+  if (primary != nullptr && primary->primary) {
+    for (const ReplicaStatus& replica : primary->replicas) {
+      if (replica.node != name_of(node)) continue;
+      if (replica.in_sync) return SyncState::in_sync;
+      return replica.counted ? SyncState::joining : SyncState::behind;
+    }
+  }
+  return contains(shard.in_sync, node) ? SyncState::in_sync : SyncState::behind;
+}
+
+Result<ClusterView> look_at_cluster(Client& client) {
+  auto known = client.topology();
+  if (!known) return known.error();
+  while (true) {
+    std::vector<std::string> endpoints;
+    for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
+    auto statuses = client.status(endpoints);
+    reject_foreign_nodes(**known, statuses);
+    TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
+    const bool are_its_nodes = newest->nodes == (*known)->nodes;
+    known = std::move(newest);
+    if (!are_its_nodes) continue;  // a command has changed them: who is new is to be asked, too
+    ClusterView view{*known, {}};
+    for (std::size_t i = 0; i < endpoints.size(); ++i)
+      view.answers.push_back({&view.topology->nodes[i], std::move(statuses[i])});
+    return view;
+  }
+}
+
+}  // namespace dkv::cli

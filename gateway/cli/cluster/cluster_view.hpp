@@ -1,0 +1,64 @@
+// What the nodes of a cluster say of themselves, put beside the topology: `status`, `failover` and `promote`
+// look at a cluster through this.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "gateway/client/client.hpp"
+
+namespace dkv::cli {
+
+/// A node of the topology and what it answered.
+struct Answer {
+  const NodeInfo* node;
+  Result<NodeStatus> status;
+};
+
+/// `joining`: the primary waits for the replica, which is not registered as in sync yet.
+enum class SyncState { in_sync, joining, behind };
+
+struct ClusterView {
+  TopologyPtr topology;         // the newest that any of them knows, and all of it
+  std::vector<Answer> answers;  // one for each of its nodes, in their order
+
+  /// nullptr where it does not answer, or has no such copy.
+  const MemberStatus* member(NodeId node, ShardId shard) const;
+  bool answers_at(NodeId node) const;
+  /// By whom the shard is served; nullptr: by nobody.
+  const NodeInfo* server_of(ShardId shard) const;
+  /// It is served, and its primary's disk is not full.
+  bool takes_writes(ShardId shard) const;
+  std::size_t slots_of(ShardId shard) const;
+  std::vector<std::string> silent_nodes() const;
+  /// The nodes that answer and are not being removed.
+  std::vector<std::string> available_nodes() const;
+  /// Of the keepers that the topology names a majority is reached, by some node.
+  bool has_register_majority() const;
+  /// The number of responding nodes that reach this keeper.
+  std::size_t reached_by(const std::string& keeper) const;
+  /// According to the primary or, if that is unreachable, the topology.
+  SyncState sync_state(const ShardInfo& shard, NodeId node) const;
+  const std::string& name_of(NodeId node) const { return topology->find_node(node)->name; }
+};
+
+/// "a", "a and b", "a, b and c".
+std::string list(const std::vector<std::string>& names);
+
+/// "primary of shard delhi and replica of shard mumbai"; empty for a node without a shard.
+std::string duties_of(const Topology& topology, NodeId node);
+
+/// A copy that does not lead by itself any more (MemberActor::explain_wait()).
+bool waits_for_operator(const MemberStatus& copy);
+
+/// Whether this is a primary with a full disk, which serves only reads and deletes.
+bool is_read_only(const MemberStatus& member);
+
+/// How many events a replica is behind. If it is not ready, those that it has not written count too.
+std::uint64_t lag_of(const MemberStatus& member);
+
+/// Asks every node, all at once. Errors: unavailable when none tells a topology.
+Result<ClusterView> look_at_cluster(Client& client);
+
+}  // namespace dkv::cli

@@ -1,0 +1,441 @@
+#include "gateway/cli/cluster/diagnosis.hpp"
+
+#include <algorithm>
+
+#include "gateway/cli/cluster/moves.hpp"
+#include "messages/compat.hpp"
+#include "topology/endpoint.hpp"
+#include "topology/lineage.hpp"
+#include "topology/members.hpp"
+#include "topology/plan.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+std::string text_of(std::uint64_t number) { return std::to_string(number); }
+
+using Findings = std::vector<std::string>;
+
+// ---- nodes and their copies
+
+/// Empty unless the cluster could remove the node as it is now.
+std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
+  const auto& shards = view.topology->shards;
+  const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
+    return is_member(shard, node.id) && view.server_of(shard.id) == nullptr;
+  });
+  if (is_needed || !view.has_register_majority()) return {};
+  return " If it is lost for good, join a new node, then run: distrikv node remove " + node.name;
+}
+
+/// The topology does not list the nodes that were given up, but it knows none of their folders.
+std::string given_up_warning(const Topology& topology, NodeId node) {
+  const bool is_registered =
+      std::any_of(topology.keepers.begin(), topology.keepers.end(),
+                  [&](const Keeper& keeper) { return keeper.node == node; }) ||
+      std::any_of(topology.shards.begin(), topology.shards.end(),
+                  [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
+  if (is_registered || !has_register_restarted(topology)) return {};
+  return " If it was given up (--give-up-missing), never start it with its old data folder: use an empty "
+         "one.";
+}
+
+void add_node_problems(const ClusterView& view, const Answer& answer, Findings& problems) {
+  const std::string& name = answer.node->name;
+  if (!answer.status && answer.status.error().code == Errc::in_use) {
+    problems.push_back(name + " is down: " + answer.status.error().message +
+                       ". Stop that process and start " + name + ".");
+    return;
+  }
+  if (!answer.status) {
+    const std::string duties = duties_of(*view.topology, answer.node->id);
+    problems.push_back(
+        name + " does not answer at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
+        ". Start it if it is down (distrikvd --node " + name +
+        " …), or see its log and the network between." + given_up_warning(*view.topology, answer.node->id) +
+        way_to_replace(view, *answer.node));
+    return;
+  }
+  if (answer.status->isolated) {
+    problems.push_back(name +
+                       " is isolated: it reaches no majority of the keepers, does not hear of changes, and "
+                       "cannot take over. See the network between it and them (peer ports).");
+  } else if (!answer.status->ready && answer.status->members.empty()) {
+    problems.push_back(name + " is starting: it has not learnt the topology yet.");
+  } else if (answer.status->topology_version != view.topology->version) {
+    problems.push_back(name + " goes by version " + text_of(answer.status->topology_version) +
+                       " of the topology, where others have version " + text_of(view.topology->version) +
+                       ". It catches up by itself within a second or two; if it does not, see its log.");
+  }
+}
+
+std::string problem_of(const std::string& node, const MemberStatus& member) {
+  if (member.ready && member.problem.empty()) return {};
+  const std::string where =
+      node + ", " + (member.primary ? "primary" : "replica") + " of shard " + member.shard_name + ": ";
+  if (is_read_only(member)) {
+    const bool has_heir = std::any_of(member.replicas.begin(), member.replicas.end(),
+                                      [](const ReplicaStatus& one) { return one.in_sync; });
+    if (!has_heir) return where + member.problem + ". Make room on that disk, or delete keys.";
+    return where + member.problem +
+           ". Make room on that disk, or delete keys; or let a replica that has room lead: distrikv "
+           "failover " +
+           member.shard_name + ".";
+  }
+  if (!member.problem.empty()) return where + member.problem;
+  if (compat::state_of(member) == compat::State::copying) {
+    return where + "its data is being copied from the primary: " + text_of(member.copied_records) +
+           " records so far, " + text_of(member.copied_bytes >> 20) +
+           " MiB. It answers no reads until that is done.";
+  }
+  if (compat::state_of(member) == compat::State::failed)
+    return where + "it has failed. See the node's log, then restart the node.";
+  return where + "it is not ready yet (" + member.state +
+         "). Wait; if that does not end, see the node's log.";
+}
+
+// ---- shards
+
+/// Of a shard that is served: what is wrong with its replicas, beyond what each says of itself.
+void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const MemberStatus& primary,
+                          Findings& problems) {
+  std::vector<std::string> in_sync;
+  for (const ReplicaStatus& replica : primary.replicas) {
+    if (replica.in_sync) in_sync.push_back(replica.node);
+    const NodeInfo* node = view.topology->find_node(replica.node);
+    // Of a node that is down all is said already.
+    if (replica.heard || node == nullptr || !view.answers_at(node->id)) continue;
+    problems.push_back("the primary of shard " + shard.name + " has not heard from its replica " +
+                       replica.node + " since it leads. Check that the two reach each other's peer ports.");
+  }
+  if (primary.replicas.empty()) return;
+  for (const ReplicaStatus& replica : primary.replicas) {
+    const NodeInfo* node = view.topology->find_node(replica.node);
+    const MemberStatus* copy = node == nullptr ? nullptr : view.member(node->id, shard.id);
+    // Of others all is said already.
+    if (replica.in_sync || in_sync.empty() || !replica.heard || copy == nullptr ||
+        !problem_of(replica.node, *copy).empty())
+      continue;
+    problems.push_back(
+        "shard " + shard.name + ": the replica on " + replica.node +
+        " is not in sync yet, so it could not take over. It is admitted by itself within seconds.");
+  }
+  if (!in_sync.empty()) return;
+  problems.push_back("shard " + shard.name +
+                     ": no replica is in sync, so what is written is on one disk only, and "
+                     "nobody can take over. A replica that runs catches up and is admitted by itself.");
+}
+
+/// The copies of a shard that nobody serves, by what becomes of them.
+struct Copies {
+  std::vector<std::string> heirs;      // in sync: they take over
+  std::vector<std::string> needed;     // do not answer, and may have everything
+  std::vector<std::string> silent;     // do not answer
+  bool compare = false;                // they are finding out who has most
+  const NodeInfo* best = nullptr;      // for an operator to go on with
+  const MemberStatus* most = nullptr;  // what that one has
+};
+
+Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
+  Copies copies;
+  for (const Answer& answer : view.answers) {
+    const NodeId node = answer.node->id;
+    if (!is_member(shard, node)) continue;
+    const bool is_in_sync = node == shard.primary || contains(shard.in_sync, node);
+    const MemberStatus* copy = view.member(node, shard.id);
+    if (copy == nullptr) {
+      copies.silent.push_back(answer.node->name);
+      if (is_in_sync) copies.needed.push_back(answer.node->name);
+      continue;
+    }
+    copies.compare = copies.compare || compat::state_of(*copy) == compat::State::comparing;
+    // One that compares may be waiting for a node that never returns.
+    const bool can_lead = !waits_for_operator(*copy) && compat::state_of(*copy) != compat::State::comparing &&
+                          compat::state_of(*copy) != compat::State::failed;
+    if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
+    const bool is_whole =
+        compat::state_of(*copy) != compat::State::copying && compat::state_of(*copy) != compat::State::failed;
+    if (is_whole && (copies.best == nullptr || copy->durable > copies.most->durable)) {
+      copies.best = answer.node;
+      copies.most = copy;
+    }
+  }
+  return copies;
+}
+
+/// The command that promotes the best replica. Empty if no suitable one is reachable.
+std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
+  const NodeInfo* server = view.server_of(shard.id);
+  const NodeInfo* best = server != nullptr ? server : copies_of(view, shard).best;
+  if (best == nullptr) return {};
+  return "distrikv promote " + shard.name + " --to " + best->name +
+         (view.has_register_majority() ? "" : " --give-up-missing") + " --force";
+}
+
+/// For a shard none of whose nodes answers: how to serve its slots again. Empty if that is not possible now.
+std::string way_to_restart_empty(const ClusterView& view, const ShardInfo& shard) {
+  const auto answers = [&](NodeId node) { return view.answers_at(node); };
+  const std::vector<std::string> nodes = view.available_nodes();
+  if (answers(shard.primary) || std::any_of(shard.replicas.begin(), shard.replicas.end(), answers) ||
+      nodes.empty() || view.slots_of(shard.id) == 0 || !view.has_register_majority())
+    return {};
+  return " If all its copies are lost for good, so are its keys. To continue with an empty shard, run "
+         "distrikv shard add-copy " +
+         shard.name + " " + nodes.front() + ", then distrikv promote " + shard.name + " --to " +
+         nodes.front() + " --force";
+}
+
+/// What brings a shard back that nobody serves.
+std::string way_back(const ClusterView& view, const ShardInfo& shard) {
+  const Copies copies = copies_of(view, shard);
+  const std::string promote = promote_command(view, shard);
+  const std::string then =
+      promote.empty() ? "."
+                      : ": " + promote + " says what would be lost, and promotes that copy once you confirm.";
+  const MemberStatus* primary = view.member(shard.primary, shard.id);
+  if (primary != nullptr && !waits_for_operator(*primary) &&
+      compat::state_of(*primary) != compat::State::comparing)
+    return view.has_register_majority() ? "until its primary " + view.name_of(shard.primary) + " is ready."
+                                        : "until a majority of the keepers answers.";
+  if (!copies.heirs.empty() && (primary == nullptr || waits_for_operator(*primary))) {
+    return "until " + list(copies.heirs) +
+           ", in sync, takes over, which should take two seconds; if it does not, see "
+           "whether it reaches a majority of the keepers.";
+  }
+  if (!copies.silent.empty()) {
+    const auto& down = copies.needed.empty() ? copies.silent : copies.needed;
+    const std::string way = (copies.needed.empty() ? "until all its copies can be compared: start "
+                                                   : "until one of its in-sync members runs again: start ") +
+                            list(down) + ".";
+    return promote.empty() ? way + way_to_restart_empty(view, shard)
+                           : way + " Only if " + (down.size() == 1 ? "it is" : "all of them are") +
+                                 " lost for good" + then;
+  }
+  if (copies.compare) return "until its members know who of them has everything, which takes some seconds.";
+  if (copies.most != nullptr && copies.most->durable == Seq{})
+    return "until an operator decides: all its copies are empty. If no node with its data comes back" + then;
+  return "until an operator decides: each copy lacks what another has, or was replaced. The newest is on " +
+         (copies.best == nullptr ? "no node" : copies.best->name) + then;
+}
+
+void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Findings& problems) {
+  for (const Answer& answer : view.answers) {
+    const bool is_current = answer.status && answer.status->topology_version == view.topology->version;
+    if (is_current && is_member(shard, answer.node->id) && view.member(answer.node->id, shard.id) == nullptr)
+      problems.push_back(answer.node->name + " has not started its copy of shard " + shard.name +
+                         ". If that lasts, see its log.");
+  }
+  const NodeInfo* server = view.server_of(shard.id);
+  if (server == nullptr) {
+    const std::string what = view.slots_of(shard.id) > 0
+                                 ? " is not served: its keys can be neither read nor written "
+                                 : " has no slots, and can get none ";
+    const bool can_go = view.slots_of(shard.id) == 0 && !view.answers_at(shard.primary);
+    problems.push_back("shard " + shard.name + what + way_back(view, shard) +
+                       (can_go ? " To give it up: distrikv shard remove " + shard.name : ""));
+    return;
+  }
+  add_replica_problems(view, shard, *view.member(server->id, shard.id), problems);
+}
+
+// ---- keepers
+
+bool reaches(const NodeStatus& status, const std::string& keeper) {
+  return std::any_of(status.keepers.begin(), status.keepers.end(),
+                     [&](const KeeperStatus& seen) { return seen.node == keeper && seen.reached; });
+}
+
+/// A node that does not count its own keeper yet has no network problem.
+bool is_being_admitted(const ClusterView& view, const Keeper& keeper) {
+  return std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {
+    return answer.node->id == keeper.node && answer.status && !answer.status->isolated &&
+           !reaches(*answer.status, answer.node->name);
+  });
+}
+
+void add_missing_keepers(const ClusterView& view, const std::vector<std::string>& missing,
+                         Findings& problems) {
+  const std::vector<Keeper>& keepers = view.topology->keepers;
+  const std::size_t alive = keepers.size() - missing.size();
+  const std::string who = (missing.size() == 1 ? "keeper " : "keepers ") + list(missing) +
+                          (missing.size() == 1 ? " does not answer" : " do not answer");
+  const std::string count = text_of(alive) + " of " + text_of(keepers.size());
+  if (view.has_register_majority()) {
+    problems.push_back(who + ": the register goes on with " + count + ", and needs " +
+                       text_of(keepers.size() / 2 + 1) +
+                       ". One whose data folder is new is admitted within seconds.");
+    return;
+  }
+  const std::vector<std::string> silent = view.silent_nodes();
+  std::string way = who + ": " +
+                    (alive > keepers.size() / 2 ? "no node reaches a majority" : count + " are no majority") +
+                    ", so nothing in "
+                    "the topology can change: shards are served as they are, and no replica can take over. ";
+  if (silent.empty()) {
+    way +=
+        "All nodes answer, so where folders were lost the register begins anew within seconds; else see the "
+        "network between the nodes (peer ports).";
+  } else {
+    way += "Start " + list(silent) + ", with " + (silent.size() == 1 ? "its folder" : "their folders") + ".";
+    const auto& shards = view.topology->shards;
+    const auto with_copy = std::find_if(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
+      return copies_of(view, shard).best != nullptr;
+    });
+    if (with_copy != shards.end()) {
+      way += " Only if " + std::string(silent.size() == 1 ? "it is" : "they are") +
+             " lost for good: " + promote_command(view, *with_copy) +
+             " says what would be lost, and goes ahead once you confirm.";
+    }
+  }
+  problems.push_back(std::move(way));
+}
+
+void add_keeper_problems(const ClusterView& view, Findings& problems) {
+  const std::vector<Keeper>& keepers = view.topology->keepers;
+  std::vector<std::string> missing;
+  for (const Keeper& keeper : keepers) {
+    const std::string& name = view.name_of(keeper.node);
+    if (view.reached_by(name) == 0) {
+      missing.push_back(name);
+      continue;
+    }
+    if (is_being_admitted(view, keeper)) {
+      problems.push_back("keeper " + name +
+                         " is being admitted. If that takes more than a few seconds, see its log.");
+      continue;
+    }
+    for (const Answer& answer : view.answers) {
+      if (!answer.status || answer.status->isolated || reaches(*answer.status, name)) continue;
+      problems.push_back(
+          answer.node->name + " does not reach the keeper on " + name +
+          ". One whose data folder is new is admitted within seconds; else see the network between "
+          "them (peer ports).");
+    }
+  }
+  if (!missing.empty()) add_missing_keepers(view, missing, problems);
+}
+
+/// The command that cancels a node's removal.
+std::string add_node_command(const NodeInfo& node) {
+  const std::string host = parse_endpoint(node.peer)->host;
+  const std::string clients = parse_endpoint(node.rpc)->host;
+  std::string command = "distrikv node add " + node.name + " --host " + host;
+  if (clients != host) command += " --clients " + clients;
+  for (const auto& [option, address] : {std::pair{" --http ", &node.http},
+                                        {" --rpc ", &node.rpc},
+                                        {" --events ", &node.events},
+                                        {" --peer ", &node.peer},
+                                        {" --watch ", &node.watch}})
+    command += option + std::to_string(parse_endpoint(*address)->port);
+  return command;
+}
+
+/// Reports each removal whose next step would be refused.
+void add_removal_problems(const ClusterView& view, Findings& problems) {
+  KeeperFolders answering;
+  for (const Answer& answer : view.answers) {
+    if (answer.status) answering[answer.node->id] = 1;  // any folder will do, as the step is not proposed
+  }
+  for (const NodeId node : view.topology->leaving) {
+    const std::string& name = view.name_of(node);
+    const auto step = next_step(*view.topology, {rpc::ControlAction::remove_node, "", name}, answering);
+    if (step) continue;
+    problems.push_back("the removal of " + name + " cannot finish: " + step.error().message +
+                       ". To keep the node instead: " + add_node_command(*view.topology->find_node(node)));
+  }
+}
+
+Findings problems_of(const ClusterView& view) {
+  Findings problems;
+  for (const Answer& answer : view.answers) {
+    add_node_problems(view, answer, problems);
+    if (!answer.status) continue;
+    for (const MemberStatus& member : answer.status->members) {
+      if (auto problem = problem_of(answer.node->name, member); !problem.empty())
+        problems.push_back(std::move(problem));
+    }
+  }
+  add_keeper_problems(view, problems);
+  add_removal_problems(view, problems);
+  for (const ShardInfo& shard : view.topology->shards) add_shard_problems(view, shard, problems);
+  return problems;
+}
+
+// ---- notices
+
+/// A shard that has no share of the slots yet, or is to have none any more.
+std::string zero_weight_notice(const ClusterView& view, const ShardInfo& shard) {
+  const std::string& name = shard.name;
+  const std::size_t slots = view.slots_of(shard.id);
+  const SlotMap& goal = view.topology->goal;
+  const bool keeps_some = std::find(goal.begin(), goal.end(), shard.id) != goal.end();
+  // The topology does not record the weight that the shard had, or was to get.
+  constexpr const char* kWeightAdvice = " (with weight 1, unless you add --weight N).";
+  std::string text = "Shard " + name;
+  if (slots == 0) {
+    text +=
+        " has no slots: it is being added or removed. If that command was interrupted, give it again: "
+        "distrikv shard remove " +
+        name + ", or distrikv shard add " + name + " " + view.name_of(shard.primary);
+    for (const NodeId replica : shard.replicas) text += " " + view.name_of(replica);
+    if (shard.store == StoreKind::memory) text += " --volatile";
+    text += kWeightAdvice;
+  } else if (!keeps_some) {
+    text += " is being removed, and has " + text_of(slots) + " slots yet. distrikv shard remove " + name +
+            " waits for that.";
+  } else {
+    text += " was being removed, and has " + text_of(slots) + " slots yet: moves were stopped. " +
+            "distrikv rebalance moves them; distrikv shard add " + name + " " + view.name_of(shard.primary) +
+            " keeps the shard" + kWeightAdvice;
+  }
+  return text;
+}
+
+/// Giving up nodes can leave a single keeper, and no others are appointed automatically.
+void add_keeper_notice(const ClusterView& view, Findings& notices) {
+  const Topology& topology = *view.topology;
+  if (topology.keepers.size() > 1 || !has_register_restarted(topology)) return;
+  const std::string& keeper = view.name_of(topology.keepers.front().node);
+  std::vector<std::string> others = view.available_nodes();
+  if (std::erase(others, keeper) == 0 || others.size() < 2) return;
+  notices.push_back(keeper +
+                    " is the only keeper: no failover is possible while it is down. To have three, run: "
+                    "distrikv node keepers " +
+                    keeper + " " + others[0] + " " + others[1]);
+}
+
+Findings notices_of(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  Findings notices;
+  add_keeper_notice(view, notices);
+  for (const Move& move : moves_of(view)) notices.push_back("On the way: " + describe(move) + ".");
+  if (const std::string rate = describe_rate(topology); !rate.empty())
+    notices.push_back("Moves are " + rate + ". distrikv rebalance --resume ends that.");
+  for (const ShardInfo& shard : topology.shards) {
+    if (shard.weight == 0) notices.push_back(zero_weight_notice(view, shard));
+    if (shard.store == StoreKind::memory)
+      notices.push_back(
+          "Shard " + shard.name +
+          " is volatile: it is kept in memory only, and empty once all its members have stopped.");
+  }
+  for (const NodeId id : topology.leaving) {
+    const std::string& name = view.name_of(id);
+    const std::string duties = duties_of(topology, id);
+    notices.push_back("Node " + name + " is being removed" + (duties.empty() ? "" : ", and is still ") +
+                      duties + ". distrikv node remove " + name + " waits for that.");
+  }
+  return notices;
+}
+
+}  // namespace
+
+Diagnosis diagnose(const ClusterView& view) {
+  const auto& shards = view.topology->shards;
+  const bool is_writable = std::all_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
+    return view.takes_writes(shard.id) || view.slots_of(shard.id) == 0;
+  });
+  return {problems_of(view), notices_of(view), is_writable};
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,21 @@
+// Finds out what is wrong with a cluster and what to do about it. Does no I/O, and does not depend on the
+// command line.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gateway/cli/cluster/cluster_view.hpp"
+
+namespace dkv::cli {
+
+/// Each text is one line for an operator. Commands in it can be run as written.
+struct Diagnosis {
+  std::vector<std::string> problems;  // empty if the cluster is healthy
+  std::vector<std::string> notices;   // changes in progress and risky settings
+  bool is_writable = false;           // every shard that owns slots accepts writes
+};
+
+Diagnosis diagnose(const ClusterView& view);
+
+}  // namespace dkv::cli

@@ -1,0 +1,285 @@
+#include "gateway/cli/cluster/layout_change.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <cstdio>
+#include <map>
+#include <optional>
+#include <thread>
+#include <tuple>
+
+#include "gateway/cli/cluster/moves.hpp"
+#include "gateway/cli/console.hpp"
+#include "messages/compat.hpp"
+#include "topology/members.hpp"
+#include "topology/plan.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::chrono::milliseconds kBetweenQuestions = 200ms;
+/// Longer than a node works on a command before it says how far it is.
+constexpr std::chrono::milliseconds kLayoutAnswersWithin = 6s;
+/// Whoever lives. So a dead node holds up nothing for long.
+constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
+
+/// What is to be removed and is not there. That is as good as done; but the name may be misspelt.
+std::string nothing_there(const Topology& topology, const rpc::Control& command) {
+  if (command.action == rpc::ControlAction::remove_shard && topology.find_shard(command.shard) == nullptr)
+    return "there is no shard \"" + command.shard + '"';
+  if (command.action == rpc::ControlAction::remove_node && topology.find_node(command.node) == nullptr)
+    return "there is no node \"" + command.node + '"';
+  return {};
+}
+
+/// Empty, or what the operator may not expect of a command that succeeds.
+std::string warning_for(const Topology& topology, const rpc::Control& command, bool is_node_running) {
+  if (command.action == rpc::ControlAction::move_node && is_node_running) {
+    const auto step = next_step(topology, command, {});
+    if (!step || !step->change) return {};
+    const bool is_only_keeper =
+        topology.keepers.size() == 1 && topology.keepers.front().node == topology.find_node(command.node)->id;
+    return command.node +
+           " is still running, and does not change its addresses until it restarts. Stop it, and start it at "
+           "the new ones with --join" +
+           (is_only_keeper ? ". It is the only keeper: if the new address is wrong, start it with --host "
+                             "ADDRESS and move it again"
+                           : "");
+  }
+  if (command.action != rpc::ControlAction::add_shard || topology.find_shard(command.shard) != nullptr)
+    return {};
+  const bool is_volatile = compat::store_name(command) == name_of(StoreKind::memory);
+  const bool has_source = std::any_of(topology.slots.begin(), topology.slots.end(), [&](ShardId owner) {
+    return (topology.find_shard(owner)->store == StoreKind::memory) == is_volatile;
+  });
+  if (has_source) return {};
+  return "shard " + command.shard +
+         " gets no slots: they do not move between volatile shards and shards on disk. Remove it, and add "
+         "it " +
+         (is_volatile ? "without" : "with") + " --volatile";
+}
+
+/// Sends a command to one node until that fails, then to another.
+class Sender {
+ public:
+  explicit Sender(ClientOptions options) : seeds_(options.seeds), client_(std::move(options)) {}
+
+  Result<std::string> send(Client& observer, const rpc::Control& command) {
+    if (node_.empty()) {
+      const auto topology = choose_node(observer, compat::subject_node(command));
+      if (!topology) return topology.error();
+      if (failures_.empty()) {
+        nothing_there_ = nothing_there(*topology, command);
+        warning_ = warning_for(*topology, command, is_subject_running_);
+      }
+      // This node has not seen the earlier steps, and would repeat those that another command has undone.
+      if (progress_) {
+        if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
+      }
+    }
+    auto answer = client_.control(node_, command);
+    if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
+    if (!compat::step_in_progress(answer.error())) {
+      ++failures_[std::exchange(node_, {})];
+    } else if (const auto topology = observer.whole_topology_of(node_)) {
+      if (!progress_) progress_.emplace();
+      std::ignore = progress_->observe(*topology, command);  // this node reports it in its next answer
+    }
+    return answer;
+  }
+
+  const std::string& warning() const { return warning_; }
+
+ private:
+  /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
+  /// are not its subject and are up to date, in that order.
+  Result<Topology> choose_node(Client& observer, const std::string& subject) {
+    const auto topology = observer.topology();
+    if (!topology) return topology.error();
+    std::vector<std::string> endpoints;
+    for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.rpc);
+    auto statuses = observer.status(endpoints);
+    const auto is_usable = [](const Result<NodeStatus>& status) { return status && !status->isolated; };
+    if (std::none_of(statuses.begin(), statuses.end(), is_usable)) {  // the topology's addresses may be old
+      endpoints.insert(endpoints.end(), seeds_.begin(), seeds_.end());
+      for (auto& status : observer.status(seeds_)) statuses.push_back(std::move(status));
+    }
+    std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
+    for (std::size_t i = 0; i < endpoints.size(); ++i) {
+      if (!statuses[i]) continue;
+      if (statuses[i]->node == subject && i < (*topology)->nodes.size()) is_subject_running_ = true;
+      const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
+      ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
+                                UINT64_MAX - statuses[i]->topology_version),
+                     endpoints[i]);
+    }
+    Error why{Errc::unavailable, "no node answers"};
+    for (const auto& [rank, endpoint] : ranked) {
+      auto known = observer.whole_topology_of(endpoint);
+      if (known && known->id == (*topology)->id) {
+        node_ = endpoint;
+        // So that nodes which have joined are candidates next time.
+        if (known->version > (*topology)->version) std::ignore = observer.topology_of(endpoint);
+        return known;
+      }
+      if (!known && known.error().code == Errc::bad_request)
+        why.message = "the nodes that answer are of an older release: upgrade them first";
+    }
+    return why;
+  }
+
+  std::vector<std::string> seeds_;
+  Client client_;
+  std::string node_;                          // empty: none yet
+  std::map<std::string, unsigned> failures_;  // by endpoint
+  std::optional<CommandProgress> progress_;   // once the command is under way
+  std::string nothing_there_;
+  std::string warning_;
+  bool is_subject_running_ = false;  // at its registered address
+};
+
+/// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.
+std::vector<std::string> obstacles_in(const ClusterView& view) {
+  std::vector<std::string> obstacles;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (view.server_of(shard.id) == nullptr) {
+      if (!view.answers_at(shard.primary))
+        obstacles.push_back("shard " + shard.name + " is not served: see distrikv status");
+      continue;
+    }
+    for (const NodeInfo& node : view.topology->nodes) {
+      const MemberStatus* copy = view.member(node.id, shard.id);
+      if (copy != nullptr && !copy->problem.empty())
+        obstacles.push_back("shard " + shard.name + " on " + node.name + ": " + copy->problem);
+    }
+  }
+  return obstacles;
+}
+
+/// A removal waits for the other copies of the node's shards, unless their nodes are being removed too.
+bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control& command) {
+  const Topology& topology = *view.topology;
+  const NodeInfo* leaving = topology.find_node(command.node);
+  if (command.action != rpc::ControlAction::remove_node || leaving == nullptr || other == leaving->id ||
+      view.answers_at(other) || contains(topology.leaving, other))
+    return false;
+  return std::any_of(topology.shards.begin(), topology.shards.end(), [&](const ShardInfo& shard) {
+    return is_member(shard, leaving->id) && is_member(shard, other);
+  });
+}
+
+/// How far slots are that are on their way, how long it will take by what has come since the last call, and
+/// who does not answer.
+class LayoutProgress {
+ public:
+  std::string look(Client& observer, const rpc::Control& command) {
+    const auto view = look_at_cluster(observer);
+    if (!view) return {};
+    const auto now = std::chrono::steady_clock::now();
+    std::string text;
+    const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
+    const auto moves = rpc::concerns_slots(command.action) ? moves_of(*view) : std::vector<Move>();
+    for (const Move& move : moves) {
+      if (move.taker == nullptr && move.awaits.empty()) continue;
+      say(describe(move));
+      if (move.taker == nullptr) continue;
+      Seen& before = seen_[{move.from->id, move.to->id}];
+      const double seconds = std::chrono::duration<double>(now - before.at).count();
+      const double came =
+          static_cast<double>(move.taker->copied_records) - static_cast<double>(before.records);
+      const auto to_come = static_cast<double>(compat::records_to_migrate(*move.taker));
+      if (before.records > 0 && came > 0 && to_come > 0)
+        text += ", " + std::to_string(std::lround(to_come * seconds / came)) + " s left";
+      before = {move.taker->copied_records, now};
+    }
+    for (const std::string& obstacle : obstacles_in(*view)) say(obstacle);
+    if (const auto silent = view->silent_nodes(); !silent.empty())
+      say(list(silent) + (silent.size() == 1 ? " does not answer" : " do not answer"));
+    for (const NodeInfo& node : view->topology->nodes) {
+      if (holds_up_removal(*view, node.id, command))
+        say("if " + node.name + " is lost for good, also run: distrikv node remove " + node.name);
+    }
+    return text;
+  }
+
+ private:
+  struct Seen {
+    std::uint64_t records = 0;
+    std::chrono::steady_clock::time_point at;
+  };
+  std::map<std::pair<ShardId, ShardId>, Seen> seen_;
+};
+
+/// New keepers vote only once they have been admitted. Until then the cluster may have no majority.
+void await_keepers(Client& observer, std::chrono::duration<double> patience) {
+  const auto until = std::chrono::steady_clock::now() + patience;
+  while (std::chrono::steady_clock::now() < until) {
+    if (const auto view = look_at_cluster(observer); view && view->has_register_majority()) return;
+    std::this_thread::sleep_for(kBetweenQuestions);
+  }
+}
+
+int say_done(const std::string& message, bool as_json) {
+  if (as_json) {
+    print({{"message", message}});
+  } else {
+    std::printf("%s\n", message.c_str());
+  }
+  return kOk;
+}
+
+}  // namespace
+
+int change_layout(const GlobalOptions& options, rpc::Control command) {
+  auto made = client_options(options);
+  if (!made) return report(made.error(), options.json);
+  ClientOptions observing = *made;
+  observing.deadline = kStatusAnswersWithin;
+  Client observer(std::move(observing));
+  // Of each question: a node that dies is not waited for, and another one is asked.
+  made->deadline = kLayoutAnswersWithin;
+  Sender sender(std::move(*made));
+  const auto patience = options.timeout.value_or(kDefaultTimeout);
+  // The timeout runs from the first failure, because waiting for one dead node can use all of it.
+  constexpr auto kNotFailing = std::chrono::steady_clock::time_point::max();
+  auto failing_since = kNotFailing;
+  std::optional<Error> undecided;  // an attempt that may still take effect
+  std::string told, shown;         // last
+  const auto tell = [](std::string text, std::string& last) {
+    if (text.empty() || text == last) return;
+    std::fprintf(stderr, "%s\n", text.c_str());
+    last = std::move(text);
+  };
+  LayoutProgress progress;
+  while (true) {
+    const auto done = sender.send(observer, command);
+    if (done && !sender.warning().empty())
+      std::fprintf(stderr, "distrikv: warning: %s\n", sender.warning().c_str());
+    if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
+      await_keepers(observer, patience);
+    if (done) return say_done(*done, options.json);
+    const auto now = std::chrono::steady_clock::now();
+    const Error& why = done.error();
+    if (const auto step = compat::step_in_progress(why)) {
+      failing_since = kNotFailing;
+      undecided.reset();
+      tell(*step, told);
+      tell(progress.look(observer, command), shown);
+      // It is not to be started again if somebody stops it meanwhile.
+      if (command.action == rpc::ControlAction::rebalance) command.action = rpc::ControlAction::await_moves;
+    } else if (why.code != Errc::unavailable && why.code != Errc::unknown_outcome) {
+      return report(why, options.json);
+    } else {
+      if (why.code == Errc::unknown_outcome) undecided = why;
+      failing_since = std::min(failing_since, now);
+      if (now - failing_since >= patience) return report(undecided.value_or(why), options.json);
+    }
+    std::this_thread::sleep_for(kBetweenQuestions);
+  }
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,446 @@
+// `distrikv failover` and `distrikv promote`: an operator says who leads a shard. The first hands over
+// without losing anything; the second goes on with a copy that may lack what was acknowledged, so it says
+// what that may lose, and wants to be sure.
+#include <algorithm>
+#include <cstdio>
+#include <iostream>
+#include <optional>
+#include <thread>
+
+#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/cli/cluster/promotion_risk.hpp"
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "topology/members.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+using namespace std::chrono_literals;
+using Clock = std::chrono::steady_clock;
+
+// For what a node that lives answers at once: one that is down must not use up the command's time.
+constexpr std::chrono::milliseconds kQuestionTime{500};
+// Between asking a cluster that is changing and asking it again.
+constexpr std::chrono::milliseconds kPause{50};
+// What a register that begins anew may take before it is asked again, which begins that from the start; and
+// what members may take then to find out who of them has everything.
+constexpr std::chrono::milliseconds kBeginAnew{4000};
+constexpr std::chrono::milliseconds kFindPrimary{5000};
+// Defaults of --timeout. A primary may wait five seconds for its replica before it rejects a handover.
+constexpr std::chrono::seconds kHandoverTimeout{10};
+constexpr std::chrono::seconds kGiveUpTimeout{30};
+
+/// A command's time, and the clients that it asks with.
+class Attempt {
+ public:
+  explicit Attempt(ClientOptions options)
+      : options_(std::move(options)), began_(Clock::now()), ends_(began_ + options_.deadline) {}
+
+  bool has_time() const { return Clock::now() < ends_; }
+  double seconds() const { return std::chrono::duration<double>(Clock::now() - began_).count(); }
+  /// A question about the cluster.
+  Result<ClusterView> look() const {
+    Client client(with_deadline(std::min(kQuestionTime, left())));
+    return look_at_cluster(client);
+  }
+  Result<std::string> ask(const NodeInfo& node, rpc::Control control) const {
+    Client client(with_deadline(left()));
+    return client.control(node.rpc, std::move(control));
+  }
+  void pause() const { std::this_thread::sleep_for(std::min(kPause, left())); }
+
+ private:
+  std::chrono::milliseconds left() const {
+    return std::max(1ms, std::chrono::duration_cast<std::chrono::milliseconds>(ends_ - Clock::now()));
+  }
+  ClientOptions with_deadline(std::chrono::milliseconds deadline) const {
+    ClientOptions options = options_;
+    options.deadline = deadline;
+    return options;
+  }
+
+  ClientOptions options_;
+  Clock::time_point began_;
+  Clock::time_point ends_;
+};
+
+std::string names_of_shards(const Topology& topology) {
+  std::string names;
+  for (const ShardInfo& shard : topology.shards) names += (names.empty() ? "" : ", ") + shard.name;
+  return names;
+}
+
+std::string names_of_members(const ClusterView& view, const ShardInfo& shard) {
+  std::string names = view.name_of(shard.primary);
+  for (const NodeId node : shard.replicas) names += ", " + view.name_of(node);
+  return names;
+}
+
+/// The shard and, where one is named, the node of it that is to lead. Errors: bad_request.
+Result<const ShardInfo*> find(const ClusterView& view, const std::string& shard_name,
+                              const std::string& node_name) {
+  const ShardInfo* shard = view.topology->find_shard(shard_name);
+  if (shard == nullptr) {
+    return Error{Errc::bad_request, "there is no shard \"" + shard_name + "\"; the shards are " +
+                                        names_of_shards(*view.topology)};
+  }
+  if (node_name.empty()) return shard;
+  const NodeInfo* node = view.topology->find_node(node_name);
+  if (node == nullptr || !is_member(*shard, node->id)) {
+    return Error{Errc::bad_request, "no node \"" + node_name + "\" has a copy of shard " + shard_name +
+                                        "; those that have are " + names_of_members(view, *shard)};
+  }
+  return shard;
+}
+
+/// The view in which the shard is served in a later epoch. Errors: unavailable when time was up before.
+Result<ClusterView> await_new_primary(const Attempt& attempt, const ShardInfo& before) {
+  while (true) {
+    auto view = attempt.look();
+    if (!view && !attempt.has_time()) return view.error();
+    if (view) {
+      const ShardInfo* shard = view->topology->find_shard(before.id);
+      const NodeInfo* server = view->server_of(before.id);
+      if (server != nullptr && shard->epoch > before.epoch && server->id == shard->primary) return view;
+      if (!attempt.has_time()) {
+        return Error{Errc::unavailable, "it was done, and " + view->name_of(shard->primary) +
+                                            " does not serve the shard yet: see distrikv status"};
+      }
+    }
+    attempt.pause();
+  }
+}
+
+int report_leader(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& shard,
+                  const std::string& leader, const std::string& before, const std::string& done) {
+  if (options.json) {
+    print({{"shard", shard.name},
+           {"from", before},
+           {"to", leader},
+           {"epoch", shard.epoch.value},
+           {"seconds", attempt.seconds()},
+           {"message", done}});
+  } else if (leader == before) {
+    std::printf("%s leads shard %s: %s.\n", leader.c_str(), shard.name.c_str(), done.c_str());
+  } else {
+    std::printf("%s leads shard %s since epoch %llu (before: %s). It took %.2f s.\n", leader.c_str(),
+                shard.name.c_str(), static_cast<unsigned long long>(shard.epoch.value), before.c_str(),
+                attempt.seconds());
+  }
+  return kOk;
+}
+
+/// Waits until the new primary serves, and says who it is; returns the exit code.
+int report_new_primary(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& before,
+                       const std::string& old_primary, const std::string& done) {
+  const auto view = await_new_primary(attempt, before);
+  if (!view) return report(view.error(), options.json);
+  const ShardInfo& shard = *view->topology->find_shard(before.id);
+  return report_leader(options, attempt, shard, view->name_of(shard.primary), old_primary, done);
+}
+
+// ---- promote
+
+/// Empty, or why no node may be given up: the register would go on twice.
+std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
+  if (view.silent_nodes().empty()) {
+    return "all nodes answer, so none is to be given up: the register begins anew by itself within seconds, "
+           "if the "
+           "nodes reach each other's peer ports";
+  }
+  for (const Answer& answer : view.answers) {
+    if (answer.status && !answer.status->isolated) {
+      return answer.node->name + " reaches a majority of the keepers, and " + node.name +
+             " does not: see the network between " + node.name + " and the others (peer ports)";
+    }
+  }
+  return {};
+}
+
+/// By typing the shard's name.
+bool is_confirmed(const std::string& shard) {
+  std::fprintf(stderr, "Type the shard's name, %s, to go on: ", shard.c_str());
+  std::string typed;
+  return std::getline(std::cin, typed) && typed == shard;
+}
+
+bool is_isolated(const ClusterView& view, const NodeInfo& node) {
+  return std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {
+    return answer.node->id == node.id && answer.status && answer.status->isolated;
+  });
+}
+
+/// Whether the node answers, but has not opened the copy that it has just been given.
+bool is_opening_copy(const ClusterView& view, const std::string& shard_name, const std::string& node_name) {
+  const auto shard = find(view, shard_name, node_name);
+  const NodeInfo* node = view.topology->find_node(node_name);
+  if (!shard || node == nullptr || !view.answers_at(node->id) || is_isolated(view, *node)) return false;
+  const MemberStatus* copy = view.member(node->id, (*shard)->id);
+  return copy == nullptr || !is_known(*copy);
+}
+
+/// Asks for it until `node` reaches a majority of the keepers; what the cluster looks like then.
+Result<ClusterView> begin_register_anew(const Attempt& attempt, const ShardInfo& shard,
+                                        const NodeInfo& node) {
+  Error last{Errc::unavailable, "the register has not begun anew"};
+  Clock::time_point ask_at{};
+  while (attempt.has_time()) {
+    auto view = attempt.look();
+    if (view && !is_isolated(*view, node)) return view;
+    if (Clock::now() >= ask_at) {
+      const auto done =
+          attempt.ask(node, {rpc::ControlAction::promote_without_missing, shard.name, node.name});
+      if (!done) last = done.error();
+      if (last.code != Errc::unavailable && last.code != Errc::overloaded) return last;
+      ask_at = Clock::now() + kBeginAnew;
+    }
+    attempt.pause();
+  }
+  last.message += ". Time is up: the same command goes on from here";
+  return last;
+}
+
+/// Somebody leads in an epoch after that of `before`.
+bool is_led_anew(const ClusterView& view, const ShardInfo& before) {
+  const NodeInfo* server = view.server_of(before.id);
+  return server != nullptr && view.member(server->id, before.id)->epoch > before.epoch;
+}
+
+/// Members that all answer find out who of them has everything, and that one leads. Waits for it, or until it
+/// is clear that nobody will.
+Result<ClusterView> await_a_leader(const Attempt& attempt, const ShardInfo& shard, const NodeInfo& node) {
+  const Clock::time_point until = Clock::now() + kFindPrimary;
+  while (true) {
+    auto view = attempt.look();
+    const MemberStatus* copy = view ? view->member(node.id, shard.id) : nullptr;
+    const bool all_answer =
+        view && std::all_of(view->answers.begin(), view->answers.end(),
+                            [&](const Answer& one) { return one.status || !is_member(shard, one.node->id); });
+    const bool is_clear = copy != nullptr && is_known(*copy) && !all_answer;
+    if (is_clear || (view && is_led_anew(*view, shard)) || Clock::now() >= until || !attempt.has_time())
+      return view;
+    attempt.pause();
+  }
+}
+
+/// Tries again while nothing was done: the copy may still be opening its log.
+Result<std::string> force(const Attempt& attempt, const ShardInfo& shard, const NodeInfo& node) {
+  while (true) {
+    auto done = attempt.ask(node, {rpc::ControlAction::promote, shard.name, node.name});
+    if (done || done.error().code != Errc::unavailable || !attempt.has_time()) return done;
+    attempt.pause();
+  }
+}
+
+/// Has the register begin anew, then the copy lead; unless the members that are left have found a primary by
+/// themselves, with everything that any of them has.
+int promote_without_missing(const GlobalOptions& options, const ClientOptions& client,
+                            const ClusterView& before, const ShardInfo& shard, const NodeInfo& node,
+                            bool yes) {
+  const std::string& old_primary = before.name_of(shard.primary);
+  const Attempt attempt(client);
+  const auto begun = begin_register_anew(attempt, shard, node);
+  if (!begun) return report(begun.error(), options.json);
+  const auto view = await_a_leader(attempt, shard, node);
+  if (!view) return report(view.error(), options.json);
+  if (is_led_anew(*view, shard))
+    return report_new_primary(options, attempt, shard, old_primary, "the register has begun anew");
+  const ShardInfo& now = *view->topology->find_shard(shard.id);
+  if (!yes && !is_known(*before.member(node.id, shard.id)) && view->member(node.id, shard.id) != nullptr) {
+    std::fprintf(stderr, "The register has begun anew.\n%s", risk_of(*view, now, node).c_str());
+    if (!is_confirmed(shard.name))
+      return report({Errc::bad_request, "not confirmed: no copy was made primary"}, options.json);
+  }
+  const Attempt last(client);
+  const auto done = force(last, shard, node);
+  if (!done) return report(done.error(), options.json);
+  return report_new_primary(options, last, now, old_primary, *done);
+}
+
+// ---- failover
+
+/// One try: the exit code, or nothing when it is worth another; `why` says for what reason, then.
+std::optional<int> try_failover(const GlobalOptions& options, const Attempt& attempt,
+                                const std::string& shard_name, const std::string& to, Error& why) {
+  const auto view = attempt.look();
+  if (!view) {
+    why = view.error();
+    return std::nullopt;
+  }
+  const auto found = find(*view, shard_name, to);
+  if (!found) return report(found.error(), options.json);
+  const ShardInfo& shard = **found;
+  const NodeInfo& primary = *view->topology->find_node(shard.primary);
+  if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it leads already");
+  if (shard.replicas.empty())
+    return report({Errc::bad_request, "shard " + shard_name + " has no replica to hand over to"},
+                  options.json);
+  if (!view->answers_at(primary.id)) {
+    why = {Errc::unavailable, "its primary " + primary.name +
+                                  " does not answer. An in-sync replica takes over by "
+                                  "itself within seconds; where there is none, see distrikv promote --help"};
+    return std::nullopt;
+  }
+  if (shard.in_sync.empty()) {
+    why = {Errc::unavailable,
+           "none of the shard's replicas is in-sync, so none can take over: see distrikv status"};
+    return std::nullopt;
+  }
+  const auto done = attempt.ask(primary, {rpc::ControlAction::hand_over, shard_name, to});
+  if (done) return report_new_primary(options, attempt, shard, primary.name, *done);
+  why = done.error();
+  if (why.code == Errc::unavailable || why.code == Errc::overloaded) return std::nullopt;
+  return report(why, options.json);
+}
+
+class FailoverCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "failover",
+            .summary = "Make an in-sync replica the primary, without data loss",
+            .details =
+                "Requests to the shard pause until the replica has caught up and taken over, usually for "
+                "less than a second. For this command, --timeout defaults to 10.",
+            .examples =
+                "distrikv failover delhi\n"
+                "distrikv failover delhi --to delhi-replica\n",
+            .exit_codes = "0 success, 2 usage error, 3 cluster unavailable or outcome unknown"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("SHARD", shard_name_, "Shard name");
+    usage.option("--to", "NODE", to_, "New primary (default: any in-sync replica)");
+  }
+
+  int run(const GlobalOptions& options) override {
+    auto made = client_options(options, kHandoverTimeout);
+    if (!made) return report(made.error(), options.json);
+    const Attempt attempt(std::move(*made));
+    std::optional<Error> last;
+    // Who is primary may change between being told and being asked.
+    while (true) {
+      Error why;
+      if (const auto code = try_failover(options, attempt, shard_name_, to_, why)) return *code;
+      // A try that time cut short says only that.
+      if (!last || attempt.has_time()) last = std::move(why);
+      if (!attempt.has_time()) return report(*last, options.json);
+      attempt.pause();
+    }
+  }
+
+ private:
+  std::string shard_name_;
+  std::string to_;
+};
+
+class PromoteCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "promote",
+            .summary = "Force a replica to become primary; may lose writes",
+            .details =
+                "Use this only if the primary and all in-sync replicas are permanently lost. If you can "
+                "restart one of them, the shard recovers without data loss. For this command, --timeout "
+                "defaults to 10, or 30 with --give-up-missing.",
+            .examples =
+                "distrikv promote delhi --to delhi-replica\n"
+                "distrikv promote delhi --to delhi-replica --force\n",
+            .exit_codes =
+                "0 success, 2 usage error, not forced or not confirmed, 3 cluster unavailable or outcome "
+                "unknown"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("SHARD", shard_name_, "Shard name");
+    usage.option("--to", "NODE", to_, "New primary").required();
+    usage.flag("--force", force_, "Promote the replica; without this, only show what would be lost");
+    usage.flag("--yes", yes_, "Do not ask for confirmation");
+    usage.flag("--give-up-missing", gives_up_missing_,
+               "If a majority of the keepers is permanently lost, continue without the unreachable nodes");
+  }
+
+  int run(const GlobalOptions& options) override {
+    auto made = client_options(options, gives_up_missing_ ? kGiveUpTimeout : kHandoverTimeout);
+    if (!made) return report(made.error(), options.json);
+    const auto view = await_open_replica(Attempt(*made));
+    if (!view) return report(view.error(), options.json);
+    const auto found = find(*view, shard_name_, to_);
+    if (!found) return report(found.error(), options.json);
+    const ShardInfo& shard = **found;
+    const NodeInfo& node = *view->topology->find_node(to_);
+    const bool begins_anew = gives_up_missing_ && is_isolated(*view, node);
+    if (const auto allowed = check_allowed(*view, shard, node, begins_anew); !allowed)
+      return report(allowed.error(), options.json);
+    std::string words = risk_of(*view, shard, node);
+    if (begins_anew) {
+      words += risk_of_giving_up(*view, shard, node);
+    } else if (is_isolated(*view, node)) {
+      words += node.name +
+               " reaches no majority of the keepers, and cannot be made primary before it does: start their "
+               "nodes. "
+               "Only if they are lost for good, give --give-up-missing as well.\n";
+    }
+    std::fprintf(stderr, "%s", words.c_str());
+    if (!force_) {
+      return report({Errc::bad_request,
+                     "nothing was done: an in-sync member would lead again by itself once it runs. "
+                     "Give --force to go on with this copy all the same"},
+                    options.json);
+    }
+    if (!yes_ && !is_confirmed(shard_name_))
+      return report({Errc::bad_request, "not confirmed: nothing was done"}, options.json);
+    if (begins_anew) return promote_without_missing(options, *made, *view, shard, node, yes_);
+    const Attempt attempt(std::move(*made));  // the time that a person took does not count
+    const auto done = attempt.ask(node, {rpc::ControlAction::promote, shard_name_, to_});
+    if (!done) return report(done.error(), options.json);
+    return report_new_primary(options, attempt, shard, view->name_of(shard.primary), *done);
+  }
+
+ private:
+  Result<ClusterView> await_open_replica(const Attempt& looking) const {
+    auto view = looking.look();
+    while ((!view || is_opening_copy(*view, shard_name_, to_)) && looking.has_time()) {
+      looking.pause();
+      // An answer that the deadline has cut short would show nodes as down.
+      if (auto next = looking.look(); !view || looking.has_time()) view = std::move(next);
+    }
+    return view;
+  }
+
+  Result<void> check_allowed(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node,
+                             bool begins_anew) const {
+    const MemberStatus* copy = view.member(node.id, shard.id);
+    if (copy == nullptr && view.answers_at(node.id)) {
+      return Error{
+          Errc::unavailable,
+          "node " + node.name + " has not started its copy yet: try again, or see its log. Nothing was done"};
+    }
+    if (copy == nullptr) {
+      return Error{Errc::unavailable, "node " + node.name + " does not answer at " + node.rpc +
+                                          ": start it first. Nothing was done"};
+    }
+    const NodeInfo* server = view.server_of(shard.id);
+    if (server != nullptr && !begins_anew) {
+      return Error{Errc::bad_request, "shard " + shard_name_ + " is served, by " + server->name +
+                                          ": nothing needs to be forced. distrikv failover " + shard_name_ +
+                                          " --to " + to_ + " hands over without loss"};
+    }
+    if (const std::string why = begins_anew ? why_not_anew(view, node) : ""; !why.empty())
+      return Error{Errc::unavailable, why + ". Nothing was done"};
+    return {};
+  }
+
+  std::string shard_name_;
+  std::string to_;
+  bool force_ = false;
+  bool yes_ = false;
+  bool gives_up_missing_ = false;
+};
+
+}  // namespace
+
+void add_primary_commands(Commands& commands) { add<FailoverCommand, PromoteCommand>(commands); }
+
+}  // namespace dkv::cli

@@ -1,0 +1,19 @@
+// What an operator must know before a forced promotion. The texts consist of whole lines.
+#pragma once
+
+#include <string>
+
+#include "gateway/cli/cluster/cluster_view.hpp"
+
+namespace dkv::cli {
+
+/// Whether the replica has opened its log, so that its position is known.
+bool is_known(const MemberStatus& copy);
+
+/// What may be lost if `node` becomes primary. REQUIRES: view.member(node.id, shard.id) exists.
+std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node);
+
+/// The consequences of --give-up-missing.
+std::string risk_of_giving_up(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node);
+
+}  // namespace dkv::cli

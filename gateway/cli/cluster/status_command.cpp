@@ -1,0 +1,185 @@
+// `distrikv status`: prints a ClusterView and its Diagnosis as a table or as JSON.
+#include <cstdio>
+
+#include "gateway/cli/cluster/diagnosis.hpp"
+#include "gateway/cli/cluster/moves.hpp"
+#include "gateway/cli/cluster/table.hpp"
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/http/json.hpp"
+#include "messages/compat.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+std::string shown(std::uint64_t number) { return std::to_string(number); }
+
+Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
+  const SyncState state = view.sync_state(shard, node);
+  if (state == SyncState::in_sync) return {"yes", Tone::good};
+  return {state == SyncState::joining ? "joining" : "no", Tone::warning};
+}
+
+Cell lease_cell(const MemberStatus& member) {
+  if (!member.primary) return {"-"};
+  if (!member.leased) return {"none", Tone::bad};
+  return {member.lease_ms == 0 ? "not needed" : shown(member.lease_ms) + " ms", Tone::good};
+}
+
+void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
+  const bool leads = shard.primary == node.id;
+  const MemberStatus* member = view.member(node.id, shard.id);
+  if (member == nullptr) {
+    const char* what = view.answers_at(node.id) ? "missing" : "unreachable";
+    table.add({{node.name},
+               {shard.name},
+               {leads ? "primary" : "replica"},
+               {what, Tone::bad},
+               {"-"},
+               {"-"},
+               {"-"},
+               {"-"},
+               leads ? Cell{"-"} : sync_cell(view, shard, node.id),
+               {"-"}});
+    return;
+  }
+  const Tone tone = member->ready                                        ? Tone::good
+                    : compat::state_of(*member) == compat::State::failed ? Tone::bad
+                                                                         : Tone::warning;
+  const std::uint64_t lag = lag_of(*member);
+  table.add({{node.name},
+             {shard.name},
+             {member->primary ? "primary" : "replica"},
+             {member->state, tone},
+             {shown(member->epoch.value)},
+             {shown(member->head.value)},
+             {shown(member->commit.value)},
+             {member->primary ? "-" : shown(lag), lag > 0 ? Tone::warning : Tone::plain},
+             member->primary ? Cell{"-"} : sync_cell(view, shard, node.id),
+             lease_cell(*member)});
+}
+
+void print_table(const ClusterView& view) {
+  Table table({"NODE", "SHARD", "ROLE", "STATE", "EPOCH", "HEAD", "COMMIT", "LAG", "IN SYNC", "LEASE"});
+  for (const Answer& answer : view.answers) {
+    bool placed = false;
+    for (const ShardInfo& shard : view.topology->shards) {
+      if (!is_member(shard, answer.node->id)) continue;
+      add_row(table, view, shard, *answer.node);
+      placed = true;
+    }
+    if (placed) continue;
+    const Cell state = answer.status ? Cell{"running", Tone::good} : Cell{"unreachable", Tone::bad};
+    table.add({{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
+  }
+  table.print();
+}
+
+void print_keepers(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  std::size_t reached = 0;
+  std::string names;
+  for (const Keeper& keeper : topology.keepers) {
+    names += (names.empty() ? "" : ", ") + view.name_of(keeper.node);
+    reached += view.reached_by(view.name_of(keeper.node)) > 0 ? 1 : 0;
+  }
+  std::printf("Topology version %s; keepers %s: %zu of %zu answer.\n", shown(topology.version).c_str(),
+              names.c_str(), reached, topology.keepers.size());
+}
+
+void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis) {
+  const Topology& topology = *view.topology;
+  std::printf("\n");
+  print_keepers(view);
+  for (const std::string& notice : diagnosis.notices) std::printf("%s\n", notice.c_str());
+  for (const std::string& problem : diagnosis.problems) std::printf("! %s\n", problem.c_str());
+  if (!diagnosis.problems.empty()) return;
+  std::printf("All is well: %zu of %zu nodes answer, %zu of %zu shards are served.\n", view.answers.size(),
+              view.answers.size(), topology.shards.size(), topology.shards.size());
+}
+
+Json move_json(const Move& move) {
+  const MemberStatus none;
+  const MemberStatus& taker = move.taker != nullptr ? *move.taker : none;
+  return {{"from", move.from->name},
+          {"to", move.to->name},
+          {"slot_count", move.slots},
+          {"copied_records", taker.copied_records},
+          {"copied_bytes", taker.copied_bytes},
+          {"records_to_come", compat::records_to_migrate(taker)},
+          {"waits_until", move.awaits}};
+}
+
+void print_json(const ClusterView& view, const Diagnosis& diagnosis) {
+  const Topology& topology = *view.topology;
+  Json json{{"cluster", topology.name},        {"topology_version", topology.version},
+            {"shards", Json::array()},         {"keepers", Json::array()},
+            {"nodes", Json::array()},          {"moves", Json::array()},
+            {"move_rate", topology.move_rate}, {"leaving", Json::array()}};
+  for (const ShardInfo& shard : topology.shards) {
+    Json in_sync = Json::array();
+    for (const NodeId node : shard.in_sync) in_sync.push_back(view.name_of(node));
+    json["shards"].push_back({{"name", shard.name},
+                              {"served", view.server_of(shard.id) != nullptr},
+                              {"primary", view.name_of(shard.primary)},
+                              {"epoch", shard.epoch.value},
+                              {"in_sync", std::move(in_sync)},
+                              {"weight", shard.weight},
+                              {"slot_count", view.slots_of(shard.id)}});
+  }
+  for (const Keeper& keeper : topology.keepers) {
+    const std::string& name = view.name_of(keeper.node);
+    json["keepers"].push_back({{"node", name}, {"reached_by", view.reached_by(name)}});
+  }
+  for (const Answer& answer : view.answers) {
+    Json node{
+        {"name", answer.node->name}, {"rpc", answer.node->rpc}, {"reachable", answer.status.has_value()}};
+    if (answer.status) {
+      node["status"] = Json::parse(http::status_json(*answer.status));
+    } else {
+      node["error"] = answer.status.error().message;
+    }
+    json["nodes"].push_back(std::move(node));
+  }
+  for (const Move& move : moves_of(view)) json["moves"].push_back(move_json(move));
+  for (const NodeId node : topology.leaving) json["leaving"].push_back(view.name_of(node));
+  json["problems"] = diagnosis.problems;
+  print(json);
+}
+
+class StatusCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "status",
+            .summary = "Show cluster health, problems and how to fix them",
+            .examples =
+                "distrikv status\n"
+                "distrikv status --json --timeout 1\n",
+            .exit_codes =
+                "0 every shard with slots accepts writes, 2 usage error, 3 a shard is unavailable or "
+                "read-only, or no node is reachable"};
+  }
+
+  int run(const GlobalOptions& options) override {
+    auto made = client_options(options);
+    if (!made) return report(made.error(), options.json);
+    Client client(std::move(*made));
+    const auto view = look_at_cluster(client);
+    if (!view) return report(view.error(), options.json);
+    const Diagnosis diagnosis = diagnose(*view);
+    if (options.json) {
+      print_json(*view, diagnosis);
+    } else {
+      print_table(*view);
+      print_diagnosis(*view, diagnosis);
+    }
+    return diagnosis.is_writable ? kOk : kUnavailable;
+  }
+};
+
+}  // namespace
+
+void add_status_command(Commands& commands) { add<StatusCommand>(commands); }
+
+}  // namespace dkv::cli

@@ -1,0 +1,50 @@
+// The interface of a `distrikv` command. A command keeps the values of its options in its own fields.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "gateway/cli/global_options.hpp"
+#include "gateway/cli/usage.hpp"
+
+namespace dkv::cli {
+
+/// The first word of two-word commands, such as `shard` in `shard add`.
+struct CommandGroup {
+  const char* name;
+  const char* summary;
+};
+
+/// A command's name and --help text. Text other than the examples is wrapped when it is printed.
+struct Help {
+  const CommandGroup* group = nullptr;
+  const char* name = "";
+  const char* summary = "";
+  const char* details = "";
+  const char* examples = "";  // one per line
+  const char* exit_codes =
+      "0 success, 1 key not found or condition failed, 2 usage error, 3 cluster unavailable or outcome "
+      "unknown";
+  Globals globals = Globals::all;
+};
+
+class Command {
+ public:
+  virtual ~Command() = default;
+
+  virtual Help help() const = 0;
+  /// Binds the command's own arguments and options to its fields.
+  virtual void declare(Usage& /*usage*/) {}
+  /// Called at most once, after parsing. Prints results to stdout and errors to stderr. Returns the exit
+  /// code.
+  virtual int run(const GlobalOptions& options) = 0;
+};
+
+using Commands = std::vector<std::unique_ptr<Command>>;
+
+template <class... Kinds>
+void add(Commands& commands) {
+  (commands.push_back(std::make_unique<Kinds>()), ...);
+}
+
+}  // namespace dkv::cli

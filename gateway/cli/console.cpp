@@ -1,0 +1,54 @@
+#include "gateway/cli/console.hpp"
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+namespace dkv::cli {
+
+Result<std::string> read_stdin(std::size_t most_bytes) {
+  std::string text;
+  std::array<char, 65536> buffer{};
+  while (text.size() <= most_bytes) {
+    const std::size_t count = std::fread(buffer.data(), 1, buffer.size(), stdin);
+    if (std::ferror(stdin) != 0) {
+      return Error{Errc::bad_request,
+                   std::string("cannot read stdin: ") + std::strerror(errno) + "; nothing was stored"};
+    }
+    if (count == 0) break;
+    text.append(buffer.data(), count);
+  }
+  return text;
+}
+
+int exit_code_of(Errc code) {
+  switch (code) {
+    case Errc::ok:
+      return kOk;
+    case Errc::not_found:
+    case Errc::condition_failed:
+    case Errc::not_a_counter:
+      return kNotFound;
+    case Errc::bad_request:
+    case Errc::too_large:
+    case Errc::reused:
+      return kUsage;
+    default:
+      return kUnavailable;
+  }
+}
+
+int report(const Error& error, bool json) {
+  const std::string code(name_of(error.code));
+  std::fprintf(stderr, "distrikv: %s: %s\n", code.c_str(), error.message.c_str());
+  if (json) print({{"error", {{"code", code}, {"message", error.message}}}});
+  return exit_code_of(error.code);
+}
+
+void print(const Json& json) {
+  const std::string text = json.dump(2, ' ', false, Json::error_handler_t::replace);
+  std::printf("%s\n", text.c_str());
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,31 @@
+// Standard input, error reports, JSON output and exit codes, shared by all commands.
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "messages/result.hpp"
+
+namespace dkv::cli {
+
+inline constexpr int kOk = 0;
+inline constexpr int kNotFound = 1;  // or a condition failed
+inline constexpr int kProblems = 1;  // `check` found damage
+inline constexpr int kUsage = 2;
+inline constexpr int kUnavailable = 3;
+inline constexpr int kPartly = 4;  // `import` met invalid input after it had stored records
+
+using Json = nlohmann::ordered_json;
+
+/// Reads stdin to its end, or until the result exceeds `most_bytes`, which the caller must reject. Errors:
+/// bad_request.
+Result<std::string> read_stdin(std::size_t most_bytes);
+
+int exit_code_of(Errc code);
+
+/// Prints the error to stderr and, with `json`, also to stdout. Returns its exit code.
+int report(const Error& error, bool json);
+
+void print(const Json& json);
+
+}  // namespace dkv::cli

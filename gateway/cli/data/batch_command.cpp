@@ -1,0 +1,62 @@
+// `distrikv batch`: runs a batch in the JSON format of the HTTP API.
+#include <algorithm>
+#include <cstdio>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/data/call_settings.hpp"
+#include "gateway/http/kv/batch.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+class BatchCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "batch",
+            .summary = "Run several operations, read as JSON from stdin",
+            .details = "Input and output are those of POST /v1/batch (gateway/docs/http.md).",
+            .examples = "echo '{\"operations\": [{\"op\": \"get\", \"key\": \"city\"}]}' | distrikv batch\n",
+            .exit_codes =
+                "0 success, 1 condition failed, 2 usage error or invalid JSON, 3 cluster unavailable or "
+                "outcome unknown"};
+  }
+
+  void declare(Usage& usage) override {
+    settings_.declare_once(usage);
+    settings_.declare_session(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    // As much as an HTTP door takes, and more: base64 is longer than what it stands for.
+    const auto text = read_stdin(2 * kMaxRequestBytes);
+    if (!text) return report(text.error(), options.json);
+    if (text->size() > 2 * kMaxRequestBytes)
+      return report({Errc::too_large, "stdin holds more than a batch can"}, options.json);
+    auto request = http::read_batch(*text);
+    if (!request) return report(request.error(), options.json);
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+      http::set_once(*request, call.once);
+      const auto results = client.execute_request(*request, call.session);
+      std::fputs(http::batch_json(request->operations, results).c_str(), stdout);
+      int code = kOk;
+      for (const OperationResult& result : results) {
+        // What was aborted says nothing of why.
+        const bool is_reason = !is_answer(result.code) && result.code != Errc::aborted;
+        if (is_reason) code = std::max(code, exit_code_of(result.code));
+      }
+      return code;
+    });
+  }
+
+ private:
+  CallSettings settings_;
+};
+
+}  // namespace
+
+void add_batch_command(Commands& commands) { add<BatchCommand>(commands); }
+
+}  // namespace dkv::cli

@@ -1,0 +1,35 @@
+// The options that data commands share: read mode, acknowledgement, idempotency key and session.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "gateway/cli/global_options.hpp"
+#include "gateway/client/client.hpp"
+
+namespace dkv::cli {
+
+/// A command declares the options that apply to it. The others keep their defaults.
+class CallSettings {
+ public:
+  /// --replica and --session.
+  void declare_read(Usage& usage);
+  /// --ack, --once and --session.
+  void declare_write(Usage& usage);
+  void declare_ack(Usage& usage);
+  void declare_once(Usage& usage);
+  void declare_session(Usage& usage);
+
+  /// Loads the session, calls `action` with a new client and saves the session. Returns the exit code of
+  /// `action`, or reports an error of the other steps and returns its code.
+  int with_client(const GlobalOptions& options,
+                  const std::function<int(Client&, const CallOptions&)>& action) const;
+
+ private:
+  ReadMode read_ = ReadMode::linearizable;
+  AckMode ack_ = AckMode::committed;
+  std::string once_;          // empty: none
+  std::string session_file_;  // empty: none
+};
+
+}  // namespace dkv::cli

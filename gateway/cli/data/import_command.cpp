@@ -1,0 +1,145 @@
+// `distrikv import`: stores records while record_reader parses them.
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+#include <optional>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/data/progress.hpp"
+#include "gateway/cli/data/record_reader.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Puts under way: at most so many, so that memory is bounded and answers are taken in.
+class Importer {
+ public:
+  explicit Importer(Client& client) : client_(client), progress_("imported") {}
+
+  Result<void> add(Record record) {
+    bytes_ += record.key.size() + record.value.size();
+    records_.push_back(std::move(record));
+    if (records_.size() < kTogether && bytes_ < kTogetherBytes) return {};
+    return flush();
+  }
+
+  Result<void> flush() {
+    std::vector<Operation> puts;
+    for (const Record& record : records_) puts.push_back(record.put());
+    const auto results = client_.execute(puts);
+    std::optional<Error> failure;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      const OperationResult& result = results[i];
+      if (result.code == Errc::ok) {
+        ++done_;
+      } else if (!failure || result.code == Errc::unknown_outcome) {
+        const bool is_mistake = exit_code_of(result.code) == kUsage;
+        failure = Error{result.code, (is_mistake ? records_[i].place + ": " : "") + result.message};
+      }
+    }
+    progress_.add(results.size());
+    records_.clear();
+    bytes_ = 0;
+    if (failure) return *failure;
+    return {};
+  }
+
+  std::uint64_t done() const { return done_; }
+
+ private:
+  static constexpr std::size_t kTogether = 1000;
+  static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
+
+  Client& client_;
+  Progress progress_;
+  std::vector<Record> records_;
+  std::size_t bytes_ = 0;
+  std::uint64_t done_ = 0;
+};
+
+/// Of an import: what has become of the records, and how to go on.
+int report_stopped(Error error, std::uint64_t stored, bool json) {
+  const int code = exit_code_of(error.code);
+  if (code == kUsage && stored == 0) {
+    error.message += "; nothing was stored";
+  } else {
+    error.message +=
+        "; " + std::to_string(stored) +
+        " records were stored. To go on, import all of it again: what is stored is only stored once more";
+  }
+  report(error, json);
+  return code == kUsage && stored > 0 ? kPartly : code;
+}
+
+class ImportCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "import",
+            .summary = "Load records from JSON, CSV, msgpack, Consul or etcd",
+            .details =
+                "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
+                "binary data). CSV input needs a header with key and value. Both accept content_type, and "
+                "ttl or ttl_ms. The input may be compressed with gzip.\n\nAfter an error, fix the input and "
+                "import all of it again.",
+            .examples =
+                "distrikv import all.jsonl\n"
+                "consul kv export | distrikv import\n"
+                "etcdctl get --prefix '' -w json | distrikv import\n",
+            .exit_codes =
+                "0 success, 2 usage error or invalid input (nothing stored), 3 cluster unavailable, 4 "
+                "invalid input after some records were stored"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("FILE", path_, "Input file (default: -, which is stdin)").optional();
+    usage.choice("--format", source_.format,
+                 {{"json", Format::json},
+                  {"csv", Format::csv},
+                  {"tsv", Format::tsv},
+                  {"consul", Format::consul},
+                  {"etcd", Format::etcd},
+                  {"msgpack", Format::msgpack}},
+                 "Input format (default: detected)");
+    usage.option("--encoding", "NAME", source_.encoding,
+                 "Text encoding, such as windows-1252 (default: UTF-8 or UTF-16)");
+    settings_.declare_ack(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    const bool is_stdin = path_.empty() || path_ == "-";
+    const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
+        is_stdin ? nullptr : std::fopen(path_.c_str(), "rb"), std::fclose);
+    source_.file = is_stdin ? stdin : file.get();
+    if (source_.file == nullptr)
+      return report({Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)},
+                    options.json);
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+      Importer importer(client);
+      const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
+      const Result<void> done = read ? importer.flush() : read.error();
+      if (!done) return report_stopped(done.error(), importer.done(), options.json);
+      if (options.json) {
+        print({{"imported", importer.done()}});
+      } else {
+        std::printf("imported %llu records\n", static_cast<unsigned long long>(importer.done()));
+      }
+      return kOk;
+    });
+  }
+
+ private:
+  std::string path_;
+  Source source_;
+  CallSettings settings_;
+};
+
+}  // namespace
+
+void add_import_command(Commands& commands) { add<ImportCommand>(commands); }
+
+}  // namespace dkv::cli

@@ -1,0 +1,261 @@
+#include "gateway/cli/data/json_records.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/json_bytes.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Converts the objects of one JSON document. Removes each field that it uses, and warns about the rest.
+class JsonConverter {
+ public:
+  using Value = nlohmann::json;
+  enum class Container { none, array, kvs };
+
+  JsonConverter(Format format, RecordSink& sink) : format_(format), sink_(sink) {}
+
+  static bool has_etcd_header(const Value& document) {
+    return document.contains("header") && document["header"].contains("cluster_id");
+  }
+
+  /// `document` is the outermost value, as far as it has been read.
+  Result<void> take(Value& object, Container container, const Value& document) {
+    const auto format = format_ == Format::detect ? detect(object, container, document) : format_;
+    if (!format) return sink_.error(format.error().message);
+    if (records_++ > 0 && *format != previous_)
+      return sink_.error(
+          "only some records look as if they were base64: --format json, consul or etcd decides");
+    previous_ = *format;
+    if (*format == Format::etcd) from_etcd(object);
+    if (*format == Format::consul) from_consul(object);
+    auto record = convert(object);
+    if (!record) return sink_.error(record.error().message);
+    has_values_ = has_values_ || !record->value.empty();
+    warn_unused(object, {"version", "etag"});  // a write always gets a new version
+    return sink_.take(std::move(*record));
+  }
+
+  /// Checks the object around "kvs".
+  void finish(Value& document) {
+    const Value count = remove(document, "count");
+    if (remove(document, "more") == true || (count.is_number() && count > records_))
+      sink_.warn("this etcd export is partial: etcd has more keys; export them without --limit");
+    if (previous_ == Format::etcd && !has_values_)
+      sink_.warn("all values of this etcd export are empty, as with --keys-only");
+    warn_unused(document, {"header", "kvs"});
+  }
+
+ private:
+  using Names = std::initializer_list<std::string_view>;
+
+  static Error invalid(std::string message) { return {Errc::bad_request, std::move(message)}; }
+  static Error ambiguous(const std::string& origin) {
+    return invalid("it may come from " + origin + ", whose values are base64: --format " + origin +
+                   " decodes them, --format json takes them as they are");
+  }
+
+  /// Null if the field is missing.
+  static Value remove(Value& object, const char* name) {
+    const auto field = object.find(name);
+    if (field == object.end()) return nullptr;
+    Value value = std::move(*field);
+    object.erase(field);
+    return value;
+  }
+  static void rename(Value& object, const char* from, const char* to) {
+    if (object.contains(from) && !object.contains(to)) object[to] = remove(object, from);
+  }
+
+  /// Text does not show whether it is base64, so the whole shape of the record has to.
+  Result<Format> detect(const Value& object, Container container, const Value& document) {
+    const bool has_revisions = object.contains("create_revision") && object.contains("mod_revision");
+    if (container != Container::none && (has_revisions || has_etcd_header(document))) return Format::etcd;
+    if (has_revisions || container == Container::kvs) return ambiguous("etcd");
+    if (object.contains("Key") && object.contains("Flags") && object.contains("ModifyIndex"))
+      return Format::consul;
+    if (!object.contains("flags")) return Format::json;
+    const bool is_export = container == Container::array && object["flags"].is_number() &&
+                           object.size() == 3 + object.count("namespace") + object.count("partition");
+    if (!is_export) return ambiguous("consul");
+    sink_.warn("this is a Consul export: its values are base64 (--format json: they are not)");
+    return Format::consul;
+  }
+
+  void from_etcd(Value& object) {
+    rename(object, "key", "key_b64");
+    rename(object, "value", "value_b64");
+    object.emplace("value_b64", "");  // etcd omits an empty value
+    object.erase("create_revision");
+    object.erase("mod_revision");
+    if (const Value lease = remove(object, "lease"); !lease.is_null() && lease != 0)
+      sink_.warn("etcd leases are not imported: records with a lease will not expire");
+  }
+
+  /// `consul kv export` writes the names in lower case, and Consul's HTTP API with capitals.
+  static void from_consul(Value& object) {
+    rename(object, "Key", "key");
+    rename(object, "Flags", "flags");
+    rename(object, "Value", "value");
+    rename(object, "value", "value_b64");
+    if (object.contains("value_b64") && object["value_b64"].is_null()) object["value_b64"] = "";
+    if (object.contains("flags") && object["flags"] == 0) object.erase("flags");
+    for (const char* name : {"CreateIndex", "ModifyIndex", "LockIndex"}) object.erase(name);
+  }
+
+  static Result<Ttl> take_ttl(Value& object) {
+    const Value ms = remove(object, "ttl_ms");
+    const Value text = remove(object, "ttl");
+    if (!ms.is_null() && !text.is_null()) return invalid("both 'ttl' and 'ttl_ms' are given");
+    if (!ms.is_null()) return parse_ttl_ms(ms.is_string() ? ms.get<std::string>() : ms.dump());
+    if (text.is_null() || text == "") return Ttl{};
+    if (!text.is_string()) return invalid("'ttl' needs a unit, as in \"30s\"; 'ttl_ms' takes a number");
+    return parse_ttl(text.get<std::string>());
+  }
+
+  static Result<Record> convert(Value& object) {
+    if (const Value op = remove(object, "op"); !op.is_null() && op != "put")
+      return invalid("'op' is not \"put\": use `distrikv batch` for other operations");
+    auto key = take_bytes(object, "key");
+    if (!key) return key.error();
+    auto value = take_bytes(object, "value");
+    if (!value) return value.error();
+    if (!*key || !*value) return invalid("'key' or 'value' is missing");
+    const auto ttl = take_ttl(object);
+    if (!ttl) return ttl.error();
+    const Value type = remove(object, "content_type");
+    if (!type.is_null() && !type.is_string()) return invalid("'content_type' must be a string");
+    return Record{
+        std::move(**key), std::move(**value), *ttl, type.is_null() ? "" : type.get<std::string>(), {}};
+  }
+
+  void warn_unused(const Value& object, Names expected) {
+    for (const auto& field : object.items()) {
+      if (std::find(expected.begin(), expected.end(), field.key()) == expected.end())
+        sink_.warn("the field \"" + printable(field.key()) + "\" is ignored");
+    }
+  }
+
+  const Format format_;
+  RecordSink& sink_;
+  Format previous_ = Format::detect;
+  std::uint64_t records_ = 0;
+  bool has_values_ = false;
+};
+
+/// Finds the records in one JSON document. The library's own tree would hold all of them at once, and keep
+/// only the last of two fields with the same name.
+class JsonDocument final : public nlohmann::json::json_sax_t {
+ public:
+  JsonDocument(Format format, RecordSink& sink) : converter_(format, sink), sink_(sink) {}
+
+  const Result<void>& result() const { return result_; }
+
+  bool null() override { return add(nullptr); }
+  bool boolean(bool value) override { return add(value); }
+  bool number_integer(std::int64_t value) override { return add(value); }
+  bool number_unsigned(std::uint64_t value) override { return add(value); }
+  bool number_float(double value, const std::string&) override { return add(value); }
+  bool string(std::string& value) override { return add(std::move(value)); }
+  bool binary(binary_t& value) override { return add(std::move(value)); }
+  bool end_object() override { return close(); }
+  bool end_array() override { return close(); }
+
+  bool start_object(std::size_t) override {
+    if (expects_record()) sink_.begin();
+    return open(Value::object(), Container::none);
+  }
+
+  bool start_array(std::size_t) override {
+    const bool is_kvs = levels_.size() == 1 && levels_[0].field == "kvs" && !has_key(levels_[0].value);
+    if (!levels_.empty() && !is_kvs) return open(Value::array(), Container::none);
+    sink_.number_by(RecordSink::Numbering::both);  // all records may be on one line
+    return open(Value::array(), is_kvs ? Container::kvs : Container::array);
+  }
+
+  bool key(std::string& name) override {
+    if (levels_.back().value.contains(name))
+      return fail("the field \"" + printable(name) + "\" is given twice");
+    levels_.back().field = name;
+    return true;
+  }
+
+  /// Leaves out the library's preface, and the text at fault, which may be long.
+  bool parse_error(std::size_t, const std::string&, const nlohmann::json::exception& error) override {
+    const std::string text = error.what();
+    const std::size_t begins = text.find(" - ");
+    if (begins == std::string::npos) return fail("invalid JSON");
+    return fail("invalid JSON: " + text.substr(begins + 3, text.find("; last read") - begins - 3));
+  }
+
+ private:
+  using Value = JsonConverter::Value;
+  using Container = JsonConverter::Container;
+  static constexpr std::size_t kMaxDepth = 1000;  // dump() recurses
+
+  /// An object or array that is not closed yet.
+  struct Level {
+    Value value;
+    Container container;  // not none: its elements are records
+    std::string field;    // whose value comes next
+  };
+
+  static bool has_key(const Value& object) { return object.contains("key") || object.contains("key_b64"); }
+  bool expects_record() const { return levels_.empty() || levels_.back().container != Container::none; }
+
+  bool fail(const std::string& message) {
+    result_ = sink_.error(message);
+    return false;
+  }
+
+  bool open(Value value, Container container) {
+    if (levels_.size() == kMaxDepth) return fail("the JSON is nested too deeply");
+    levels_.push_back({std::move(value), container, {}});
+    return true;
+  }
+
+  bool close() {
+    Level level = std::move(levels_.back());
+    levels_.pop_back();
+    return level.container == Container::array || add(std::move(level.value));
+  }
+
+  bool add(Value value) {
+    if (!expects_record()) {
+      // No field that is used holds an array, so elements are not kept.
+      if (Level& level = levels_.back(); level.value.is_object()) level.value[level.field] = std::move(value);
+      return true;
+    }
+    if (!value.is_object()) return fail("a record must be a JSON object");
+    const bool has_kvs = value.contains("kvs") && value["kvs"].is_array();
+    if (!levels_.empty()) {
+      result_ = converter_.take(value, levels_.back().container, levels_.front().value);
+    } else if (!has_key(value) && (has_kvs || JsonConverter::has_etcd_header(value))) {
+      converter_.finish(value);
+    } else {
+      result_ = converter_.take(value, Container::none, value);
+    }
+    return result_.has_value();
+  }
+
+  JsonConverter converter_;
+  RecordSink& sink_;
+  std::vector<Level> levels_;
+  Result<void> result_;
+};
+
+}  // namespace
+
+Result<void> read_json_records(std::istream& in, Format format, RecordSink& sink) {
+  while ((in >> std::ws).peek() != std::istream::traits_type::eof()) {
+    JsonDocument document(format, sink);
+    if (!nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false))
+      return document.result();
+  }
+  return {};
+}
+
+}  // namespace dkv::cli

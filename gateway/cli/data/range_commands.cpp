@@ -1,0 +1,267 @@
+// The commands on a range of keys: scan, count, del-all and export.
+#include <algorithm>
+#include <cstdio>
+#include <functional>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/data/progress.hpp"
+#include "gateway/cli/data/record_reader.hpp"
+#include "gateway/json_bytes.hpp"
+#include "messages/codec/pack.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr const char* kRangeExitCodes = "0 success, 2 usage error, 3 cluster unavailable";
+
+template <class Range>
+void declare_range(Usage& usage, Range& range) {
+  usage.argument("PREFIX", range.prefix, "Only keys with this prefix").optional();
+  usage.option("--start", "KEY", range.start, "Start of the range (inclusive)");
+  usage.option("--end", "KEY", range.end, "End of the range (exclusive)");
+}
+
+/// Calls `take` with each page until that returns false or there is no more.
+Result<void> for_each_page(Client& client, ScanOptions what,
+                           const std::function<bool(const ScanResult&)>& take) {
+  for (;;) {
+    const auto page = client.scan(what);
+    if (!page) return page.error();
+    if (!take(*page) || page->cursor.empty()) return {};
+    what.cursor = page->cursor;
+  }
+}
+
+Json line_of(const rpc::ScanItem& item, bool keys_only) {
+  Json json;
+  if (item.is_group()) {
+    set_bytes(json, "prefix", item.key);
+    return json;
+  }
+  set_bytes(json, "key", item.key);
+  if (!keys_only) set_bytes(json, "value", item.value);
+  json["version"] = to_string(item.version);
+  if (item.ttl_ms != 0) json["ttl_ms"] = item.ttl_ms;
+  if (!item.content_type.empty()) json["content_type"] = item.content_type;
+  return json;
+}
+
+void print_line(const rpc::ScanItem& item, bool keys_only, bool as_json) {
+  if (as_json) {
+    std::printf("%s\n", line_of(item, keys_only).dump().c_str());
+    return;
+  }
+  std::string line = printable(item.key);
+  if (!keys_only && !item.is_group()) line += '\t' + printable(item.value);
+  std::puts(line.c_str());
+}
+
+void print_packed(const rpc::ScanItem& item) {
+  std::string bytes;
+  Packer out(bytes);
+  out.array(kPackedFields + (item.content_type.empty() ? 0 : 1)).bytes(item.key).bytes(item.value);
+  out.uint(item.version.epoch.value).uint(item.version.seq.value).uint(item.ttl_ms);
+  if (!item.content_type.empty()) out.text(item.content_type);
+  std::fwrite(bytes.data(), 1, bytes.size(), stdout);
+}
+
+class ScanCommand final : public Command {
+ public:
+  Help help() const override {
+    return {
+        .name = "scan",
+        .summary = "List records in key order",
+        .details = "Prints one line per record: key and value separated by a tab, or an object with --json.",
+        .examples =
+            "distrikv scan user/\n"
+            "distrikv scan --start b --end c --keys-only\n"
+            "distrikv scan log/ --reverse --limit 10\n"
+            "distrikv scan user/ --delimiter /\n",
+        .exit_codes = kRangeExitCodes};
+  }
+
+  void declare(Usage& usage) override {
+    declare_range(usage, range_);
+    usage.option("--limit", "N", limit_, "Maximum number of records (default: all)").positive();
+    usage.flag("--reverse", range_.reverse, "List in descending order");
+    usage.flag("--keys-only", range_.keys_only, "Omit values");
+    usage
+        .option("--delimiter", "TEXT", range_.delimiter,
+                "Group keys by the next delimiter after PREFIX, as in a directory")
+        .not_empty();
+    settings_.declare_read(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    range_.limit = static_cast<std::size_t>(std::min<std::uint64_t>(limit_, kMaxScanItems));
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+      range_.read = call.read;
+      range_.session = call.session;
+      std::uint64_t left = limit_;
+      const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
+        for (const rpc::ScanItem& item : page.items) {
+          if (left == 0) break;
+          print_line(item, range_.keys_only, options.json);
+          --left;
+        }
+        return left > 0 && std::ferror(stdout) == 0;
+      });
+      return done ? kOk : report(done.error(), options.json);
+    });
+  }
+
+ private:
+  ScanOptions range_;
+  std::uint64_t limit_ = UINT64_MAX;
+  CallSettings settings_;
+};
+
+class CountCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "count",
+            .summary = "Count keys",
+            .examples =
+                "distrikv count\n"
+                "distrikv count user/\n",
+            .exit_codes = kRangeExitCodes};
+  }
+
+  void declare(Usage& usage) override {
+    declare_range(usage, range_);
+    settings_.declare_read(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    range_.count_only = true;
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+      range_.read = call.read;
+      range_.session = call.session;
+      std::uint64_t counted = 0;
+      Progress progress("counted");
+      const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
+        counted += page.count;
+        progress.add(page.count);
+        return true;
+      });
+      if (!done) return report(done.error(), options.json);
+      if (options.json) {
+        print({{"count", counted}});
+      } else {
+        std::printf("%llu\n", static_cast<unsigned long long>(counted));
+      }
+      return kOk;
+    });
+  }
+
+ private:
+  ScanOptions range_;
+  CallSettings settings_;
+};
+
+class DelAllCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "del-all",
+            .summary = "Delete all keys with a prefix or in a range",
+            .details =
+                "The deletion is not atomic. If it is interrupted, run the command again. Use distrikv count "
+                "to see how many keys match.",
+            .examples =
+                "distrikv del-all user/\n"
+                "distrikv del-all --start log/2025 --end log/2026\n"
+                "distrikv del-all --everything\n",
+            .exit_codes = kRangeExitCodes};
+  }
+
+  void declare(Usage& usage) override {
+    declare_range(usage, range_);
+    usage.flag("--everything", range_.everything,
+               "Delete every key; required if no prefix or range is given");
+    settings_.declare_ack(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+      std::uint64_t removed = 0;
+      Progress progress("removed");
+      do {
+        const auto done = client.remove_all(range_);
+        if (!done) {
+          Error error = done.error();
+          if (removed > 0)
+            error.message += "; " + std::to_string(removed) + " keys were removed: the same command goes on";
+          return report(error, options.json);
+        }
+        removed += done->removed;
+        progress.add(done->removed);
+        range_.cursor = done->cursor;
+      } while (!range_.cursor.empty());
+      if (options.json) {
+        print({{"deleted", removed}});
+      } else {
+        std::printf("deleted %llu keys\n", static_cast<unsigned long long>(removed));
+      }
+      return kOk;
+    });
+  }
+
+ private:
+  RemoveOptions range_;
+  CallSettings settings_;
+};
+
+class ExportCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "export",
+            .summary = "Write records to stdout in a format that import reads",
+            .examples =
+                "distrikv export user/ >users.jsonl\n"
+                "distrikv export --format msgpack >all.msgpack\n",
+            .exit_codes = kRangeExitCodes};
+  }
+
+  void declare(Usage& usage) override {
+    declare_range(usage, range_);
+    usage.choice("--format", format_, {{"json", Format::json}, {"msgpack", Format::msgpack}},
+                 "JSON Lines (the default), or msgpack, which is smaller and faster");
+  }
+
+  int run(const GlobalOptions& options) override {
+    range_.limit = kMaxScanItems;
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+      Progress progress("exported");
+      const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
+        for (const rpc::ScanItem& item : page.items) {
+          if (format_ == Format::msgpack) {
+            print_packed(item);
+          } else {
+            print_line(item, false, true);
+          }
+        }
+        progress.add(page.items.size());
+        return std::ferror(stdout) == 0;
+      });
+      return done ? kOk : report(done.error(), options.json);
+    });
+  }
+
+ private:
+  ScanOptions range_;
+  Format format_ = Format::json;
+  CallSettings settings_;
+};
+
+}  // namespace
+
+void add_range_commands(Commands& commands) {
+  add<ScanCommand, CountCommand, DelAllCommand, ExportCommand>(commands);
+}
+
+}  // namespace dkv::cli

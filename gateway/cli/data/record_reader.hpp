@@ -1,0 +1,42 @@
+// Records out of what `export` and other programs write: see README.md for the forms.
+#pragma once
+
+#include <cstdio>
+#include <functional>
+#include <string>
+
+#include "messages/operation.hpp"
+#include "messages/result.hpp"
+
+namespace dkv::cli {
+
+enum class Format { detect, json, csv, tsv, consul, etcd, msgpack };
+
+/// Of a record in msgpack: [key: bin, value: bin, epoch: uint, seq: uint, ttl_ms: uint]. A content type,
+/// if the record has one, follows as a str.
+inline constexpr std::size_t kPackedFields = 5;
+
+struct Record {
+  std::string key;
+  std::string value;
+  Ttl ttl;
+  std::string content_type;  // empty: none
+  std::string place;         // "line 7, record 6", for whoever looks for a mistake
+
+  /// The write that stores it, with views into this record.
+  Operation put() const { return {OpCode::put, key, value, false, {}, 0, ttl, 0, content_type}; }
+};
+
+struct Source {
+  std::FILE* file = nullptr;
+  Format format = Format::detect;
+  std::string encoding;  // of text, as iconv calls it; empty: by the first bytes
+};
+
+using TakeRecord = std::function<Result<void>(Record)>;
+
+/// Calls `take` with each valid record, as it is read, until that fails. Warns on stderr about input that it
+/// ignores or reinterprets. Errors: bad_request with the place of the mistake; what `take` returns.
+Result<void> read_records(const Source& source, const TakeRecord& take);
+
+}  // namespace dkv::cli

@@ -1,0 +1,213 @@
+#include "gateway/cli/data/table_records.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <vector>
+
+#include "gateway/cli/data/printable.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+class TableReader {
+ public:
+  TableReader(TextInput& text, Format format, RecordSink& sink) : text_(text), format_(format), sink_(sink) {}
+
+  Result<void> read() {
+    if (auto header = read_header(); !header) return header;
+    while (text_.sgetc() != kEnd) {
+      auto row = next_row();
+      if (!row) return row.error();
+      if (std::all_of(row->begin(), row->end(), is_blank)) continue;
+      if (names_separator_ && is_separator_line(*row)) continue;
+      if (auto taken = is_header(*row) ? skip_header(*row) : take(*row); !taken) return taken;
+    }
+    return {};
+  }
+
+ private:
+  using Row = std::vector<std::string>;
+  static constexpr int kEnd = TextInput::traits_type::eof();
+  static constexpr std::array<std::string_view, 5> kColumns = {"key", "value", "ttl", "ttl_ms",
+                                                               "content_type"};
+  static constexpr std::size_t kMaxColumns = 16'384;  // as in Excel
+
+  static bool is_blank(const std::string& cell) { return cell.find_first_not_of(' ') == std::string::npos; }
+
+  static std::string_view trim(std::string_view text, std::string_view characters = " ") {
+    text.remove_prefix(std::min(text.find_first_not_of(characters), text.size()));
+    return text.substr(0, text.find_last_not_of(characters) + 1);
+  }
+
+  /// In concatenated files a byte-order mark may precede a header, and hide its first quote.
+  static std::string column_name(std::string_view cell) {
+    constexpr std::size_t kMaxShownBytes = 64;
+    if (cell.starts_with("\xEF\xBB\xBF")) cell.remove_prefix(3);
+    std::string name(trim(cell, " \"").substr(0, kMaxShownBytes));
+    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    return name;
+  }
+
+  static Row column_names(Row row) {
+    for (std::string& cell : row) cell = column_name(cell);
+    return row;
+  }
+
+  static bool has_column(const Row& row, std::string_view name) {
+    return std::any_of(row.begin(), row.end(), [&](const auto& cell) { return column_name(cell) == name; });
+  }
+  static bool is_header(const Row& row) { return has_column(row, "key") && has_column(row, "value"); }
+  /// For Excel, some programs name the separator on a line of its own.
+  static bool is_separator_line(const Row& row) {
+    return row.size() == 2 && row[1].empty() && column_name(row[0]) == "sep=";
+  }
+
+  Result<void> read_header() {
+    const std::string_view line = text_.ahead().substr(0, text_.ahead().find_first_of("\r\n"));
+    if (const auto found = line.find_first_of(",;\t"); found != line.npos) separator_ = line[found];
+    if (format_ == Format::tsv) separator_ = '\t';
+    may_be_tsv_ = format_ == Format::detect && separator_ == '\t' && line.find('"') == line.npos;
+    auto row = next_row();
+    names_separator_ = row && is_separator_line(*row);
+    if (names_separator_) row = next_row();
+    if (!row) return row.error();
+    is_padded_ = std::any_of(row->begin(), row->end(), [](const std::string& cell) {
+      return cell.starts_with(' ') && !is_blank(cell);
+    });
+    if (is_padded_)
+      sink_.warn("the header has spaces after separators, so spaces around all unquoted cells are removed");
+    names_ = column_names(*row);
+    return check_header();
+  }
+
+  Result<void> check_header() {
+    const std::string expected = "key, value and optionally ttl or ttl_ms, and content_type";
+    if (!has_column(names_, "key") && !has_column(names_, "value"))
+      return sink_.error('"' + printable(names_.front()) +
+                         "\" begins neither JSON nor a header. Remove titles and comments; a table begins "
+                         "with the columns " +
+                         expected);
+    std::string wrong;
+    for (const std::string& name : names_) {
+      const bool is_known = std::find(kColumns.begin(), kColumns.end(), name) != kColumns.end();
+      if (!name.empty() && (!is_known || std::count(names_.begin(), names_.end(), name) > 1))
+        wrong += " \"" + printable(name) + '"';
+    }
+    if (!wrong.empty()) return sink_.error("unknown or repeated columns:" + wrong + "; expected " + expected);
+    if (!is_header(names_)) return sink_.error("the column key or value is missing");
+    if (has_column(names_, "ttl") && has_column(names_, "ttl_ms"))
+      return sink_.error("both ttl and ttl_ms are given");
+    return {};
+  }
+
+  Result<void> skip_header(const Row& row) {
+    if (column_names(row) != names_)
+      return sink_.error("this looks like a second header with other columns: import each file separately");
+    sink_.warn("a repeated header is skipped; if it is a record, store it with `distrikv set`");
+    return {};
+  }
+
+  Result<void> take(Row& row) {
+    if (row.size() != names_.size())
+      return sink_.error("it has " + std::to_string(row.size()) + " columns, and the first line names " +
+                         std::to_string(names_.size()));
+    Record record;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      const std::string& name = names_[i];
+      if (name == "key") {
+        record.key = std::move(row[i]);
+      } else if (name == "value") {
+        record.value = std::move(row[i]);
+      } else if (name == "content_type") {
+        record.content_type = trim(row[i]);
+      } else if (!is_blank(row[i])) {
+        if (name.empty())
+          return sink_.error("column " + std::to_string(i + 1) + " has no name in the first line");
+        const auto ttl = name == "ttl" ? parse_ttl(trim(row[i])) : parse_ttl_ms(trim(row[i]));
+        if (!ttl) return sink_.error(ttl.error().message);
+        record.ttl = *ttl;
+      }
+    }
+    if (trim(record.key) != record.key) sink_.warn("a key begins or ends with a space, which is kept");
+    return sink_.take(std::move(record));
+  }
+
+  Result<Row> next_row() {
+    sink_.begin();
+    Row row;
+    int next = kEnd;
+    do {
+      if (row.size() == kMaxColumns) return sink_.error("there are too many columns");
+      skip_padding();
+      auto cell = format_ != Format::tsv && text_.sgetc() == '"' ? quoted_cell() : plain_cell();
+      if (!cell) return cell.error();
+      row.push_back(std::move(*cell));
+      next = text_.sbumpc();
+    } while (next == separator_);
+    if (next == '\r' && text_.sgetc() == '\n') text_.sbumpc();
+    // Input that ends with an error has no complete last row.
+    if (next == kEnd && text_.problem()) return *text_.problem();
+    return row;
+  }
+
+  bool at_end_of_cell() {
+    const int next = text_.sgetc();
+    return next == separator_ || next == '\r' || next == '\n' || next == kEnd;
+  }
+
+  void skip_padding() {
+    while (is_padded_ && text_.sgetc() == ' ') text_.sbumpc();
+  }
+
+  Result<std::string> plain_cell() {
+    std::string cell;
+    while (!at_end_of_cell()) {
+      if (cell.size() > kMaxValueBytes) return sink_.error("a cell is over 16 MiB");
+      cell += static_cast<char>(text_.sbumpc());
+    }
+    if (is_padded_) cell.resize(trim(cell).size());
+    return cell;
+  }
+
+  Result<std::string> quoted_cell() {
+    std::string cell;
+    text_.sbumpc();
+    for (int next = text_.sbumpc(); next != '"' || text_.sgetc() == '"'; next = text_.sbumpc()) {
+      if (next == kEnd) return quote_error("a quote has no end");
+      if (cell.size() > kMaxValueBytes) return quote_error("a cell is over 16 MiB: a quote may lack its end");
+      cell += static_cast<char>(next == '"' ? text_.sbumpc() : next);
+    }
+    skip_padding();
+    if (!at_end_of_cell())
+      return quote_error("something follows a closing quote: within quotes, \"\" stands for one");
+    if (!may_be_tsv_) return cell;
+    if (cell.find('\t') != cell.npos && cell.find_first_of("\r\n") != cell.npos)
+      return quote_error("quotes enclose what may be several rows: --format csv reads them as one cell");
+    sink_.warn("quotes around cells are removed, as in CSV; --format tsv keeps them");
+    return cell;
+  }
+
+  Error quote_error(const std::string& message) {
+    return sink_.error(message + (may_be_tsv_ ? "; --format tsv reads quotes as ordinary characters" : ""));
+  }
+
+  TextInput& text_;
+  const Format format_;
+  RecordSink& sink_;
+  Row names_;
+  char separator_ = ',';
+  bool names_separator_ = false;
+  bool is_padded_ = false;   // as in "key, value"
+  bool may_be_tsv_ = false;  // spreadsheets quote cells between tabs, but most other programs do not
+};
+
+}  // namespace
+
+Result<void> read_table_records(TextInput& text, Format format, RecordSink& sink) {
+  return TableReader(text, format, sink).read();
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,59 @@
+// A file or stdin as UTF-8, whatever encoding it was saved in, and decompressed if it is gzip.
+#pragma once
+
+#include <cstdint>
+#include <cstdio>
+#include <iconv.h>
+#include <optional>
+#include <streambuf>
+#include <string>
+#include <string_view>
+#include <zlib.h>
+
+#include "messages/result.hpp"
+
+namespace dkv::cli {
+
+/// A streambuf, so that whatever reads streams reads it: it ends at the first mistake, which problem() tells.
+class TextInput : public std::streambuf {
+ public:
+  /// Reads the file's beginning. The file stays the caller's.
+  explicit TextInput(std::FILE* file);
+  ~TextInput() override;
+  TextInput(const TextInput&) = delete;
+  TextInput& operator=(const TextInput&) = delete;
+
+  /// The first bytes, decompressed but not decoded.
+  std::string_view beginning() const { return raw_; }
+  /// Before anything is taken; without it the bytes come as they are. `encoding`: as iconv calls it; empty:
+  /// UTF-8, or UTF-16 where the first bytes show that. A byte-order mark counts for more. Errors:
+  /// bad_request, it is none.
+  Result<void> decode(const std::string& encoding);
+  /// What is there without reading on: something, unless all was taken.
+  std::string_view ahead();
+  /// Where the next character stands, from 1.
+  std::uint64_t line();
+  /// Why it ended before the file did.
+  const std::optional<Error>& problem() const { return problem_; }
+
+ protected:
+  int_type underflow() override;
+
+ private:
+  void fill();
+  void read_into(std::string& buffer);
+  void decompress();
+
+  std::FILE* file_;
+  std::optional<z_stream> gzip_;
+  std::string compressed_;  // read, and not decompressed yet
+  std::string raw_;         // read, and not decoded yet
+  std::string text_;        // decoded: what the streambuf's pointers lead into
+  iconv_t converter_ = nullptr;
+  std::string encoding_;
+  const char* counted_ = nullptr;  // into text_: lines_ has what is before it
+  std::uint64_t lines_ = 1;
+  std::optional<Error> problem_;
+};
+
+}  // namespace dkv::cli

@@ -1,0 +1,127 @@
+// `distrikv watch`: prints changes as they are committed.
+#include <cstdio>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/client/client.hpp"
+#include "gateway/client/watch.hpp"
+#include "gateway/json_bytes.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// A watch that has begun waits this many times --timeout for a node, to outlast a restart of the cluster.
+constexpr int kReconnectTimeouts = 6;
+
+Result<TopologyPtr> watched_topology(const GlobalOptions& options) {
+  auto made = client_options(options);
+  if (!made) return made.error();
+  return Client(std::move(*made)).topology();
+}
+
+const char* name_of(WatchEvent::Kind kind) {
+  switch (kind) {
+    case WatchEvent::Kind::open:
+      return "open";
+    case WatchEvent::Kind::put:
+      return "put";
+    case WatchEvent::Kind::remove:
+      return "delete";
+    case WatchEvent::Kind::gap:
+      return "gap";
+  }
+  return "";
+}
+
+void print_json(const WatchEvent& event, bool keys_only, const std::string& place) {
+  Json json;
+  json["event"] = name_of(event.kind);
+  if (!event.key.empty()) {
+    set_bytes(json, "key", event.key);
+    if (event.kind == WatchEvent::Kind::put && !keys_only) set_bytes(json, "value", event.value);
+    if (!event.content_type.empty()) json["content_type"] = event.content_type;
+    json["version"] = to_string(event.version);
+  }
+  if (!event.text.empty()) json["message"] = event.text;
+  json["place"] = place;
+  std::printf("%s\n", json.dump().c_str());
+}
+
+void print_line(const WatchEvent& event, bool keys_only) {
+  if (event.kind == WatchEvent::Kind::gap) {
+    std::fprintf(stderr, "distrikv: %s\n", event.text.c_str());
+    return;
+  }
+  if (event.kind == WatchEvent::Kind::open) return;
+  std::string line = name_of(event.kind) + ('\t' + printable(event.key));
+  if (event.kind == WatchEvent::Kind::put && !keys_only) line += '\t' + printable(event.value);
+  std::puts(line.c_str());
+}
+
+class WatchCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = "watch",
+            .summary = "Print changes to keys as they happen",
+            .details =
+                "Prints one tab-separated line per change: put KEY VALUE, or delete KEY. The changes of each "
+                "shard arrive once and in order, also across failovers. Changes that are no longer available "
+                "are reported on stderr, or as a \"gap\" event with --json.",
+            .examples =
+                "distrikv watch user/ --json\n"
+                "distrikv watch --after 1:7-1042,2:5-33\n",
+            .exit_codes = "0 limit reached, 2 usage error, 3 cluster unavailable"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("PREFIX", prefix_, "Only keys with this prefix").optional();
+    usage.flag("--keys-only", keys_only_, "Omit values");
+    usage.option("--after", "PLACE", after_, "Resume after this token, the place field of watch --json");
+    usage.option("--limit", "N", remaining_, "Exit after N changes").positive();
+  }
+
+  int run(const GlobalOptions& options) override {
+    const auto topology = watched_topology(options);
+    if (!topology) return report(topology.error(), options.json);
+    std::vector<std::string> nodes;
+    for (const NodeInfo& node : (*topology)->nodes) nodes.push_back(node.http);
+    Watch watch({std::move(nodes), prefix_, after_, keys_only_, *topology});
+    const auto patience = options.timeout.value_or(kDefaultTimeout);
+    bool has_begun = false;
+    while (remaining_ > 0) {
+      const auto event = watch.next(patience);
+      const auto outage = watch.disconnected_for();
+      if (!event && has_begun && event.error().code == Errc::unavailable &&
+          outage < kReconnectTimeouts * patience) {
+        if (outage >= patience)
+          std::fprintf(stderr, "distrikv: %s; retrying\n", event.error().message.c_str());
+        continue;
+      }
+      if (!event) return report(event.error(), options.json);
+      has_begun = true;
+      if (options.json) {
+        print_json(*event, keys_only_, watch.place());
+      } else {
+        print_line(*event, keys_only_);
+      }
+      // As it happens, also into a pipe; and whoever reads it may have gone.
+      if (std::fflush(stdout) != 0) return kOk;
+      if (event->kind == WatchEvent::Kind::put || event->kind == WatchEvent::Kind::remove) --remaining_;
+    }
+    return kOk;
+  }
+
+ private:
+  std::string prefix_;
+  std::string after_;
+  bool keys_only_ = false;
+  std::uint64_t remaining_ = UINT64_MAX;
+};
+
+}  // namespace
+
+void add_watch_command(Commands& commands) { add<WatchCommand>(commands); }
+
+}  // namespace dkv::cli

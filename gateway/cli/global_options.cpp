@@ -1,0 +1,98 @@
+#include "gateway/cli/global_options.hpp"
+
+#include <charconv>
+#include <cstdlib>
+#include <sstream>
+
+#include "topology/endpoint.hpp"
+#include "topology/toml.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr double kMinTimeoutSeconds = 0.001;
+constexpr double kMaxTimeoutSeconds = 86400;
+
+// The primaries of topology/india.toml, which scripts/run-multi starts.
+constexpr const char* kDefaultNodes = "127.0.0.2:7001,127.0.0.3:7001,127.0.0.4:7001,127.0.0.5:7001";
+
+std::vector<std::string> split(const std::string& list) {
+  std::vector<std::string> parts;
+  std::istringstream in(list);
+  for (std::string part; std::getline(in, part, ',');) {
+    if (!part.empty()) parts.push_back(part);
+  }
+  return parts;
+}
+
+/// Node endpoints that a person wrote in `place`, in their canonical spelling.
+Result<std::vector<std::string>> read_endpoints(const std::vector<std::string>& texts,
+                                                const std::string& place) {
+  std::vector<std::string> endpoints;
+  for (const std::string& text : texts) {
+    const Result<Endpoint> endpoint = read_endpoint(text);
+    if (!endpoint) {
+      return Error{Errc::bad_request,
+                   place + ": \"" + text + "\" is not HOST:PORT, such as 127.0.0.2:7001 or [::1]:7001"};
+    }
+    endpoints.push_back(to_string(*endpoint));
+  }
+  return endpoints;
+}
+
+Result<std::chrono::milliseconds> parse_timeout(const std::string& text) {
+  double seconds = 0;
+  const char* const last = text.data() + text.size();
+  const auto [end, failure] = std::from_chars(text.data(), last, seconds);
+  const bool fits =
+      failure == std::errc{} && end == last && seconds >= kMinTimeoutSeconds && seconds <= kMaxTimeoutSeconds;
+  if (!fits)
+    return Error{Errc::bad_request, '"' + text + "\" is not a number of seconds from 0.001 to 86400"};
+  return std::chrono::milliseconds(static_cast<std::int64_t>(seconds * 1000));
+}
+
+}  // namespace
+
+void GlobalOptions::declare(Usage& usage, Globals accepted) {
+  if (accepted == Globals::all) {
+    usage.option("--node", "HOST:PORT", nodes,
+                 "Nodes to contact (rpc endpoints; comma-separated or repeated). Default: $DISTRIKV_NODES, "
+                 "or 127.0.0.2:7001 to 127.0.0.5:7001");
+    usage.option("--topology", "FILE", topology_file, "Contact the nodes in this topology file instead")
+        .not_empty();
+    usage.parsed("--timeout", "SECONDS", timeout, parse_timeout, "Time limit (default: 5)");
+  }
+  if (accepted != Globals::none) usage.flag("--json", json, "Print the result as JSON");
+}
+
+Result<ClientOptions> client_options(const GlobalOptions& options,
+                                     std::chrono::milliseconds default_timeout) {
+  ClientOptions made;
+  made.deadline = options.timeout.value_or(default_timeout);
+  if (!options.nodes.empty()) {
+    std::vector<std::string> nodes;
+    for (const std::string& list : options.nodes) {
+      auto parts = split(list);
+      if (parts.empty()) parts.push_back(list);  // so that it is refused
+      nodes.insert(nodes.end(), parts.begin(), parts.end());
+    }
+    auto seeds = read_endpoints(nodes, "--node");
+    if (!seeds) return seeds.error();
+    made.seeds = *std::move(seeds);
+  } else if (!options.topology_file.empty()) {
+    const auto topology = load_topology(options.topology_file);
+    // The file was named on the command line: whatever is wrong with it is a matter of usage.
+    if (!topology) return Error{Errc::bad_request, topology.error().message};
+    for (const NodeInfo& node : topology->nodes) made.seeds.push_back(node.rpc);
+  } else {
+    const char* named = std::getenv("DISTRIKV_NODES");
+    auto seeds =
+        read_endpoints(split(named != nullptr && *named != '\0' ? named : kDefaultNodes), "DISTRIKV_NODES");
+    if (!seeds) return seeds.error();
+    made.seeds = *std::move(seeds);
+  }
+  return made;
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,33 @@
+// The options that may appear before or after a command: which cluster to use, and how to print results.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gateway/cli/usage.hpp"
+#include "gateway/client/options.hpp"
+
+namespace dkv::cli {
+
+inline constexpr std::chrono::seconds kDefaultTimeout{5};
+
+/// Which of the global options a command accepts.
+enum class Globals { all, json, none };
+
+struct GlobalOptions {
+  std::vector<std::string> nodes;  // each entry is a comma-separated list of rpc endpoints
+  std::string topology_file;
+  std::optional<std::chrono::milliseconds> timeout;
+  bool json = false;
+
+  void declare(Usage& usage, Globals accepted);
+};
+
+/// Takes the seeds from --node, --topology, DISTRIKV_NODES or the sample cluster, in that order. Errors:
+/// bad_request.
+Result<ClientOptions> client_options(const GlobalOptions& options,
+                                     std::chrono::milliseconds default_timeout = kDefaultTimeout);
+
+}  // namespace dkv::cli

@@ -1,0 +1,161 @@
+#include "gateway/cli/parser.hpp"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <sstream>
+
+#include "gateway/cli/console.hpp"
+#include "gateway/help_formatter.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr Help kProgramHelp{.name = "distrikv",
+                            .summary = "Read and write keys, and manage a distri-kv cluster",
+                            .details =
+                                "These options may appear before or after the command. Run distrikv COMMAND "
+                                "--help for the options of a command.",
+                            .examples = "distrikv set city Delhi\ndistrikv get city\ndistrikv status\n"};
+
+std::string footer_of(const Help& help) {
+  std::string text = HelpFormatter::wrap(help.details);
+  text += text.empty() ? "Examples:\n" : "\n\nExamples:\n";
+  std::istringstream examples(help.examples);
+  for (std::string line; std::getline(examples, line);) text.append("  ").append(line).append("\n");
+  return text + HelpFormatter::wrap(std::string("\nExit codes: ") + help.exit_codes + '.');
+}
+
+void declare_globals(CLI::App& app, GlobalOptions& options, Globals accepted) {
+  app.option_defaults()->group("Global options");
+  Usage usage(app);
+  options.declare(usage, accepted);
+  app.option_defaults()->group("Options");
+}
+
+/// Parsing then stores the selected command in `chosen`.
+void declare_commands(CLI::App& app, const Commands& commands, GlobalOptions& options, Command*& chosen) {
+  std::map<const CommandGroup*, CLI::App*> parents{{nullptr, &app}};
+  for (const auto& command : commands) {
+    const Help help = command->help();
+    CLI::App*& parent = parents[help.group];
+    if (parent == nullptr) {
+      parent = app.add_subcommand(help.group->name, help.group->summary)->require_subcommand(1);
+      parent->footer("Run distrikv " + parent->get_name() + " COMMAND --help for the options of a command.");
+      declare_globals(*parent, options, Globals::all);
+    }
+    CLI::App& added = *parent->add_subcommand(help.name, help.summary);
+    added.footer(footer_of(help))->callback([&chosen, &command] { chosen = command.get(); });
+    Usage usage(added);
+    command->declare(usage);
+    declare_globals(added, options, help.globals);
+  }
+}
+
+/// Refuses `--option=`, as an unset shell variable leaves it. CLI11 would switch a flag on, and give any
+/// other option the next word as its value.
+void refuse_empty_options(int argc, char** argv) {
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = argv[i];
+    if (word == "--") return;
+    if (word.starts_with("--") && word.find('=') == word.size() - 1)
+      throw CLI::ValidationError(word.substr(0, word.size() - 1), "the value after = is empty");
+  }
+}
+
+/// The app, or the command of commands, that was given none; nullptr when none is missing.
+const CLI::App* without_command(const CLI::App& app) {
+  if (app.get_require_subcommand_min() == 0) return nullptr;
+  const auto chosen = app.get_subcommands();
+  return chosen.empty() ? &app : without_command(*chosen.front());
+}
+
+/// CLI11 says only that a command is required: this names the word that is none, and those that are.
+int report_no_command(const CLI::App& app, const CLI::App& at) {
+  const std::vector<std::string> words = app.remaining(true);
+  std::string problem = "a command is missing";
+  if (!words.empty())
+    problem =
+        (words.front().starts_with('-') ? "unknown option \"" : "unknown command \"") + words.front() + '"';
+  std::string commands;
+  for (const CLI::App* command : at.get_subcommands({})) {
+    commands += (commands.empty() ? "" : ", ") + command->get_name();
+  }
+  const std::string whose = &at == &app ? "" : " of " + at.get_name();
+  std::fprintf(stderr, "distrikv: %s; the commands%s are %s\nRun with --help for more information.\n",
+               problem.c_str(), whose.c_str(), commands.c_str());
+  return kUsage;
+}
+
+constexpr const char* kBehind = "; a value that begins with - goes behind --";
+
+/// A word that the command takes for an option and does not know, or nothing.
+std::string unknown_option(const CLI::App& command) {
+  const std::vector<std::string> words = command.remaining();
+  const auto end = std::find(words.begin(), words.end(), "--");
+  const auto found = std::find_if(words.begin(), end, [](const auto& word) { return word.starts_with('-'); });
+  return found == end ? "" : *found;
+}
+
+int report_usage(const CLI::App& app, const CLI::ParseError& error) {
+  const auto kind = static_cast<CLI::ExitCodes>(error.get_exit_code());
+  if (kind != CLI::ExitCodes::RequiredError && kind != CLI::ExitCodes::ExtrasError) {
+    (void)app.exit(error);
+    return kUsage;
+  }
+  if (const CLI::App* at = without_command(app)) return report_no_command(app, *at);
+  // An unknown option first: that a value is missing, as CLI11 says, may be because it was taken for one.
+  std::string problem = unknown_option(app);
+  if (!problem.empty()) problem += " is no option of all commands: it goes behind the command";
+  const CLI::App* command = &app;
+  while (problem.empty() && !command->get_subcommands().empty()) {
+    command = command->get_subcommands().front();
+    problem = unknown_option(*command);
+    if (problem.empty()) continue;
+    const auto is_positional = [](const CLI::Option* option) { return option->get_positional(); };
+    const bool takes_values = !command->get_options(is_positional).empty();
+    problem += " is no option of " + command->get_name() + (takes_values ? kBehind : "");
+  }
+  if (problem.empty()) {
+    problem = error.what();
+    const auto is_missing = [](const CLI::Option* option) {
+      return option->get_positional() && option->get_required() && option->count() == 0;
+    };
+    // (It may have been given, and taken for an option that there is.)
+    if (!command->parse_order().empty() && !command->get_options(is_missing).empty()) problem += kBehind;
+  }
+  std::fprintf(stderr, "distrikv: %s\nRun with --help for more information.\n", problem.c_str());
+  return kUsage;
+}
+
+}  // namespace
+
+int parse_and_run(const Commands& commands, int argc, char** argv) {
+  GlobalOptions options;
+  Command* chosen = nullptr;
+  CLI::App app(kProgramHelp.summary, kProgramHelp.name);
+  app.formatter(std::make_shared<HelpFormatter>());
+  app.set_version_flag("--version", "distrikv " DKV_VERSION);
+  app.require_subcommand(1)->footer(footer_of(kProgramHelp));
+  declare_globals(app, options, Globals::all);
+  declare_commands(app, commands, options, chosen);
+  try {
+    refuse_empty_options(argc, argv);
+    app.parse(argc, argv);
+    if (!options.nodes.empty() && !options.topology_file.empty())
+      throw CLI::ExcludesError("--topology", "--node");
+  } catch (const CLI::ParseError& error) {
+    // --help and --version also throw, with code 0.
+    return error.get_exit_code() == 0 ? app.exit(error) : report_usage(app, error);
+  }
+  const int result = chosen->run(options);
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
+    std::fprintf(stderr, "distrikv: cannot write to stdout\n");
+    return kUnavailable;
+  }
+  return result;
+}
+
+}  // namespace dkv::cli
