@@ -1,9 +1,10 @@
-// What stands behind the HTTP door: something that answers requests. In a node it is the router actor,
-// reached through its thread's inbox; in the door's own tests it is a fake.
+// What the HTTP API needs from its node. Coordinator implements it, and tests use a fake.
 #pragma once
 
 #include <chrono>
-#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "messages/rpc.hpp"
@@ -12,31 +13,49 @@
 
 namespace dkv {
 
+/// Who may execute a request.
+enum class Scope {
+  node,     ///< This node. A key that it does not serve gets Errc::moved.
+  cluster,  ///< The owner of each key, on any node. For operations only.
+};
+
+struct Delivery {
+  Scope scope = Scope::node;
+  /// Set: block for the replies. Scope::cluster blocks until the deadline of the node's clients instead.
+  std::optional<std::chrono::milliseconds> wait{};
+};
+
+/// All functions are thread-safe.
 class Backend {
  public:
   virtual ~Backend() = default;
-  /// Answers within `timeout`, from any thread, many at once. `request.owner` must own what its operations
-  /// point into: the request may outlive the call. Without an answer in time the reply holds an Error:
-  /// unknown_outcome when an operation writes, unavailable otherwise.
-  virtual rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) = 0;
-  /// Hands requests on, each of one operation or for the topology, and returns at once. Their replies come to
-  /// HttpServer::take(), with the request ids; those to requests for the topology before those to what was
-  /// handed on after them. Who waits for them has a deadline of its own. From any thread. `request.owner` as
-  /// above.
-  virtual void submit(std::vector<rpc::Request> requests) = 0;
-  /// The same, but each is carried out by the key's owner, on whichever node that is, within some seconds.
-  virtual void pass_on(std::vector<rpc::Request> requests) = 0;
-  /// Operations on keys of any shards, each carried out by its owner, on whichever node that is; of an atomic
-  /// request all by one. One result for each, in their order, within some seconds. From any thread. A session
-  /// goes up to what they have shown.
-  virtual std::vector<OperationResult> execute(const rpc::Request& request,
-                                               std::shared_ptr<Session> session) = 0;
+
+  /// Sends requests. Every operation of the HTTP API passes through here.
+  ///
+  /// With `delivery.wait`, returns one reply per request. A timeout is unknown_outcome for a write and
+  /// unavailable otherwise. A reply from Scope::cluster always holds one result per operation.
+  ///
+  /// Without it, returns nothing at once. Replies go to HttpServer::take() and may be lost, so the caller
+  /// keeps a deadline. The reply to a topology request precedes the replies to later requests.
+  ///
+  /// REQUIRES: `owner` keeps the bytes of a request alive (a blocking send to the cluster copies them).
+  /// Without `wait`, a request holds at most one operation.
+  virtual std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) = 0;
+
   /// A page of the whole cluster's records. Errors: those of Client::scan(); overloaded.
   virtual Result<ScanResult> scan(const ScanOptions& options) = 0;
-  /// What this node counts, in Prometheus' text format.
+  /// The node's metrics in Prometheus' text format.
   virtual std::string metrics() = 0;
-  /// For the node's watcher, from any thread. What it answers comes to HttpServer::tell().
+  /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };
+
+/// Backend::send() for one request.
+inline rpc::Reply send_and_wait(Backend& backend, rpc::Request request, std::chrono::milliseconds timeout,
+                                Scope scope = Scope::node) {
+  std::vector<rpc::Request> requests;
+  requests.push_back(std::move(request));
+  return std::move(backend.send(std::move(requests), {scope, timeout}).at(0));
+}
 
 }  // namespace dkv

@@ -5,12 +5,12 @@ string(CONFIGURE "${openapi}" DKV_OPENAPI @ONLY)
 configure_file(admin/openapi.cpp.in openapi.cpp @ONLY)
 
 dkv_library(dkv_http
-  SOURCES api.cpp json.cpp
-    admin/layout.cpp
-    kv/batch.cpp kv/conditions.cpp kv/key_request.cpp kv/scan.cpp kv/shard_names.cpp kv/watch.cpp
+  SOURCES api.cpp json.cpp routes.cpp
+    admin/handlers.cpp admin/layout.cpp
+    kv/batch.cpp kv/conditions.cpp kv/handlers.cpp kv/key_api.cpp kv/key_request.cpp kv/scan.cpp kv/shard_names.cpp kv/watch.cpp
     server/answer.cpp server/chunked_body.cpp server/connection.cpp server/event_loop.cpp server/head.cpp
-    server/exchange.cpp server/httplib_writer.cpp server/mailbox.cpp server/pages.cpp server/responder.cpp server/server.cpp
+    server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/responder.cpp server/server.cpp
     server/streams.cpp server/target.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp
   LINKS dkv_messages dkv_topology dkv_runtime
-  USES PkgConfig::httplib nlohmann_json::nlohmann_json)
+  USES dkv_coordinator PkgConfig::httplib nlohmann_json::nlohmann_json)

@@ -11,14 +11,13 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq_world.hpp"
+#include "gateway/coordinator/coordinator.hpp"
 #include "gateway/http/server/server.hpp"
 #include "gateway/node/addresses.hpp"
-#include "gateway/coordinator/client_pool.hpp"
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/foreign_nodes.hpp"
-#include "gateway/coordinator/forwarder.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/saved_state.hpp"
@@ -39,58 +38,6 @@ constexpr std::chrono::seconds kDrainTimeout{3};
 constexpr std::chrono::milliseconds kDrainStep{10};
 /// After a hand-over the node redirects for this long, so that busy clients have left before it closes.
 constexpr std::chrono::milliseconds kRedirectTime{300};
-
-/// Clients that requests for other nodes' keys share.
-constexpr std::size_t kMostClients = 16;
-
-/// The only seed is this node: another cluster may be running at the address of any other.
-ClientOptions client_options(const NodeInfo& self) {
-  ClientOptions options;
-  options.is_among_nodes = true;
-  options.seeds.push_back(inner_addresses(self).rpc);
-  return options;
-}
-
-/// The HTTP server's way to the router, and to the cluster.
-class NodeBackend final : public Backend {
- public:
-  using Metrics = std::function<std::string()>;
-  using AmendStatus = std::function<void(NodeStatus&)>;
-  NodeBackend(ZmqWorld& world, const ClientOptions& options, Metrics metrics, AmendStatus amend_status,
-              Forwarder::TakeReplies take_replies)
-      : world_(world),
-        metrics_(std::move(metrics)),
-        amend_status_(std::move(amend_status)),
-        clients_(options, kMostClients, kMaxReplyValueBytes),
-        forwarder_(options, std::move(take_replies)) {}
-  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) override {
-    rpc::Reply reply = world_.call(std::move(request), timeout);
-    if (auto* status = std::get_if<NodeStatus>(&reply.body)) amend_status_(*status);
-    return reply;
-  }
-  void submit(std::vector<rpc::Request> requests) override { world_.submit(std::move(requests)); }
-  void pass_on(std::vector<rpc::Request> requests) override { forwarder_.pass_on(std::move(requests)); }
-  std::vector<OperationResult> execute(const rpc::Request& request,
-                                       std::shared_ptr<Session> session) override {
-    return clients_.execute(request, std::move(session));
-  }
-  Result<ScanResult> scan(const ScanOptions& options) override { return clients_.scan(options); }
-  /// Nobody waits for a client any more.
-  void stop() { clients_.stop(); }
-  /// Nothing is passed on any more.
-  void end() { forwarder_.stop(); }
-  std::string metrics() override { return metrics_(); }
-  void tell_watcher(WatchCommand command) override {
-    std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);
-  }
-
- private:
-  ZmqWorld& world_;
-  const Metrics metrics_;
-  const AmendStatus amend_status_;
-  ClientPool clients_;
-  Forwarder forwarder_;
-};
 
 Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
   auto folder = data.keeper_folder();
@@ -135,10 +82,11 @@ class Node::Impl {
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
                 .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
                 .accepted = setup.accepted}),
-        backend_(
-            world_, client_options(self_), [this] { return metrics(); },
-            [this](NodeStatus& status) { amend(status); },
-            [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); }) {}
+        coordinator_(world_,
+                     {.own_rpc_endpoint = inner_addresses(self_).rpc,
+                      .metrics = [this] { return metrics(); },
+                      .amend_status = [this](NodeStatus& status) { amend(status); },
+                      .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); }}) {}
 
   Result<void> start() {
     if (setup_.starts_empty) {
@@ -159,7 +107,7 @@ class Node::Impl {
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
     const ForeignNodes& foreign = foreign_.emplace(self_.id, [this] { return known(); });
-    http_.emplace(http_options(self_, setup_, foreign), backend_);
+    http_.emplace(http_options(self_, setup_, foreign), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;
@@ -184,9 +132,9 @@ class Node::Impl {
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
     // The world after HTTP, so that what came in through HTTP is still answered.
-    backend_.stop();
+    coordinator_.begin_stop();
     if (http_) http_->stop();
-    backend_.end();
+    coordinator_.finish_stop();
     world_.stop();
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
@@ -389,7 +337,7 @@ class Node::Impl {
   TopologyPtr discovered_;
   std::atomic<bool> serves_http_ = false;
   ZmqWorld world_;
-  NodeBackend backend_;
+  Coordinator coordinator_;
   std::optional<ForeignNodes> foreign_;
   std::optional<HttpServer> http_;
   const double began_ =

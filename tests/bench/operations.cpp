@@ -15,9 +15,9 @@
 #include "actors/primary/primary_actor.hpp"
 #include "actors/replica/replica_actor.hpp"
 #include "actors/router/router_actor.hpp"
+#include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/memory_store.hpp"
-#include "actors/runtime/descriptor.hpp"
 #include "gateway/http/server/responder.hpp"
 #include "messages/limits.hpp"
 
@@ -130,10 +130,9 @@ class Nodes {
 /// What the HTTP door asks beside its one key: nothing is told.
 class Silent final : public Backend {
  public:
-  rpc::Reply call(rpc::Request, std::chrono::milliseconds) override { return {0, Error{}}; }
-  void submit(std::vector<rpc::Request>) override {}
-  void pass_on(std::vector<rpc::Request>) override {}
-  std::vector<OperationResult> execute(const rpc::Request&, std::shared_ptr<Session>) override { return {}; }
+  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override {
+    return std::vector<rpc::Reply>(delivery.wait ? requests.size() : 0);
+  }
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
   std::string metrics() override { return {}; }
   void tell_watcher(WatchCommand) override {}

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <deque>
 
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/json.hpp"
+#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
@@ -111,7 +111,7 @@ class Reader {
       if (!text) return text.error();
       const auto ttl = *text ? parse_ttl(**text) : Result<Ttl>(Ttl{});
       if (!ttl) return ttl.error();
-      if (operation.code == OpCode::touch && !*text) return bad("'ttl' is missing");
+      if (kind.needs_ttl && !*text) return bad("'ttl' is missing");
       operation.ttl = *ttl;
     }
     if (auto rest = expect_empty(json); !rest) return rest.error();
@@ -215,8 +215,10 @@ void set_once(rpc::Request& request, OnceId id) {
 
 std::size_t most_result_bytes(const std::vector<Operation>& operations, std::size_t most_value_bytes) {
   constexpr std::size_t kWithoutValue = 512;  // an ETag, and a content type or an error's message
-  const bool finds_values = std::any_of(operations.begin(), operations.end(),
-                                        [](const Operation& one) { return one.code == OpCode::get; });
+  const bool finds_values = std::any_of(operations.begin(), operations.end(), [](const Operation& one) {
+    const OperationKind kind = kind_of(one.code);
+    return kind.answers_value && !kind.takes_amount;  // a counter is short
+  });
   return operations.size() * kWithoutValue + (finds_values ? most_value_bytes : 0);
 }
 

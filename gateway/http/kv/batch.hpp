@@ -1,4 +1,4 @@
-// The JSON of POST /v1/batch: operations in, results out. README.md in this folder has the format.
+// The JSON of POST /v1/batch: operations in, results out. gateway/docs/http.md has the format.
 #pragma once
 
 #include <memory>

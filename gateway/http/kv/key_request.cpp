@@ -1,17 +1,16 @@
 #include "gateway/http/kv/key_request.hpp"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
-#include "gateway/http/server/answer.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/http/server/answer.hpp"
 
 namespace dkv::http {
 
 namespace {
 
-constexpr std::string_view kIncrement = "/incr";
-constexpr std::string_view kTouch = "/touch";
 constexpr std::string_view kFormType = "application/x-www-form-urlencoded";
 constexpr std::string_view kMultipartType = "multipart/form-data";
 
@@ -21,8 +20,8 @@ bool is_of_type(std::string_view content_type, std::string_view wanted) {
                     [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
 }
 
-/// The type that a body is stored with. A form's is what curl says where nobody has told it anything; and what
-/// a value without a type is read as needs no record.
+/// The type that a body is stored with. A form's is what curl says where nobody has told it anything; and
+/// what a value without a type is read as needs no record.
 std::string type_to_keep(const Request& request) {
   const bool says_nothing =
       is_of_type(request.content_type, kFormType) || request.content_type == kUntypedValue;
@@ -75,7 +74,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
   const auto passes_on = read_flag(parameters, "forward");
   if (!passes_on) return passes_on.error();
   asked.forward = *passes_on;
-  if (asked.code == OpCode::get) {
+  if (!kind_of(asked.code).writes) {
     const auto mode = parse_read_mode(parameters.find("read"));
     if (!mode) return mode.error();
     asked.read = *mode;
@@ -95,7 +94,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
     const auto wanted_ttl = parse_ttl(*text);
     if (!wanted_ttl) return wanted_ttl.error();
     asked.ttl = *wanted_ttl;
-  } else if (asked.code == OpCode::touch) {
+  } else if (kind_of(asked.code).needs_ttl) {
     return Error{Errc::bad_request, "the parameter 'ttl' is missing: 30s, say, or forever"};
   }
   return {};
@@ -103,16 +102,36 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
 
 // ---- /v1/kv/{key} ----
 
+/// The operation with this method whose suffix ends `path`. The longest suffix wins.
+Result<OpCode> operation_of(std::string_view method, std::string_view path) {
+  OpCode best{};
+  for (const OpCode code : all_operations()) {
+    const OperationKind kind = kind_of(code);
+    if (kind.http_method == method && path.ends_with(kind.http_suffix) &&
+        kind.http_suffix.size() >= kind_of(best).http_suffix.size())
+      best = code;
+  }
+  if (best != OpCode{}) return best;
+  std::string paths;
+  for (const OpCode code : all_operations()) {
+    if (kind_of(code).http_method != method) continue;
+    paths.append(paths.empty() ? "" : " and ").append("/v1/kv/KEY").append(kind_of(code).http_suffix);
+  }
+  return Error{Errc::bad_request, std::string(method) + " is for " + paths + "; a value is stored with PUT"};
+}
+
 Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {
+  const OperationKind kind = kind_of(asked.code);
+  std::array<std::string_view, 4> names;
+  std::size_t count = 0;
+  if (kind.takes_amount) names[count++] = "by";
+  names[count++] = kind.writes ? "ack" : "read";
+  if (kind.takes_ttl) names[count++] = "ttl";
+  names[count++] = "forward";
   Parameters parameters;
-  const auto added = asked.code == OpCode::get ? parameters.add(target.query, {"read", "forward"})
-                     : asked.code == OpCode::increment
-                         ? parameters.add(target.query, {"by", "ack", "forward"})
-                     : asked.code == OpCode::remove ? parameters.add(target.query, {"ack", "forward"})
-                                                    : parameters.add(target.query, {"ack", "ttl", "forward"});
-  if (!added) return added.error();
+  if (auto added = parameters.add(target.query, std::span(names).first(count)); !added) return added;
   if (auto taken = take_mode(asked, parameters, request.fields); !taken) return taken;
-  if (asked.code != OpCode::increment) return {};
+  if (!kind.takes_amount) return {};
   const auto by = amount(parameters.find("by"));
   if (!by) return by.error();
   asked.amount = *by;
@@ -120,31 +139,25 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
 }
 
 Result<KeyRequest> read_full(KeyRequest asked, const Request& request, const Target& target) {
-  asked.code = request.method == "PUT"      ? OpCode::put
-               : request.method == "DELETE" ? OpCode::remove
-               : request.method == "POST"   ? OpCode::increment  // or a touch, by its path
-                                            : OpCode::get;
   std::string_view path = target.path.substr(kKeyPrefix.size());
-  if (asked.code == OpCode::increment) {
-    const bool is_touch = path.ends_with(kTouch);
-    if (!is_touch && !path.ends_with(kIncrement)) {
-      return Error{Errc::bad_request,
-                   "POST is for /v1/kv/KEY/incr and /v1/kv/KEY/touch; a value is stored with PUT"};
-    }
-    path.remove_suffix(is_touch ? kTouch.size() : kIncrement.size());
-    if (is_touch) asked.code = OpCode::touch;
-  }
+  const auto code = operation_of(asked.is_head ? "GET" : request.method, path);
+  if (!code) return code.error();
+  asked.code = *code;
+  const OperationKind kind = kind_of(asked.code);
+  path.remove_suffix(kind.http_suffix.size());
   auto key = percent_decode(path, false);
   if (!key) return key.error();
   asked.owned->key = std::move(*key);
   if (const auto taken = take_parameters(asked, request, target); !taken) return taken.error();
-  if (asked.code == OpCode::put) {
+  if (kind.takes_value) {
     if (const auto is_value = check_is_value(request); !is_value) return is_value.error();
-    asked.report_created = true;
     asked.owned->value = request.body;
-    asked.owned->content_type = type_to_keep(request);
   } else if (!request.body.empty()) {
     return no_body_expected();
+  }
+  if (asked.code == OpCode::put) {
+    asked.report_created = true;
+    asked.owned->content_type = type_to_keep(request);
   }
   return asked;
 }

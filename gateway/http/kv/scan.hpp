@@ -1,4 +1,4 @@
-// GET and DELETE /v1/kv: which records are meant, and the JSON of the answers. README.md in this folder has
+// GET and DELETE /v1/kv: which records are meant, and the JSON of the answers. gateway/docs/http.md has
 // the format.
 #pragma once
 

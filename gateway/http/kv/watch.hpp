@@ -1,4 +1,4 @@
-// What a watch asks for over HTTP, and its events as server-sent events. README.md in this folder has the
+// What a watch asks for over HTTP, and its events as server-sent events. gateway/docs/http.md has the
 // format.
 #pragma once
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "gateway/http/json.hpp"
+#include "gateway/http/kv/conditions.hpp"
 
 namespace dkv::http {
 
@@ -93,6 +94,13 @@ Answer no_room() {
 }
 
 Answer plain(int status, std::string_view body) { return {status, "text/plain", std::string(body), {}}; }
+
+Answer json_answer(std::string body) { return {200, "application/json", std::move(body), {}}; }
+
+Answer with_session(Answer answer, const std::shared_ptr<Session>& session) {
+  if (session) answer.headers.emplace_back("X-Session", session_text(*session));
+  return answer;
+}
 
 Error no_body_expected() { return {Errc::bad_request, "this request takes no body"}; }
 

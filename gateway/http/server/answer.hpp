@@ -1,5 +1,5 @@
-// An answer of the API, and its bytes. cpp-httplib writes what a worker answers; this writes the same bytes
-// for what is answered without one (tests/gateway/http/answer_test.cpp compares them).
+// An answer of the API, and its bytes. cpp-httplib writes most answers; this writes the same response
+// on the fast path (tests/gateway/http/answer_test.cpp compares them).
 #pragma once
 
 #include <ctime>
@@ -10,9 +10,10 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/http/server/byte_budget.hpp"
 #include "gateway/http/kv/watch.hpp"
+#include "gateway/http/server/byte_budget.hpp"
 #include "messages/result.hpp"
+#include "messages/session.hpp"
 
 namespace dkv::http {
 
@@ -32,6 +33,9 @@ Answer answer_to(const Error& error);
 /// The one for which there is no memory.
 Answer no_room();
 Answer plain(int status, std::string_view body);
+Answer json_answer(std::string body);
+/// Adds X-Session, unless `session` is null.
+Answer with_session(Answer answer, const std::shared_ptr<Session>& session);
 /// Of a request with a body where none is taken.
 Error no_body_expected();
 

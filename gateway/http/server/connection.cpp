@@ -96,7 +96,7 @@ bool Connection::has_large_body() const {
 
 Wait Connection::serve(Responder& responder, bool timed_out) {
   if (timed_out && !keeps_up()) return time_out(responder);
-  must_wait_ = false;
+  needed_thread_.reset();
   if (reply_) finish(responder);
   int answered = 0;
   while (true) {
@@ -112,7 +112,7 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
       case Progress::some:
         break;
     }
-    if (must_wait_) return {Wait::For::thread, {}, false};
+    if (needed_thread_) return {Wait::For::thread, {}, false};
     if (phase_ == Phase::reply) return {Wait::For::reply, {}, false};
     if (phase_ == Phase::closing) return drain();
     if (phase_ == Phase::stream) return {Wait::For::events, {}, false};
@@ -172,7 +172,7 @@ bool Connection::take_head(Responder& responder) {
 bool Connection::begin_body(Responder& responder, const Head& head) {
   const bool body_is_held_back = head.expect_continue && input_.view().size() == head_bytes_;
   if (!responder.may_wait() && (body_is_held_back || head.chunked || body_bytes_ > kSmallBytes)) {
-    must_wait_ = true;
+    needed_thread_ = ThreadKind::worker;
     scanner_.reset();
     return false;
   }
@@ -222,10 +222,11 @@ std::size_t Connection::received_bytes() const {
 bool Connection::respond(Responder& responder, const Head& head, std::string_view body) {
   closes_ = !head.keep_alive;
   is_http_1_0_ = head.http_1_0;
-  auto outcome = responder.respond({head.method, head.target, head.content_type, body, head.fields},
-                                   connection_header(), output_);
-  must_wait_ = outcome.must_wait;
-  if (must_wait_) {
+  auto outcome =
+      responder.respond({head.method, head.target, head.content_type, body, head.fields, head.bytes},
+                        connection_header(), output_);
+  needed_thread_ = outcome.needed_thread;
+  if (needed_thread_) {
     scanner_.reset();  // whoever may wait reads it anew
     return false;
   }

@@ -16,11 +16,12 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/http/kv/watch.hpp"
+#include "gateway/http/routes.hpp"
 #include "gateway/http/server/byte_budget.hpp"
 #include "gateway/http/server/chunked_body.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
-#include "gateway/http/kv/watch.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {
@@ -38,6 +39,7 @@ struct ConnectionLimits {
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
   std::chrono::milliseconds drain_timeout{10'000};  // after a refusal: for the client to read it
+  std::size_t max_streams = 5'000;                  // over all connections
   std::size_t drain_bytes = std::size_t{64} << 20;
 };
 
@@ -58,7 +60,7 @@ struct Wait {
     input,
     output,
     turn,    ///< others have been kept waiting
-    thread,  ///< of a responder that may wait
+    thread,  ///< see Connection::needed_thread()
     reply,   ///< the backend's, to question()
     events,  ///< it is a stream from now on: see streams.hpp
   };
@@ -105,6 +107,8 @@ class Connection {
   Wait serve(Responder& responder, bool timed_out);
   /// Whether it receives a large body: that takes a thread's time, and others wait meanwhile.
   bool has_large_body() const;
+  /// The kind of thread that it needs, when the event loop cannot serve it.
+  ThreadKind needed_thread() const { return needed_thread_.value_or(ThreadKind::worker); }
 
   /// What the backend is to be asked, while it waits for that.
   KeyRequest& question() { return *question_; }
@@ -159,7 +163,7 @@ class Connection {
   std::unique_ptr<KeyRequest>
       question_;  // its views are into the input, which stays as it is until the reply
   std::optional<rpc::Reply> reply_;
-  bool must_wait_ = false;  // the request under way is for a responder that may
+  std::optional<ThreadKind> needed_thread_;  // set if the current thread cannot serve the request
   ByteBudget::Share answer_share_;
   std::shared_ptr<const WatchAsked> watch_;
   std::size_t drained_ = 0;

@@ -303,7 +303,7 @@ void EventLoop::ask(List::iterator held) {
   }
   number(*held);
   held->is_passed_on = false;
-  if (held->connection->question().code == OpCode::get) {
+  if (!kind_of(held->connection->question().code).writes) {
     waiting_reads_.push_back(held->question);
   } else {
     if (writes_.empty()) gathers_until_ = Clock::now() + kGatherTime;
@@ -345,22 +345,21 @@ void EventLoop::submit() {
     ++reads_;
     questions_.push_back(question_of(*held));
   }
-  hand_over(questions_, &Backend::submit);
+  hand_over(questions_, Scope::node);
   if (writes_.size() >= answered_writes_ || Clock::now() >= gathers_until_) {
     if (!writes_.empty()) answered_writes_ = 0;
-    hand_over(writes_, &Backend::submit);
+    hand_over(writes_, Scope::node);
   }
-  hand_over(forwards_, &Backend::pass_on);
+  hand_over(forwards_, Scope::cluster);
 }
 
-void EventLoop::hand_over(std::vector<rpc::Request>& requests,
-                          void (Backend::*to)(std::vector<rpc::Request>)) {
+void EventLoop::hand_over(std::vector<rpc::Request>& requests, Scope scope) {
   if (requests.empty()) return;
   std::vector<std::uint64_t> ids;
   ids.reserve(requests.size());
   for (const auto& request : requests) ids.push_back(request.request_id);
   try {
-    (backend_.*to)(std::exchange(requests, {}));
+    backend_.send(std::exchange(requests, {}), {scope});
   } catch (const std::exception&) {
     for (const auto id : ids)
       answer({id, Error{Errc::internal, "the request failed inside the server: its outcome is unknown"}});
@@ -386,10 +385,10 @@ void EventLoop::answer(rpc::Reply reply) {
   if (held == busy_.end()) return;  // it comes too late
   KeyRequest& asked = held->connection->question();
   if (asked.session && reply.session) asked.session->take(*reply.session);
-  if (!held->is_passed_on && Api::is_to_be_passed_on(asked, reply)) return pass_on(held);
+  if (!held->is_passed_on && KeyApi::must_forward(asked, reply)) return pass_on(held);
   if (asked.prepare_next_attempt(reply)) return ask_again(*held);
   held->question = 0;
-  if (asked.code != OpCode::get) ++answered_writes_;
+  if (kind_of(asked.code).writes) ++answered_writes_;
   if (std::exchange(held->reads, false)) --reads_;
   held->connection->take(std::move(reply));
   serve(held, false);

@@ -92,7 +92,7 @@ class EventLoop {
   List::iterator asker(std::uint64_t question);
   bool may_submit() const;
   void submit();
-  void hand_over(std::vector<rpc::Request>& requests, void (Backend::*to)(std::vector<rpc::Request>));
+  void hand_over(std::vector<rpc::Request>& requests, Scope scope);
   void answer(rpc::Reply reply);
   void give_up(List::iterator held);
 

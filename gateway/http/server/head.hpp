@@ -42,6 +42,7 @@ struct Fields {
 
 /// What the server needs of a head. Views point into the bytes that were read.
 struct Head {
+  std::string_view bytes;  // all of it
   std::string_view method;
   std::string_view target;
   std::string_view content_type;
@@ -63,6 +64,7 @@ struct Request {
   std::string_view content_type;
   std::string_view body;
   Fields fields{};
+  std::string_view head{};  // the request line and the headers, as received
 };
 
 /// Whether they are the same but for capitals, as names of headers are.

@@ -1,25 +1,40 @@
 #include "gateway/http/server/responder.hpp"
 
+#include "gateway/http/server/httplib_server.hpp"
+
 namespace dkv::http {
 
 namespace {
 constexpr std::string_view kClose = "close";
-}  // namespace
 
 Answer failed_inside() {
   return error_answer(500, "internal", "the request failed inside the server: its outcome is unknown");
 }
+}  // namespace
 
 Responder::Outcome Responder::respond(const Request& request, std::string_view connection,
                                       std::string& output) {
-  Api::Begun begun;
+  const auto target = parse_target(request.target);
+  const Route* route = target ? find_route(request.method, target->path) : nullptr;
+  if (route == nullptr)
+    return may_wait() ? run_httplib(request, connection, output)
+                      : Outcome{.needed_thread = ThreadKind::worker};
+  if (route->thread > thread_) return {.needed_thread = route->thread};
+  if (route->kind == Route::Kind::key) return begin_key(request, *target, connection, output);
+  if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
+  return run_httplib(request, connection, output);
+}
+
+Responder::Outcome Responder::begin_key(const Request& request, const Target& target,
+                                        std::string_view connection, std::string& output) {
+  KeyApi::Begun begun;
   try {
-    begun = api_.begin(request, may_wait());
+    begun = api_.begin(request, target, may_wait());
   } catch (const std::exception&) {
     begun.answer = failed_inside();
   }
   if (begun.question) return {.question = std::move(begun.question)};
-  if (!begun.answer) return answer_other(request, connection, output);
+  if (!begun.answer) return {.needed_thread = ThreadKind::worker};
   append_answer(*begun.answer, request.method == "HEAD", connection, date_.now(), output);
   return {};
 }
@@ -47,7 +62,10 @@ void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output
 
 bool Responder::redirect(const Request& request, std::string& output) {
   try {
-    const auto answer = api_.redirect_without_body(request);
+    const auto target = parse_target(request.target);
+    const Route* route = target ? find_route(request.method, target->path) : nullptr;
+    if (route == nullptr || route->kind != Route::Kind::key) return false;
+    const auto answer = api_.keys().redirect_without_body(request, *target);
     if (answer) append_answer(*answer, false, kClose, date_.now(), output);
     return answer.has_value();
   } catch (const std::exception&) {
@@ -55,8 +73,42 @@ bool Responder::redirect(const Request& request, std::string& output) {
   }
 }
 
-Responder::Outcome Responder::answer_other(const Request&, std::string_view, std::string&) {
-  return {.must_wait = true};
+Responder::Outcome Responder::open_stream(const Route& route, const Request& request,
+                                          std::string_view connection, std::string& output) {
+  Outcome outcome;
+  Answer answer = run_handler(&route, request, outcome.share);
+  if (answer.watch && shared_.streams >= shared_.limits.max_streams)
+    answer = answer_to(Error{Errc::overloaded, "too many watch here: wait, then retry, or ask another node"});
+  if (answer.watch) {
+    outcome.watch = std::move(answer.watch);
+    output += stream_head(date_.now(), answer.headers);
+  } else {
+    append_answer(answer, request.method == "HEAD", connection, date_.now(), output);
+  }
+  return outcome;
+}
+
+Responder::Outcome Responder::run_httplib(const Request& request, std::string_view connection,
+                                          std::string& output) {
+  Outcome outcome;
+  const auto answer_route = [&](const Route* route) {
+    Answer answer = run_handler(route, request, outcome.share);
+    // The server may have begun to stop while the handler ran.
+    if (shared_.stopping) connection = kClose;
+    if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
+    answer.headers.emplace_back("Date", date_.now());
+    return answer;
+  };
+  serve_with_httplib(request, answer_route, output);
+  return outcome;
+}
+
+Answer Responder::run_handler(const Route* route, const Request& request, ByteBudget::Share& share) {
+  try {
+    return within_limits(api_.answer(route, request), request.method == "HEAD", share);
+  } catch (const std::exception&) {
+    return failed_inside();
+  }
 }
 
 Answer Responder::within_limits(Answer answer, bool is_head, ByteBudget::Share& share) {

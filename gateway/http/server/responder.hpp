@@ -1,6 +1,5 @@
-// Has requests answered, and makes the bytes of the answers. A request for one key is read here, and answered
-// once the backend's reply has come; nobody waits for that. What may take longer is for a responder that may
-// wait: those of the workers (exchange.hpp). Each thread has one of its own.
+// Turns requests into the bytes of answers: on the fast path for one key, as an event stream, or through
+// cpp-httplib. Each thread has its own responder.
 #pragma once
 
 #include <memory>
@@ -12,9 +11,6 @@
 
 namespace dkv::http {
 
-/// The answer to a request that threw an exception.
-Answer failed_inside();
-
 class Responder {
  public:
   /// What has become of a request. Nothing set: its answer has been appended.
@@ -23,11 +19,11 @@ class Responder {
     ByteBudget::Share share{};                  // of Shared::answers, for a large answer until it is sent
     std::shared_ptr<const WatchAsked> watch{};  // what was appended begins an event stream
     std::unique_ptr<KeyRequest> question{};     // the backend is to be asked this; then comes finish()
-    bool must_wait = false;                     // it is for a responder that may wait, all anew
+    std::optional<ThreadKind> needed_thread{};  // nothing was done: repeat the request on such a thread
   };
 
-  Responder(Api& api, Shared& shared) : api_(api), shared_(shared) {}
-  virtual ~Responder() = default;
+  Responder(Api& api, Shared& shared, ThreadKind thread = ThreadKind::event_loop)
+      : api_(api), shared_(shared), thread_(thread) {}
   Responder(const Responder&) = delete;
   Responder& operator=(const Responder&) = delete;
 
@@ -39,20 +35,25 @@ class Responder {
   /// Appends an answer that closes.
   void refuse(const Refusal& refusal, bool is_head, std::string& output);
 
-  virtual bool may_wait() const { return false; }
+  bool may_wait() const { return thread_ != ThreadKind::event_loop; }
   /// Appends a redirect, one that closes, if the request goes elsewhere whatever its body, which has not
   /// come. False, and appends nothing, when it may be for this node, or nobody knows yet. May wait.
   bool redirect(const Request& request_without_body, std::string& output);
 
- protected:
-  /// Of a request that is not for one key.
-  virtual Outcome answer_other(const Request& request, std::string_view connection, std::string& output);
+ private:
+  Outcome begin_key(const Request& request, const Target& target, std::string_view connection,
+                    std::string& output);
+  Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
+                      std::string& output);
+  Outcome run_httplib(const Request& request, std::string_view connection, std::string& output);
+  Answer run_handler(const Route* route, const Request& request, ByteBudget::Share& share);
   /// Takes a share for a large body that is going to be sent. Only reads have one without room, so refusing
   /// it loses nothing.
   Answer within_limits(Answer answer, bool is_head, ByteBudget::Share& share);
 
   Api& api_;
   Shared& shared_;
+  const ThreadKind thread_;
   DateText date_;
 };
 

@@ -9,7 +9,6 @@
 #include "actors/runtime/tcp.hpp"
 #include "gateway/http/api.hpp"
 #include "gateway/http/server/event_loop.hpp"
-#include "gateway/http/server/exchange.hpp"
 #include "gateway/http/server/streams.hpp"
 #include "gateway/http/server/workers.hpp"
 #include "topology/endpoint.hpp"
@@ -20,6 +19,8 @@ namespace {
 
 /// Room for form fields around a value of the largest size.
 constexpr std::size_t kBodySlackBytes = 4096;
+/// For readiness, status and metrics: enough for a few load balancers and scrapers at once.
+constexpr std::size_t kMonitorThreads = 8;
 /// How often stop() looks whether all have been answered.
 constexpr std::chrono::milliseconds kStopStep{1};
 
@@ -32,6 +33,7 @@ http::ConnectionLimits limits_of(const HttpServerOptions& options) {
   limits.drain_timeout = options.transfer_timeout;
   limits.min_bytes_per_second = options.min_bytes_per_second;
   limits.drain_bytes = options.max_value_bytes * 4 + kBodySlackBytes;
+  limits.max_streams = options.max_streams;
   return limits;
 }
 
@@ -60,6 +62,7 @@ class HttpServer::Impl {
   ~Impl() {
     close();
     if (workers_) workers_->end();
+    if (monitors_) monitors_->end();
     if (loop_) loop_->end();
   }
 
@@ -72,16 +75,14 @@ class HttpServer::Impl {
           shared_, options_.max_stream_memory_bytes,
           [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); });
       loop_ = std::make_unique<http::EventLoop>(
-          listener->release(), shared_, http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_,
-          backend_, [this](http::ConnectionPtr connection, bool timed_out) {
-            workers_->add(std::move(connection), timed_out);
+          listener->release(), shared_,
+          http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_, backend_,
+          [this](http::ConnectionPtr connection, bool timed_out) {
+            auto& threads = connection->needed_thread() == http::ThreadKind::monitor ? monitors_ : workers_;
+            threads->add(std::move(connection), timed_out);
           });
-      for (std::size_t i = 0; i < options_.threads; ++i)
-        exchanges_.push_back(std::make_unique<http::Exchange>(api_, shared_, options_.max_streams));
-      workers_ = std::make_unique<http::Workers>(
-          options_.threads, [this](std::size_t worker, http::ConnectionPtr connection, bool timed_out) {
-            serve(*exchanges_[worker], std::move(connection), timed_out);
-          });
+      workers_ = start_threads(options_.threads, http::ThreadKind::worker);
+      monitors_ = start_threads(kMonitorThreads, http::ThreadKind::monitor);
       streams_->start();
       loop_->start();
     } catch (const std::system_error& error) {
@@ -119,8 +120,16 @@ class HttpServer::Impl {
     if (streams_) streams_->stop();
   }
 
-  void serve(http::Responder& exchange, http::ConnectionPtr connection, bool timed_out) {
-    const auto wait = connection->serve(exchange, timed_out);
+  std::unique_ptr<http::Workers> start_threads(std::size_t count, http::ThreadKind kind) {
+    return std::make_unique<http::Workers>(count,
+                                           [this, kind](http::ConnectionPtr connection, bool timed_out) {
+                                             serve(kind, std::move(connection), timed_out);
+                                           });
+  }
+
+  void serve(http::ThreadKind kind, http::ConnectionPtr connection, bool timed_out) {
+    http::Responder responder(api_, shared_, kind);
+    const auto wait = connection->serve(responder, timed_out);
     if (wait.what == http::Wait::For::events) {
       streams_->add(std::move(connection));
     } else if (wait.what != http::Wait::For::nothing) {
@@ -132,11 +141,11 @@ class HttpServer::Impl {
   Backend& backend_;
   http::Shared shared_;
   http::Api api_;
-  std::vector<std::unique_ptr<http::Exchange>> exchanges_;
   std::uint16_t port_ = 0;
   std::unique_ptr<http::Streams> streams_;
   std::unique_ptr<http::EventLoop> loop_;
   std::unique_ptr<http::Workers> workers_;
+  std::unique_ptr<http::Workers> monitors_;
 };
 
 HttpServer::HttpServer(HttpServerOptions options, Backend& backend)

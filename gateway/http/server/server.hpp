@@ -1,9 +1,9 @@
-// The HTTP door of a node: serves the API (README.md in this folder) on one address, from a Backend.
+// The HTTP door of a node: serves the API (gateway/docs/http.md) on one address, from a Backend.
 //
 // Requests for one key are served by an event loop, without a thread for each (event_loop.hpp); others by
-// threads, with cpp-httplib (exchange.hpp). Before both there is what it lacks: a strict head (head.hpp), and
-// keys taken apart byte for byte (target.hpp). Bounded: connections, heads, bodies, the memory of large
-// bodies and of large answers, every wait.
+// threads, with cpp-httplib (httplib_server.hpp). Before both there is what it lacks: a strict head
+// (head.hpp), and keys taken apart byte for byte (target.hpp). Bounded: connections, heads, bodies, the
+// memory of large bodies and of large answers, every wait.
 #pragma once
 
 #include <chrono>
@@ -68,7 +68,7 @@ class HttpServer {
   void tell(const WatchNews& news);
   /// Lets open watches follow the cluster. From any thread once start() has returned; never waits.
   void announce(const Topology& topology);
-  /// What the backend replies to what it was given by Backend::submit(): from any thread, never waits.
+  /// What the backend replies to what it was given by Backend::send(): from any thread, never waits.
   void take(std::vector<rpc::Reply> replies);
   /// Accepts nothing more, closes what is idle or half sent and every event stream, answers what is in
   /// progress if that takes no longer than the grace, and returns within a second. Idempotent.

@@ -28,7 +28,7 @@ std::size_t authority_length(std::string_view raw) {
   return 0;
 }
 
-std::string list(std::initializer_list<std::string_view> names) {
+std::string list(std::span<const std::string_view> names) {
   if (names.size() == 0) return "none are";
   std::string text;
   for (const auto name : names) text += (text.empty() ? "" : ", ") + std::string(name);
@@ -93,7 +93,7 @@ Result<Target> parse_target(std::string_view raw) {
   return target;
 }
 
-Result<void> Parameters::add(std::string_view encoded, std::initializer_list<std::string_view> allowed) {
+Result<void> Parameters::add(std::string_view encoded, std::span<const std::string_view> allowed) {
   while (!encoded.empty()) {
     const auto end = encoded.find('&');
     const auto piece = encoded.substr(0, end);

@@ -7,6 +7,7 @@
 
 #include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,7 +47,10 @@ class Parameters {
   /// Adds "a=1&b=2". A name without '=' has an empty value; empty pieces ("a=1&&b=2") are skipped.
   /// Errors: bad_request for bad percent-encoding, a name not in `allowed`, or a name given twice (also
   /// once in the query and once in the body).
-  Result<void> add(std::string_view encoded, std::initializer_list<std::string_view> allowed);
+  Result<void> add(std::string_view encoded, std::span<const std::string_view> allowed);
+  Result<void> add(std::string_view encoded, std::initializer_list<std::string_view> allowed) {
+    return add(encoded, std::span(allowed.begin(), allowed.size()));
+  }
   /// nullptr when absent.
   const std::string* find(std::string_view name) const;
   /// True for "name=", as an unset shell variable leaves it; false for a bare "name".
@@ -55,6 +59,9 @@ class Parameters {
  private:
   std::vector<Parameter> all_;
 };
+
+/// Errors: bad_request if the query has any.
+inline Result<void> expect_no_parameters(const Target& target) { return Parameters().add(target.query, {}); }
 
 /// The parameters `read` and `ack`; nullptr where they were not given. Errors: bad_request.
 Result<ReadMode> parse_read_mode(const std::string* value);

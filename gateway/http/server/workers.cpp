@@ -3,8 +3,7 @@
 namespace dkv::http {
 
 Workers::Workers(std::size_t count, Serve serve) : serve_(std::move(serve)) {
-  for (std::size_t worker = 0; worker < count; ++worker)
-    threads_.emplace_back([this, worker] { run(worker); });
+  for (std::size_t worker = 0; worker < count; ++worker) threads_.emplace_back([this] { run(); });
 }
 
 Workers::~Workers() { end(); }
@@ -28,9 +27,9 @@ void Workers::end() {
   threads_.clear();
 }
 
-void Workers::run(std::size_t worker) {
+void Workers::run() {
   Task task;
-  while (next(task)) serve_(worker, std::move(task.connection), task.timed_out);
+  while (next(task)) serve_(std::move(task.connection), task.timed_out);
 }
 
 bool Workers::next(Task& task) {

@@ -15,8 +15,7 @@ namespace dkv::http {
 
 class Workers {
  public:
-  /// `worker` tells the threads apart, from 0.
-  using Serve = std::function<void(std::size_t worker, ConnectionPtr, bool timed_out)>;
+  using Serve = std::function<void(ConnectionPtr, bool timed_out)>;
 
   Workers(std::size_t count, Serve serve);
   /// end()
@@ -36,7 +35,7 @@ class Workers {
     bool timed_out = false;
   };
 
-  void run(std::size_t worker);
+  void run();
   bool next(Task& task);
 
   const Serve serve_;

@@ -2,9 +2,11 @@
 #include "gateway/http/server/answer.hpp"
 
 #include <gtest/gtest.h>
+#include <set>
+#include <sstream>
 
 #include "gateway/http/api.hpp"
-#include "gateway/http/server/httplib_writer.hpp"
+#include "gateway/http/server/httplib_server.hpp"
 #include "tests/gateway/http/fake_backend.hpp"
 
 namespace dkv::http {
@@ -15,25 +17,47 @@ using testing::key_of_shard;
 
 constexpr std::string_view kDate = "Fri, 18 Dec 2026 18:00:00 GMT";
 
+/// The order of headers and the reason phrases of 413 and 422 depend on the library's version.
+std::multiset<std::string> response_lines(const std::string& response) {
+  std::multiset<std::string> lines;
+  std::istringstream stream(response);
+  for (std::string line; std::getline(stream, line);) {
+    const bool was_renamed = line.starts_with("HTTP/1.1 413") || line.starts_with("HTTP/1.1 422");
+    lines.insert(was_renamed ? line.substr(0, 12) : line);
+  }
+  return lines;
+}
+
+void expect_same_response(Answer answer, bool head_only, std::string_view connection) {
+  std::string ours = "before\n";
+  std::string httplibs = ours;
+  append_answer(answer, head_only, connection, kDate, ours);
+  answer.headers.emplace_back("Date", kDate);
+  if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
+  const std::string method = head_only ? "HEAD" : "GET";
+  const std::string head = method + " / HTTP/1.1\r\n\r\n";
+  serve_with_httplib(
+      {method, "/", "", "", {}, head}, [&](const Route*) { return std::move(answer); }, httplibs);
+  EXPECT_EQ(response_lines(ours), response_lines(httplibs));
+}
+
 class AnswerBytes : public ::testing::Test {
  protected:
   /// As the event loop has it answered, without one.
   Answer answer(const Request& request) {
-    auto begun = api.begin(request, true);
+    const Target target = *parse_target(request.target);
+    const Route* route = find_route(request.method, target.path);
+    if (route == nullptr || route->kind != Route::Kind::key) return api.answer(route, request);
+    auto begun = api.begin(request, target, true);
     if (begun.answer) return std::move(*begun.answer);
-    if (!begun.question) return api.answer(request);
-    return api.finish(*begun.question, backend.call(begun.question->request(), {}));
+    return api.finish(*begun.question, send_and_wait(backend, begun.question->request(), {}));
   }
   /// Compares them for each way in which a connection can go on.
   void expect_same(const Request& request) {
     for (const std::string_view connection : {"", "close", "keep-alive"}) {
       for (const bool head_only : {false, true}) {
-        std::string ours = "before ";
-        std::string httplibs = "before ";
-        Answer one = answer(request);
-        append_answer(one, head_only, connection, kDate, ours);
-        writer.append(std::move(one), head_only, connection, kDate, httplibs);
-        EXPECT_EQ(ours, httplibs) << request.method << ' ' << request.target;
+        SCOPED_TRACE(std::string(request.method).append(" ").append(request.target));
+        expect_same_response(answer(request), head_only, connection);
       }
     }
   }
@@ -41,7 +65,6 @@ class AnswerBytes : public ::testing::Test {
   FakeBackend backend;
   ByteBudget budget{std::size_t{1} << 20};
   Api api{{"delhi", 1000, {}, 1000}, backend, budget};
-  HttplibWriter writer;
   const std::string path = "/v1/kv/" + key_of_shard("delhi");
   const std::string elsewhere = "/v1/kv/" + key_of_shard("mumbai");
 };
@@ -87,11 +110,7 @@ TEST_F(AnswerBytes, AreTheSameForEachError) {
 
 TEST_F(AnswerBytes, AreTheSameForEachRefusal) {
   for (const int status : {400, 403, 408, 411, 413, 414, 415, 417, 429, 431, 505}) {
-    std::string ours;
-    std::string httplibs;
-    append_answer(error_answer(status, "code", "message"), false, "close", kDate, ours);
-    writer.append(error_answer(status, "code", "message"), false, "close", kDate, httplibs);
-    EXPECT_EQ(ours, httplibs);
+    expect_same_response(error_answer(status, "code", "message"), false, "close");
   }
 }
 

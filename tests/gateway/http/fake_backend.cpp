@@ -35,7 +35,7 @@ std::string key_of_shard(std::string_view shard_name, const std::string& stem) {
   }
 }
 
-rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds) {
+rpc::Reply FakeBackend::call(const rpc::Request& request) {
   if (throws) throw std::runtime_error("a secret of the inside");
   if (refuses_all) return {0, *refuses_all};
   if (request.type == rpc::Type::status) return {0, status};
@@ -48,12 +48,17 @@ rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds) {
     last_control = *request.control;
     return {0, rpc::ControlReply{"done"}};
   }
+  const auto lock = await_release();
+  return reply_to(request);
+}
+
+std::unique_lock<std::mutex> FakeBackend::await_release() {
   std::unique_lock lock(mutex_);
   ++waiting_;
   changed_.notify_all();
   changed_.wait(lock, [this] { return !held_; });
   --waiting_;
-  return reply_to(request);
+  return lock;
 }
 
 void FakeBackend::submit(std::vector<rpc::Request> requests) {
@@ -62,7 +67,7 @@ void FakeBackend::submit(std::vector<rpc::Request> requests) {
   for (rpc::Request& request : requests) {
     if (refuses_all || request.type != rpc::Type::operations) {
       const std::uint64_t id = request.request_id;
-      replies.push_back(call(std::move(request), {}));
+      replies.push_back(call(request));
       replies.back().request_id = id;
       continue;
     }
@@ -78,13 +83,17 @@ void FakeBackend::submit(std::vector<rpc::Request> requests) {
   if (on_replies) on_replies(std::move(replies));
 }
 
-void FakeBackend::pass_on(std::vector<rpc::Request> requests) {
-  std::vector<rpc::Reply> replies;
-  for (const rpc::Request& request : requests) {
-    const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
-    replies.push_back({request.request_id, execute(request, session), session});
+std::vector<rpc::Reply> FakeBackend::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
+  if (delivery.scope == Scope::node && !delivery.wait) {
+    submit(std::move(requests));
+    return {};
   }
+  std::vector<rpc::Reply> replies;
+  for (const rpc::Request& request : requests)
+    replies.push_back(delivery.scope == Scope::node ? call(request) : execute(request));
+  if (delivery.wait) return replies;
   if (on_replies) on_replies(std::move(replies));
+  return {};
 }
 
 rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
@@ -96,8 +105,8 @@ rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
   return {request.request_id, std::move(results), std::make_shared<const Session>(shows)};
 }
 
-std::vector<OperationResult> FakeBackend::execute(const rpc::Request& request,
-                                                  std::shared_ptr<Session> session) {
+rpc::Reply FakeBackend::execute(const rpc::Request& request) {
+  const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   const std::lock_guard lock(mutex_);
   last_ = request;
   if (session) {
@@ -109,10 +118,11 @@ std::vector<OperationResult> FakeBackend::execute(const rpc::Request& request,
     ++operations_;
     results.push_back(answers_all ? *answers_all : perform_here(operation));
   }
-  return results;
+  return {request.request_id, std::move(results), session};
 }
 
 Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {
+  const auto lock = await_release();
   last_scan = options;
   if (options.session) {
     last_scan.session = std::make_shared<Session>(*options.session);

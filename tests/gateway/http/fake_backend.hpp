@@ -21,12 +21,7 @@ std::string key_of_shard(std::string_view shard_name, const std::string& stem = 
 
 class FakeBackend : public Backend {
  public:
-  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) override;
-  void submit(std::vector<rpc::Request> requests) override;
-  void pass_on(std::vector<rpc::Request> requests) override;
-  /// Takes keys of the other shard too.
-  std::vector<OperationResult> execute(const rpc::Request& request,
-                                       std::shared_ptr<Session> session) override;
+  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return "up 1\n"; }
   void tell_watcher(WatchCommand command) override;
@@ -45,7 +40,7 @@ class FakeBackend : public Backend {
   ScanResult page;
   Session shows;  // by each answer to a session
 
-  /// From here on operations wait, until release().
+  /// From here on operations and scans wait, until release().
   void hold();
   void release();
   /// Returns once `count` operations are waiting.
@@ -59,6 +54,11 @@ class FakeBackend : public Backend {
   WatchCommand next_command();
 
  private:
+  rpc::Reply call(const rpc::Request& request);
+  void submit(std::vector<rpc::Request> requests);
+  /// Takes keys of the other shard too.
+  rpc::Reply execute(const rpc::Request& request);
+  std::unique_lock<std::mutex> await_release();
   rpc::Reply reply_to(const rpc::Request& request);
   OperationResult perform(const Operation& operation);
   OperationResult perform_here(const Operation& operation);

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "gateway/http/api.hpp"
+#include "gateway/http/routes.hpp"
 #include "tests/gateway/http/fixture.hpp"
 
 namespace dkv::testing {
@@ -231,10 +231,10 @@ TEST_F(OpenApi, DescribesEveryPathOfTheServerWithItsMethodsAndNoOther) {
       described[path.substr(0, path.find('{'))].insert(upper(method));
   }
   std::set<std::string> known;
-  for (const auto path : http::Api::paths()) {
+  for (const http::Route& route : http::routes()) {
+    const std::string_view path = route.path;
     known.emplace(path);
-    const std::string target =
-        path.size() > 1 && path.ends_with('/') ? std::string(path) + "key" : std::string(path);
+    const std::string target = route.is_prefix() ? std::string(path) + "key" : std::string(path);
     const auto refused = ServerTest::ask("PATCH", target);
     EXPECT_EQ(refused.status, 405);
     std::set<std::string> allowed;
@@ -247,6 +247,31 @@ TEST_F(OpenApi, DescribesEveryPathOfTheServerWithItsMethodsAndNoOther) {
     EXPECT_EQ(asked.header("allow"), refused.header("allow"));
   }
   for (const auto& [path, methods] : described) EXPECT_TRUE(known.contains(path)) << path;
+}
+
+TEST_F(OpenApi, DescribesEveryOperationOfTheTable) {
+  Json names = Json::array();
+  for (const OpCode code : all_operations()) {
+    const OperationKind kind = kind_of(code);
+    names.push_back(kind.name);
+    const std::string path = "/v1/kv/{key}" + std::string(kind.http_suffix);
+    const std::string method = lower(std::string(kind.http_method));
+    SCOPED_TRACE("gateway/http/openapi.json must describe " + method + " " + path);
+    ASSERT_TRUE(doc.at("paths").contains(path) && doc["paths"][path].contains(method));
+    EXPECT_EQ(doc["paths"][path][method].contains("requestBody"), kind.takes_value);
+    std::map<std::string, bool> expected = {{"forward", false}, {kind.writes ? "ack" : "read", false}};
+    if (kind.takes_amount) expected["by"] = false;
+    if (kind.takes_ttl) expected["ttl"] = kind.needs_ttl;
+    std::map<std::string, bool> is_required;
+    for (const Json& one : parameters(path, method)) {
+      if (one.at("in") == "query")
+        is_required[one.at("name").get<std::string>()] = one.value("required", false);
+    }
+    EXPECT_EQ(is_required, expected);
+  }
+  const Json& operation =
+      resolve(doc.at(Json::json_pointer("/components/schemas/Batch/properties/operations/items")));
+  EXPECT_EQ(operation.at("properties").at("op").at("enum"), names);
 }
 
 TEST_F(OpenApi, EveryDescribedAnswerIsGiven) {

@@ -195,16 +195,18 @@ TEST_F(Server, CanBindItsPortAgainAtOnce) {
 }
 
 TEST_F(Server, StopsDespiteIdleHalfSentAndUnreadConnections) {
+  // No timeout closes these connections: only stop() can.
+  options.head_timeout = options.idle_timeout = options.transfer_timeout = 1h;
+  options.stop_grace = 60s;
   ask("PUT", path, std::string(kMaxValueBytes, 'x'));
   std::vector<RawClient> clients;
   for (int i = 0; i < 60; ++i) clients.push_back(connect());
   for (int i = 0; i < 20; ++i) clients[static_cast<std::size_t>(i)].send("GET /heal");
   for (int i = 20; i < 30; ++i)
     clients[static_cast<std::size_t>(i)].send(request("GET", path));  // read by nobody
-  const auto before = std::chrono::steady_clock::now();
+  ASSERT_EQ(ask("GET", "/healthz").status, 200);  // all connections before it have been accepted
   server().stop();
-  // The time-outs of these connections are 5, 60 and more than 10 seconds.
-  EXPECT_LT(std::chrono::steady_clock::now() - before, 3s);
+  EXPECT_EQ(server().open().connections, 0U);
   EXPECT_THROW(connect(), std::runtime_error) << "it must not listen any more";
 }
 

@@ -1,0 +1,59 @@
+#include "gateway/coordinator/coordinator.hpp"
+
+#include "actors/runtime/zmq_world.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Batches and scans that run at once. Each client has a connection to every node.
+constexpr std::size_t kMaxClients = 16;
+
+/// The only seed is this node: another cluster may be running at the address of any other.
+ClientOptions client_options(const std::string& own_rpc_endpoint) {
+  ClientOptions options;
+  options.is_among_nodes = true;
+  options.seeds.push_back(own_rpc_endpoint);
+  return options;
+}
+
+}  // namespace
+
+Coordinator::Coordinator(ZmqWorld& world, Options options)
+    : world_(world),
+      options_(std::move(options)),
+      clients_(client_options(options_.own_rpc_endpoint), kMaxClients, kMaxReplyValueBytes),
+      forwarder_(client_options(options_.own_rpc_endpoint), options_.on_replies) {}
+
+std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
+  const bool is_local = delivery.scope == Scope::node;
+  std::vector<rpc::Reply> replies;
+  if (delivery.wait) {
+    replies.reserve(requests.size());
+    for (rpc::Request& request : requests)
+      replies.push_back(is_local ? call_node(std::move(request), *delivery.wait) : call_cluster(request));
+  } else if (is_local) {
+    world_.submit(std::move(requests));
+  } else {
+    forwarder_.pass_on(std::move(requests));
+  }
+  return replies;
+}
+
+void Coordinator::tell_watcher(WatchCommand command) {
+  std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);
+}
+
+rpc::Reply Coordinator::call_node(rpc::Request request, std::chrono::milliseconds timeout) {
+  rpc::Reply reply = world_.call(std::move(request), timeout);
+  if (auto* status = std::get_if<NodeStatus>(&reply.body)) options_.amend_status(*status);
+  return reply;
+}
+
+rpc::Reply Coordinator::call_cluster(const rpc::Request& request) {
+  const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
+  return {request.request_id, clients_.execute(request, session), session};
+}
+
+}  // namespace dkv

@@ -1,0 +1,49 @@
+// A node's Backend: sends each request to the local router, or to the nodes that own its keys.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "gateway/coordinator/backend.hpp"
+#include "gateway/coordinator/client_pool.hpp"
+#include "gateway/coordinator/forwarder.hpp"
+
+namespace dkv {
+
+class ZmqWorld;
+
+class Coordinator final : public Backend {
+ public:
+  /// The callbacks run on any thread.
+  struct Options {
+    std::string own_rpc_endpoint;
+    std::function<std::string()> metrics;
+    std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
+    Forwarder::TakeReplies on_replies;              // to forwarded requests
+  };
+
+  /// `world` must outlive the coordinator.
+  Coordinator(ZmqWorld& world, Options options);
+
+  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
+  Result<ScanResult> scan(const ScanOptions& options) override { return clients_.scan(options); }
+  std::string metrics() override { return options_.metrics(); }
+  void tell_watcher(WatchCommand command) override;
+
+  /// Refuses batches and scans that have not started. Call it before the HTTP server stops.
+  void begin_stop() { clients_.stop(); }
+  /// Ends forwarding. Call it after the HTTP server has stopped.
+  void finish_stop() { forwarder_.stop(); }
+
+ private:
+  rpc::Reply call_node(rpc::Request request, std::chrono::milliseconds timeout);
+  rpc::Reply call_cluster(const rpc::Request& request);
+
+  ZmqWorld& world_;
+  const Options options_;
+  ClientPool clients_;
+  Forwarder forwarder_;
+};
+
+}  // namespace dkv

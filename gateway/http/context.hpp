@@ -1,0 +1,38 @@
+// What request handlers work with.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "gateway/coordinator/backend.hpp"
+#include "gateway/http/server/answer.hpp"
+#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/head.hpp"
+#include "gateway/http/server/target.hpp"
+
+namespace dkv::http {
+
+/// See HttpServerOptions.
+struct ApiOptions {
+  std::string node_name;
+  std::size_t max_value_bytes = 0;
+  std::chrono::milliseconds call_timeout{};
+  std::size_t max_batch_answer_bytes = 0;  // the most that a batch reserves before it writes
+  bool forwards = false;
+  std::vector<std::string> allowed_origins{};
+  std::string own_host{};
+  std::function<bool(const std::string&)> is_foreign{};
+};
+
+struct Context {
+  ApiOptions options;
+  Backend& backend;
+  ByteBudget& answers;  // for large answers, until they are sent
+};
+
+/// Runs on many threads at once.
+using Handler = Answer (*)(const Context&, const Request&, const Target&);
+
+}  // namespace dkv::http

@@ -1,0 +1,92 @@
+#include "gateway/http/kv/handlers.hpp"
+
+#include <algorithm>
+
+#include "gateway/coordinator/multi_key.hpp"
+#include "gateway/http/json.hpp"
+#include "gateway/http/kv/batch.hpp"
+#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/scan.hpp"
+#include "gateway/http/kv/watch.hpp"
+#include "messages/no_reply.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+/// Other batches give theirs back within milliseconds; clients that do not read keep theirs for longer.
+std::optional<ByteBudget::Share> room_for(const Context& context, const rpc::Request& batch) {
+  constexpr std::chrono::milliseconds kRoomTimeout{250};
+  const std::size_t bytes = most_result_bytes(batch.operations, context.options.max_value_bytes);
+  if (bytes <= kSmallBytes) return ByteBudget::Share();
+  return context.answers.take_within(std::min(bytes, context.options.max_batch_answer_bytes), kRoomTimeout);
+}
+
+}  // namespace
+
+Answer handle_batch(const Context& context, const Request& request, const Target& target) {
+  if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
+  auto asked = read_batch(request.body);
+  if (!asked) return answer_to(asked.error());
+  const auto name = once_id(request.fields);
+  if (!name) return answer_to(name.error());
+  const auto session = session_of(request.fields);
+  if (!session) return answer_to(session.error());
+  set_once(*asked, *name);
+  // What a batch has written cannot be refused any more: so there must be room for the answer first.
+  const bool has_writes = rpc::has_writes(*asked);
+  auto room = has_writes ? room_for(context, *asked) : std::nullopt;
+  if (has_writes && !room) return no_room();
+  const auto results = execute_batch(context.backend, *asked, *session, context.options.call_timeout);
+  auto answer = with_session(json_answer(batch_json(asked->operations, results)), *session);
+  answer.room = std::move(room);
+  if (!asked->atomic) return answer;
+  // As a whole it has one outcome: that of the operation that was in the way.
+  for (const OperationResult& result : results) {
+    if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
+  }
+  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  return answer;
+}
+
+Answer handle_scan(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  auto options = read_scan(target);
+  if (!options) return answer_to(options.error());
+  auto session = session_of(request.fields);
+  if (!session) return answer_to(session.error());
+  options->session = *session;
+  const auto page = context.backend.scan(*options);
+  if (!page) return answer_to(page.error());
+  return with_session(
+      json_answer(options->count_only ? count_json(*page) : page_json(*page, options->keys_only)), *session);
+}
+
+Answer handle_delete_range(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  const auto asked = read_remove(target);
+  if (!asked) return answer_to(asked.error());
+  const auto condition = write_condition(request.fields);
+  if (!condition) return answer_to(condition.error());
+  if (*condition != Condition{} || request.fields.idempotency_key)
+    return answer_to(
+        Error{Errc::bad_request, "a delete of many keys takes no condition and no Idempotency-Key"});
+  const auto session = session_of(request.fields);
+  if (!session) return answer_to(session.error());
+  const auto removed =
+      delete_range(context.backend, asked->options, asked->ack, *session, context.options.call_timeout);
+  if (!removed) return answer_to(removed.error());
+  return with_session(json_answer(removed_json(*removed)), *session);
+}
+
+Answer handle_watch(const Context&, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  auto asked = read_watch(target, request.fields);
+  if (!asked) return answer_to(asked.error());
+  Answer answer{200, kStreamType, "", {}};
+  if (request.method == "HEAD") return answer;
+  answer.watch = std::make_shared<const WatchAsked>(std::move(*asked));
+  return answer;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,46 @@
+// Requests for one key, in two halves so that no thread waits for the backend between them.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "gateway/http/context.hpp"
+#include "gateway/http/kv/key_request.hpp"
+#include "gateway/http/kv/shard_names.hpp"
+
+namespace dkv::http {
+
+/// Thread-safe.
+class KeyApi {
+ public:
+  KeyApi(ApiOptions options, Backend& backend) : options_(std::move(options)), shard_names_(backend) {}
+
+  struct Begun {
+    std::unique_ptr<KeyRequest> question{};  // send it to the backend, then call finish()
+    std::optional<Answer> answer{};          // the request is invalid
+  };
+  /// Sets neither field if it would have to wait for the topology and `may_wait` is false.
+  Begun begin(const Request& request, const Target& target, bool may_wait);
+  /// Whether another node owns the key and the client wants no redirect.
+  static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply);
+  Answer finish(const KeyRequest& asked, rpc::Reply reply);
+
+  /// The redirect for a write whose body the client holds back, so that the body is sent only once. Nothing
+  /// unless the node's current topology gives the key to another node. May block.
+  std::optional<Answer> redirect_without_body(const Request& request, const Target& target);
+
+  ShardNames& shard_names() { return shard_names_; }
+
+ private:
+  static OperationResult result_of(const KeyRequest& asked, rpc::Reply reply);
+  Answer done(OperationResult result, const KeyRequest& asked);
+  Answer found(OperationResult result, const KeyRequest& asked);
+  Answer failure(const OperationResult& result, const KeyRequest& asked);
+  Answer with_shard(Answer answer, const KeyRequest& asked);
+  Answer redirect(const Moved& moved, const KeyRequest& asked);
+
+  const ApiOptions options_;
+  ShardNames shard_names_;
+};
+
+}  // namespace dkv::http

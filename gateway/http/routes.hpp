@@ -1,0 +1,44 @@
+// The route table. It drives the handlers of cpp-httplib, the event loop's fast path, OPTIONS, 404 and 405.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/http/context.hpp"
+
+namespace dkv::http {
+
+/// A thread also serves the routes of the kinds before its own.
+enum class ThreadKind {
+  event_loop,  ///< never blocks
+  monitor,     ///< waits for this node only, so that probes do not queue behind scans
+  worker,      ///< waits for the cluster
+};
+
+struct Route {
+  enum class Kind {
+    httplib,  ///< cpp-httplib routes the request to `handler` and writes the answer
+    key,      ///< the fast path: KeyApi, without a handler
+    stream,   ///< `handler` opens an event stream
+  };
+
+  std::string_view path;
+  std::vector<std::string_view> methods;
+  Handler handler = nullptr;
+  ThreadKind thread = ThreadKind::worker;
+  Kind kind = Kind::httplib;
+
+  /// Whether the route takes whatever follows `path`.
+  bool is_prefix() const { return path.size() > 1 && path.ends_with('/'); }
+};
+
+const std::vector<Route>& routes();
+
+/// Null if there is none. `path` is still percent-encoded.
+const Route* find_route(std::string_view method, std::string_view path);
+
+/// The value of the Allow header. Empty for an unknown path.
+std::string allowed_methods(std::string_view path);
+
+}  // namespace dkv::http
