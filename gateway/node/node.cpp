@@ -22,6 +22,7 @@
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
+#include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 
@@ -178,7 +179,7 @@ class Node::Impl {
       data_.forget_crashes();
     }
     failed_ = !members.empty() && std::all_of(members.begin(), members.end(), [](const MemberStatus& member) {
-      return member.state == "failed";
+      return compat::state_of(member) == compat::State::failed;
     });
     return failed_;
   }
@@ -198,15 +199,17 @@ class Node::Impl {
       MemberStatus& missing = status.members.emplace_back();
       missing.shard = shard.id;
       missing.shard_name = shard.name;
-      missing.state = "starting";
+      compat::set_state(missing, compat::State::starting);
       status.ready = false;
     }
   }
 
   bool have_members_stopped() {
     const auto status = this->status();
-    return status && std::all_of(status->members.begin(), status->members.end(),
-                                 [](const MemberStatus& member) { return member.state == kStoppedState; });
+    return status &&
+           std::all_of(status->members.begin(), status->members.end(), [](const MemberStatus& member) {
+             return compat::state_of(member) == compat::State::stopped;
+           });
   }
 
   void learn(const TopologyPtr& topology) {

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "gateway/http/kv/scan.hpp"
+#include "messages/compat.hpp"
 #include "topology/placement.hpp"
 #include "topology/toml.hpp"
 
@@ -61,7 +62,7 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
     if (auto added = parameters.add(target.query, {"fewer-copies", "dry-run"}); !added) return added.error();
     const auto fewer_will_do = read_confirmation(parameters, "fewer-copies");
     if (!fewer_will_do) return fewer_will_do.error();
-    command.amount = *fewer_will_do ? 1 : 0;
+    compat::set_allows_fewer_copies(command, *fewer_will_do);
     return command;
   }
   command.action = rpc::ControlAction::add_node;
@@ -92,7 +93,7 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, Par
     command.action = rpc::ControlAction::remove_copy;
     const auto copies = number_of<std::uint64_t>(parameters, "copies");
     if (!copies) return copies.error();
-    command.amount = *copies;
+    compat::set_min_copies(command, *copies);
   }
   return command;
 }
@@ -116,7 +117,7 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, Pa
   if (removes) return command;
   const auto weight = weight_of(parameters);
   if (!weight) return weight.error();
-  command.amount = *weight;
+  compat::set_weight(command, *weight);
   const std::string* nodes = parameters.find("nodes");
   const std::string* store = parameters.find("store");
   if (nodes == nullptr && (*weight == 0 || store != nullptr)) {
@@ -125,7 +126,7 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, Pa
   }
   command.action = nodes != nullptr ? rpc::ControlAction::add_shard : rpc::ControlAction::weigh_shard;
   if (nodes != nullptr) command.names = split(*nodes);
-  if (store != nullptr) command.node = *store;
+  if (store != nullptr) compat::set_store_name(command, *store);
   return command;
 }
 
@@ -143,14 +144,14 @@ Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters
     if (!is_set) return is_set.error();
     if (!*is_set) continue;
     command.action = action;
-    command.amount = amount;
+    compat::set_move_rate_kib(command, amount);
     ++chosen;
   }
   const auto mib = number_of<std::uint32_t>(parameters, "limit");
   if (!mib) return mib.error();
   if (*mib > 0) {
     command.action = rpc::ControlAction::limit_moves;
-    command.amount = std::min<std::uint64_t>(std::uint64_t{*mib} << 10, kAnyMoveRate);
+    compat::set_move_rate_kib(command, std::min<std::uint64_t>(std::uint64_t{*mib} << 10, kAnyMoveRate));
     ++chosen;
   }
   if (chosen > 1) return Error{Errc::bad_request, "give one of 'pause', 'resume', 'stop' and 'limit'"};
