@@ -21,10 +21,9 @@ template <class Scan, class Remove>
 Result<RemovedKeys> remove_all(const RemoveOptions& options, std::chrono::steady_clock::time_point until,
                                const Scan& scan, const Remove& remove) {
   if (options.prefix.empty() && options.start.empty() && options.end.empty() && !options.everything)
-    return Error{
-        Errc::bad_request,
-        "this would remove every key: name a prefix, a start or an end, or say that everything is meant "
-        "(all=true, --everything)"};
+    return Error{Errc::bad_request,
+                 "this would delete every key; give a prefix, start or end, or confirm with all=true (HTTP) "
+                 "or --everything (CLI)"};
   ScanOptions what;
   what.prefix = options.prefix;
   what.start = options.start;

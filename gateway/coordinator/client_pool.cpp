@@ -10,7 +10,9 @@ constexpr std::size_t kMostWaiting = 16;
 // The others wait only while clients become free: without any for so long, a shard is down.
 constexpr std::chrono::milliseconds kStandstill{250};
 
-Error none_is_free() { return {Errc::overloaded, "too many requests for other nodes are under way: retry"}; }
+Error none_is_free() {
+  return {Errc::overloaded, "too many requests to other nodes are in progress; retry later"};
+}
 }  // namespace
 
 template <class Call>

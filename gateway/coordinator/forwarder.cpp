@@ -9,7 +9,8 @@ constexpr std::chrono::milliseconds kStep{1};
 constexpr std::size_t kMostUnsent = 10'000;
 
 rpc::Reply refused(std::uint64_t request_id) {
-  return {request_id, Error{Errc::overloaded, "too many requests for other nodes are under way: retry"}};
+  return {request_id,
+          Error{Errc::overloaded, "too many requests to other nodes are in progress; retry later"}};
 }
 }  // namespace
 

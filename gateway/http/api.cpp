@@ -6,12 +6,12 @@ namespace {
 
 Answer answer_without_route(std::string_view method, std::string_view path) {
   std::string allowed = allowed_methods(path);
-  if (allowed.empty())
-    return error_answer(404, "unknown_path", "there is nothing here: GET / lists what there is");
+  if (allowed.empty()) return error_answer(404, "unknown_path", "unknown path; GET / lists the endpoints");
   // The route exists, so cpp-httplib has rejected the request.
   if (find_route(method, path)) return error_answer(400, "bad_request", "cannot parse the request headers");
-  Answer answer = method == "OPTIONS" ? Answer{204, "", "", {}}
-                                      : error_answer(405, "method_not_allowed", "this path takes " + allowed);
+  Answer answer = method == "OPTIONS"
+                      ? Answer{204, "", "", {}}
+                      : error_answer(405, "method_not_allowed", "method not allowed; use one of " + allowed);
   answer.headers.emplace_back("Allow", std::move(allowed));
   return answer;
 }

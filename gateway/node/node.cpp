@@ -158,7 +158,7 @@ class Node::Impl {
   std::string description() const {
     std::string copies;
     for (const ShardInfo& shard : setup_.topology->shards) {
-      if (is_member(shard, self_.id)) copies += (copies.empty() ? "; copies of " : ", ") + shard.name;
+      if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
     return "http://" + self_.http + " (node " + self_.name + copies + "; rpc " + self_.rpc + ")";
   }
@@ -261,7 +261,7 @@ class Node::Impl {
     auto actors =
         assemble_copy(shard, self_.id, options_, [this](const ShardInfo& one) { return open_storage(one); });
     if (!actors) return actors.error();
-    setup_.log(LogLevel::info, "shard " + shard.name + ": this node has a copy from now on");
+    setup_.log(LogLevel::info, "shard " + shard.name + ": replica added to this node");
     world_.spawn(std::move(*actors));
     return {};
   }
@@ -273,7 +273,7 @@ class Node::Impl {
     world_.retire(actors);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     options_.measures->forget(name);
-    setup_.log(LogLevel::info, "shard " + name + ": this node has no copy any more");
+    setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
   }
 
   /// Only those of the HTTP server watch, and it lives as long as the world runs.
@@ -313,8 +313,8 @@ class Node::Impl {
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
       setup_.log(LogLevel::warning, std::to_string(data_.crashes()) +
-                                        " processes in a row of this node have crashed within a minute of "
-                                        "their start: another may lead its shards first");
+                                        " consecutive crashes within a minute of startup; other nodes get "
+                                        "priority as primary for this node's shards");
     }
     std::vector<std::string> clocks;
     for (const ShardInfo& shard : setup_.topology->shards) clocks.push_back(clock_file(shard));

@@ -104,7 +104,7 @@ TEST_F(City, APrimaryThatCrashesInALoopLetsAnotherLead) {
     cluster_.start({victim});
   }
   EXPECT_TRUE(eventually(30s, [&] { return primary() != victim; }));
-  EXPECT_TRUE(has_logged(victim, "another may lead its shards first"));
+  EXPECT_TRUE(has_logged(victim, "other nodes get priority as primary"));
   expect_on_both(std::to_string(kCrashLoop - 1) + "-");
   EXPECT_EQ(cluster_.stop(victim), 0);
   EXPECT_EQ(read_file(cluster_.data(victim) / "starts"), "0\n");

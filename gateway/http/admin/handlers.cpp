@@ -11,57 +11,51 @@ namespace {
 
 constexpr std::string_view kIndex = R"(distri-kv: a sharded, replicated key-value store
 
-  curl -L -X PUT --data-binary 'Ada' HOST/v1/kv/name    store a value (any bytes, keys percent-encoded);
-                                                        -L follows to the node that owns the key; or add
-                                                        ?forward=true, and the node that is asked passes it on
-  curl -L HOST/v1/kv/name                               read it
-  curl -L 'HOST/v1/kv/name?read=replica'                read a copy that may be slightly behind
-  curl -L -X DELETE HOST/v1/kv/name                     delete it
-  curl -L -X POST 'HOST/v1/kv/visits/incr?by=1'         count: add to a number
-  curl -L -X PUT -d 'data' 'HOST/v1/kv/session?ttl=30m' a record that is removed after half an hour; how long it has
-  curl -L -X POST 'HOST/v1/kv/session/touch?ttl=30m'    yet to live stands in X-TTL-Ms; give it another time
+Keys (percent-encoded). -L follows the redirect to the owner; or add ?forward=true.
+  curl -L -X PUT --data-binary 'Ada' HOST/v1/kv/name     store a value
+  curl -L HOST/v1/kv/name                                read it
+  curl -L 'HOST/v1/kv/name?read=replica'                 read from a replica, which may be stale
+  curl -L -X DELETE HOST/v1/kv/name                      delete it
+  curl -L -X POST 'HOST/v1/kv/visits/incr?by=1'          increment a counter
+  curl -L -X PUT -d 'data' 'HOST/v1/kv/session?ttl=30m'  store a value that expires
+  curl -L -X POST 'HOST/v1/kv/session/touch?ttl=30m'     set a new time to live
+  curl -L -X PUT -H 'If-None-Match: *' ...               write only if the key is missing
+  curl -L -X PUT -H 'If-Match: "7-1042"' ...             write only if the record has this ETag
+  curl -L -X POST -H 'Idempotency-Key: order-17' ...     make a write safe to retry
+  curl -L -H 'X-Session: new' ...                        start a read-your-writes session
 
-  curl -L -X PUT -H 'If-None-Match: *' ...              only when the key is missing, or
-  curl -L -X PUT -H 'If-Match: "7-1042"' ...            only over the record with this ETag; else 412
-
-  curl -L -X POST -H 'Idempotency-Key: order-17' ...    may be sent again: it is done once
-  curl -L -H 'X-Session: new' ...                       with what X-Session the answer has, a read of a replica
-                                                        shows nothing older than that
-
-  curl 'HOST/v1/kv?prefix=user/&limit=100'              records in the order of their keys, from any node;
-                                                        &cursor= of one page for the next
-  curl 'HOST/v1/kv?prefix=user/&delimiter=/'            its direct children: what has a / behind them is one item
-  curl 'HOST/v1/kv?prefix=user/&count=true'             how many keys there are
-  curl -X DELETE 'HOST/v1/kv?prefix=user/'              delete them all, key by key
-
-  curl -N 'HOST/v1/watch?prefix=user/'                  what happens to keys, as it happens, from any node
-
-  curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
-                                                        many at once, from any node; with "atomic": true
-                                                        all or nothing
-
-  curl -L 'HOST/set?key=name&value=Ada'                 the same in its simplest form
+Short form
+  curl -L 'HOST/set?key=name&value=Ada'
   curl -L 'HOST/get?key=name'
   curl -L 'HOST/delete?key=name'
 
-  curl HOST/v1/topology                                 nodes, shards, slots
-  curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'      add a node; -X DELETE removes one, once others have its copies
-  curl -X PUT HOST/v1/copies/delhi/pune                 another copy of a shard; -X DELETE gives one up
-  curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune' who keeps the topology
-  curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'    add a shard, which gets its share of all records;
-                                                        -X DELETE gives them to the others, and removes it
-  curl -X PUT 'HOST/v1/shards/pune?weight=2'            give a shard another share
-  curl -X POST HOST/v1/rebalance                        move records until each shard has its share; with ?pause=true,
-                                                        ?resume=true, ?stop=true or ?limit=10 (MiB/s) say how
-  curl HOST/v1/status                                   this node's copies and how far they are
-  curl HOST/v1/openapi.json                             all of this, for tools
-  curl HOST/readyz                                      200 when this node can serve
-  curl HOST/metrics                                     what it counts, for Prometheus
-  curl HOST/healthz                                     200 when this process lives
+Many keys
+  curl 'HOST/v1/kv?prefix=user/&limit=100'               scan in key order; &cursor= continues
+  curl 'HOST/v1/kv?prefix=user/&delimiter=/'             list direct children
+  curl 'HOST/v1/kv?prefix=user/&count=true'              count keys
+  curl -X DELETE 'HOST/v1/kv?prefix=user/'               delete a range (not atomic)
+  curl -N 'HOST/v1/watch?prefix=user/'                   stream changes
+  curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
+
+Cluster
+  curl HOST/v1/topology                                  nodes, shards, slots
+  curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
+  curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
+  curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
+  curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it
+  curl -X PUT 'HOST/v1/shards/pune?weight=2'             change a shard's weight
+  curl -X POST HOST/v1/rebalance                         migrate slots; ?pause, ?resume, ?stop, ?limit=10 (MiB/s)
+
+This node
+  curl HOST/v1/status                                    replicas and their progress
+  curl HOST/v1/openapi.json                              OpenAPI description
+  curl HOST/readyz                                       readiness check
+  curl HOST/healthz                                      liveness check
+  curl HOST/metrics                                      Prometheus metrics
 )";
 
 constexpr std::string_view kReadyButIsolated =
-    "ready, but isolated: this node reaches no majority of the keepers, and does not hear of changes\n";
+    "ready, but isolated: this node cannot reach a majority of the keepers, so its topology may be stale\n";
 
 rpc::Reply ask_node(const Context& context, rpc::Type type) {
   rpc::Request request;
@@ -104,7 +98,7 @@ Answer handle_readiness(const Context& context, const Request&, const Target& ta
   }
   const auto* error = std::get_if<Error>(&reply.body);
   return answer_to(
-      Error{Errc::unavailable, "not ready: " + (error ? error->message : "the node gives no status")});
+      Error{Errc::unavailable, "not ready: " + (error ? error->message : "the node returned no status")});
 }
 
 Answer handle_status(const Context& context, const Request&, const Target& target) {
@@ -112,7 +106,7 @@ Answer handle_status(const Context& context, const Request&, const Target& targe
   const auto reply = ask_node(context, rpc::Type::status);
   if (const auto* status = std::get_if<NodeStatus>(&reply.body)) return json_answer(status_json(*status));
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
-  return answer_to(Error{Errc::internal, "the node gives no status"});
+  return answer_to(Error{Errc::internal, "the node returned no status"});
 }
 
 Answer handle_topology(const Context& context, const Request&, const Target& target) {
@@ -123,9 +117,10 @@ Answer handle_topology(const Context& context, const Request&, const Target& tar
   const auto reply = send_and_wait(context.backend, std::move(request), context.options.call_timeout);
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);
-  if (!encoded) return answer_to(Error{Errc::internal, "the node gives no topology"});
+  if (!encoded) return answer_to(Error{Errc::internal, "the node returned no topology"});
   const auto decoded = decode_topology(encoded->encoded);
-  if (!decoded) return answer_to(Error{Errc::internal, "the topology: " + decoded.error().message});
+  if (!decoded)
+    return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});
   return json_answer(topology_json(*decoded));
 }
 
@@ -138,7 +133,7 @@ Answer handle_layout(const Context& context, const Request& request, const Targe
   const auto reply = send_and_wait(context.backend, std::move(asked), context.options.call_timeout);
   if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
-  return answer_to(Error{Errc::internal, "the node's answer was not one to this request"});
+  return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
 }
 
 }  // namespace dkv::http

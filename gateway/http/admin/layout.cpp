@@ -24,14 +24,14 @@ Result<Number> number_of(const Parameters& parameters, const char* name) {
   const char* end = text->data() + text->size();
   const auto [at, error] = std::from_chars(text->data(), end, number);
   if (error == std::errc() && at == end && number > 0) return number;
-  return Error{Errc::bad_request, std::string("the parameter '") + name + "' must be a number from 1 on"};
+  return Error{Errc::bad_request,
+               std::string("the parameter '") + name + "' must be a positive integer within range"};
 }
 
 Result<std::vector<std::string>> addresses_of(const Parameters& parameters) {
   const std::string* host = parameters.find("host");
   if (host == nullptr)
-    return Error{Errc::bad_request,
-                 "the parameter 'host' is missing: the address that the node is reached at"};
+    return Error{Errc::bad_request, "the parameter 'host' is missing; give the node's address"};
   ServicePorts ports{};
   for (std::size_t i = 0; i < kServices.size(); ++i) {
     const auto port = number_of<std::uint16_t>(parameters, kServices[i]);
@@ -82,7 +82,7 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, Par
   auto names = percent_decode(target.path.substr(kCopiesPath.size()), false);
   if (!names) return names.error();
   const std::size_t slash = names->find('/');
-  if (slash == std::string::npos) return Error{Errc::bad_request, "the path is /v1/copies/SHARD/NODE"};
+  if (slash == std::string::npos) return Error{Errc::bad_request, "the path must be /v1/copies/SHARD/NODE"};
   rpc::Control command{
       rpc::ControlAction::add_copy, names->substr(0, slash), names->substr(slash + 1), {}, 0};
   const bool removes = request.method == "DELETE";
@@ -102,7 +102,7 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, Par
 Result<std::uint64_t> weight_of(const Parameters& parameters) {
   auto weight = number_of<std::uint64_t>(parameters, "weight");
   if (!weight || *weight <= kMaxWeight) return weight;
-  return Error{Errc::bad_request, "a shard's weight is 1 to " + std::to_string(kMaxWeight)};
+  return Error{Errc::bad_request, "the parameter 'weight' must be from 1 to " + std::to_string(kMaxWeight)};
 }
 
 /// With nodes the shard is to be added; else it is there, and is to have another weight.
@@ -122,7 +122,7 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, Pa
   const std::string* store = parameters.find("store");
   if (nodes == nullptr && (*weight == 0 || store != nullptr)) {
     return Error{Errc::bad_request,
-                 "the parameter 'nodes' is missing: who is to have copies, the first as primary"};
+                 "the parameter 'nodes' is missing; list the shard's nodes, primary first"};
   }
   command.action = nodes != nullptr ? rpc::ControlAction::add_shard : rpc::ControlAction::weigh_shard;
   if (nodes != nullptr) command.names = split(*nodes);
@@ -154,7 +154,7 @@ Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters
     compat::set_move_rate_kib(command, std::min<std::uint64_t>(std::uint64_t{*mib} << 10, kAnyMoveRate));
     ++chosen;
   }
-  if (chosen > 1) return Error{Errc::bad_request, "give one of 'pause', 'resume', 'stop' and 'limit'"};
+  if (chosen > 1) return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop' and 'limit'"};
   return command;
 }
 
@@ -162,14 +162,15 @@ Result<rpc::Control> read_keepers(const Target& target, Parameters& parameters) 
   if (auto added = parameters.add(target.query, {"nodes", "dry-run"}); !added) return added.error();
   const std::string* nodes = parameters.find("nodes");
   if (nodes == nullptr)
-    return Error{Errc::bad_request, "the parameter 'nodes' is missing: delhi,mumbai,pune"};
+    return Error{Errc::bad_request,
+                 "the parameter 'nodes' is missing; list the keepers, such as delhi,mumbai,pune"};
   return rpc::Control{rpc::ControlAction::give_keepers, "", "", split(*nodes), 0};
 }
 
 }  // namespace
 
 Result<rpc::Control> read_layout(const Request& request, const Target& target) {
-  if (!request.body.empty()) return Error{Errc::bad_request, "this request takes no body"};
+  if (!request.body.empty()) return Error{Errc::bad_request, "this request must not have a body"};
   Parameters parameters;
   auto command = target.path.starts_with(kNodesPath)    ? read_node(request, target, parameters)
                  : target.path.starts_with(kCopiesPath) ? read_copy(request, target, parameters)

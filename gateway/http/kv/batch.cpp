@@ -63,13 +63,13 @@ Result<std::optional<std::string>> take_string(Tree& object, const char* name) {
 /// What was meant by a field that nobody has taken is not known, so nothing is done.
 Result<void> expect_empty(const Tree& object) {
   if (object.empty()) return {};
-  return bad("'" + object.begin().key() + "' means nothing here");
+  return bad("unexpected field '" + object.begin().key() + "'");
 }
 
 class Reader {
  public:
   Result<Operation> operation(Tree& json) {
-    if (!json.is_object()) return bad("it must be an object");
+    if (!json.is_object()) return bad("expected a JSON object");
     const auto name = take_string(json, "op");
     if (!name) return name.error();
     const auto code = code_of(name->value_or(""));
@@ -183,12 +183,13 @@ Json result_json(const Operation& operation, const OperationResult& result) {
 }  // namespace
 
 Result<rpc::Request> read_batch(std::string_view body) {
-  if (!is_within_bounds(body)) return bad("the body holds more than a batch of 4,096 operations can");
+  if (!is_within_bounds(body))
+    return bad("the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations");
   Tree json = Tree::parse(body, nullptr, false);
   if (!json.is_object()) return bad("the body must be a JSON object: {\"operations\": [...]}");
   auto operations = take(json, "operations");
   if (!operations || !operations->is_array() || operations->empty())
-    return bad("'operations' must be an array of one operation at least");
+    return bad("'operations' must be a non-empty array");
   if (operations->size() > kMaxOperations)
     return bad("there are more than " + std::to_string(kMaxOperations) + " operations");
   rpc::Request request;

@@ -13,8 +13,7 @@ Result<Position> version_in(std::string_view name, std::string_view tag) {
   const bool is_quoted = tag.size() >= 2 && tag.front() == '"' && tag.back() == '"';
   const auto version = is_quoted ? parse_position(tag.substr(1, tag.size() - 2)) : std::nullopt;
   if (version) return *version;
-  return Error{Errc::bad_request,
-               std::string(name) + " must be one ETag as this server gives it, like \"7-1042\", or *"};
+  return Error{Errc::bad_request, std::string(name) + " must be one quoted ETag, such as \"7-1042\", or *"};
 }
 
 /// Takes away commas and white space: a list may have empty places (RFC 9110, 5.6.1).
@@ -25,7 +24,7 @@ void skip_separators(std::string_view& list) {
 Result<Tags> tags_in(std::string_view name, std::string_view list, bool takes_weak) {
   if (list == kAny) return Tags{true};
   const Error wrong{Errc::bad_request,
-                    std::string(name) + R"( must be ETags as this server gives them, like "7-1042", or *)"};
+                    std::string(name) + R"( must be a list of quoted ETags, such as "7-1042", or *)"};
   Tags tags;
   skip_separators(list);
   if (list.empty()) return wrong;
@@ -67,11 +66,11 @@ std::string etag(const Position& version) { return '"' + to_string(version) + '"
 
 Result<Condition> write_condition(const Fields& fields) {
   if (fields.if_match && fields.if_none_match) {
-    return Error{Errc::bad_request, "If-Match and If-None-Match say two different things: send one"};
+    return Error{Errc::bad_request, "If-Match and If-None-Match cannot be combined in this request"};
   }
   if (fields.if_none_match) {
     if (*fields.if_none_match == kAny) return Condition{Condition::Kind::missing};
-    return Error{Errc::bad_request, "If-None-Match of a write must be *: the key must not exist"};
+    return Error{Errc::bad_request, "If-None-Match must be * in this request"};
   }
   if (!fields.if_match) return Condition{};
   if (*fields.if_match == kAny) return Condition{Condition::Kind::exists};
@@ -100,7 +99,7 @@ Result<std::shared_ptr<Session>> session_of(const Fields& fields) {
   auto session = parse_session(*fields.session == kNew ? "" : *fields.session);
   if (session) return std::make_shared<Session>(std::move(*session));
   return Error{Errc::bad_request,
-               "X-Session must be as an answer of a node had it, like 12;1:7-1042, or new where one begins"};
+               "X-Session must be 'new' or the value from an earlier response, such as 12;1:7-1042"};
 }
 
 std::string session_text(const Session& session) {

@@ -69,8 +69,8 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   const auto condition = write_condition(request.fields);
   if (!condition) return answer_to(condition.error());
   if (*condition != Condition{} || request.fields.idempotency_key)
-    return answer_to(
-        Error{Errc::bad_request, "a delete of many keys takes no condition and no Idempotency-Key"});
+    return answer_to(Error{Errc::bad_request,
+                           "a range delete does not accept If-Match, If-None-Match or Idempotency-Key"});
   const auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
   const auto removed =

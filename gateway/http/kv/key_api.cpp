@@ -50,7 +50,7 @@ OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply reply) {
   if (results && results->size() == 1) return std::move(results->front());
   // The operation went out: only a read is known to have changed nothing.
   const auto code = kind_of(asked.code).writes ? Errc::unknown_outcome : Errc::internal;
-  return OperationResult::failed(code, "the node's answer was not one to this request");
+  return OperationResult::failed(code, "unexpected reply from the node; see its log");
 }
 
 Answer KeyApi::done(OperationResult result, const KeyRequest& asked) {
@@ -71,7 +71,8 @@ Answer KeyApi::done(OperationResult result, const KeyRequest& asked) {
 
 Answer KeyApi::found(OperationResult result, const KeyRequest& asked) {
   if (asked.tags.wanted && !asked.tags.wanted->has(result.version)) {
-    auto other = OperationResult::failed(Errc::condition_failed, "the record has another version");
+    auto other =
+        OperationResult::failed(Errc::condition_failed, "the record's version does not match If-Match");
     other.version = result.version;
     return failure(other, asked);
   }
@@ -120,7 +121,7 @@ Answer KeyApi::redirect(const Moved& moved, const KeyRequest& asked) {
   };
   // A redirect to ourselves would loop: two parts of this node disagree for a moment.
   if (moved.node_name == options_.node_name || moved.http_endpoint.empty())
-    return unavailable("the shard is changing hands: retry");
+    return unavailable("the shard's primary is changing; retry");
   if (options_.is_foreign && options_.is_foreign(moved.http_endpoint)) {
     return unavailable("node " + moved.node_name + " is down: the last node that answered at " +
                        moved.http_endpoint + " belongs to another cluster");

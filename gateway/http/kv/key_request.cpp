@@ -31,11 +31,11 @@ std::string type_to_keep(const Request& request) {
 /// Refuses a body that is only a part of a value, or has one inside.
 Result<void> check_is_value(const Request& request) {
   if (request.fields.content_range)
-    return Error{Errc::bad_request, "a value is stored as a whole: a Content-Range is not taken"};
+    return Error{Errc::bad_request, "Content-Range is not supported; send the whole value"};
   if (is_of_type(request.content_type, kMultipartType)) {
     return Error{
         Errc::bad_request,
-        "a multipart form is not taken: send the value itself, with curl --data-binary or -T, not -F"};
+        "multipart forms are not supported; send the raw value with curl --data-binary or -T, not -F"};
   }
   return {};
 }
@@ -95,7 +95,8 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
     if (!wanted_ttl) return wanted_ttl.error();
     asked.ttl = *wanted_ttl;
   } else if (kind_of(asked.code).needs_ttl) {
-    return Error{Errc::bad_request, "the parameter 'ttl' is missing: 30s, say, or forever"};
+    return Error{Errc::bad_request,
+                 "the parameter 'ttl' is missing; give a duration such as 30s, or forever"};
   }
   return {};
 }
@@ -117,7 +118,8 @@ Result<OpCode> operation_of(std::string_view method, std::string_view path) {
     if (kind_of(code).http_method != method) continue;
     paths.append(paths.empty() ? "" : " and ").append("/v1/kv/KEY").append(kind_of(code).http_suffix);
   }
-  return Error{Errc::bad_request, std::string(method) + " is for " + paths + "; a value is stored with PUT"};
+  return Error{Errc::bad_request,
+               std::string(method) + " applies only to " + paths + "; use PUT to store a value"};
 }
 
 Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {

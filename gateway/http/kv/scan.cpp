@@ -36,7 +36,8 @@ std::string to_hex(std::string_view bytes) {
 Result<std::string> read_cursor(const std::string* text) {
   std::string bytes;
   if (text == nullptr) return bytes;
-  const Error wrong{Errc::bad_request, "the parameter 'cursor' is none that a page of this scan has given"};
+  const Error wrong{Errc::bad_request,
+                    "the parameter 'cursor' is invalid; use the cursor of the previous page"};
   if (text->empty() || text->size() % 2 != 0 || text->size() / 2 > kMaxKeyBytes + 1) return wrong;
   for (std::size_t i = 0; i < text->size(); i += 2) {
     unsigned byte = 0;
@@ -54,7 +55,8 @@ Result<void> read_range(const Parameters& parameters, Options& options) {
        {std::pair{"prefix", &options.prefix}, {"start", &options.start}, {"end", &options.end}}) {
     if (const std::string* given = parameters.find(name)) *text = *given;
     if (text->size() > kMaxKeyBytes) {
-      return Error{Errc::bad_request, std::string("the parameter '") + name + "' is longer than any key"};
+      return Error{Errc::bad_request,
+                   std::string("the parameter '") + name + "' exceeds the maximum key length"};
     }
   }
   auto cursor = read_cursor(parameters.find("cursor"));
@@ -103,7 +105,7 @@ Result<ScanOptions> read_scan(const Target& target) {
   if (!count) return count.error();
   options.count_only = *count;
   if (options.count_only && parameters.find("limit") != nullptr)
-    return Error{Errc::bad_request, "a count takes no 'limit': it counts all"};
+    return Error{Errc::bad_request, "'count' and 'limit' cannot be combined"};
   const auto limit = read_limit(parameters.find("limit"));
   if (!limit) return limit.error();
   options.limit = *limit;

@@ -29,13 +29,14 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
   WatchAsked asked;
   if (const std::string* prefix = parameters.find("prefix")) asked.prefix = *prefix;
   if (asked.prefix.size() > kMaxKeyBytes)
-    return Error{Errc::bad_request, "the parameter 'prefix' is longer than any key"};
+    return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
   const auto keys_only = read_flag(parameters, "keys_only");
   if (!keys_only) return keys_only.error();
   asked.keys_only = *keys_only;
   if (const std::string* name = parameters.find("open")) asked.opening = *name;
   if (!is_event_name(asked.opening))
-    return Error{Errc::bad_request, "the parameter 'open' names an event: 1 to 32 letters, digits and '_'"};
+    return Error{Errc::bad_request,
+                 "the parameter 'open' must be an event name of 1 to 32 letters, digits or '_'"};
   // A client that connects again by itself sends the header; it has come further than its URL says.
   const std::string* after = parameters.find("after");
   const std::string_view place = fields.last_event_id ? *fields.last_event_id
@@ -46,8 +47,8 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
   auto from = session ? Result<ShardPositions>(std::move(session->seen)) : parse_positions(place);
   if (!from) {
     return Error{Errc::bad_request,
-                 std::string(fields.last_event_id ? "Last-Event-ID" : "the parameter 'after'") + " is " +
-                     from.error().message};
+                 std::string(fields.last_event_id ? "Last-Event-ID" : "the parameter 'after'") +
+                     " must be an event's id or a session, such as 1:7-1042,2:5-33"};
   }
   asked.from = std::move(*from);
   return asked;
@@ -78,10 +79,10 @@ std::string gap_data(const WatchNews& gap) {
   data["shard"] = gap.shard_name;
   data["reason"] = is_old ? "too_old" : "diverged";
   data["message"] =
-      is_old ? "events were left out: either a shard was removed before this watch had read all its "
-               "events, or this shard's log no longer reaches back to them. Read the keys again"
-             : "events were left out: the shard's history is another one than was watched. What "
-               "follows has come after; read the keys again";
+      is_old
+          ? "events were skipped: a shard was removed, or the log no longer holds them. Read the keys again"
+          : "events were skipped: the shard's history has diverged from the resume token. Read the keys "
+            "again";
   return lines("gap", data);
 }
 

@@ -90,7 +90,7 @@ Answer answer_to(const Error& error) {
 }
 
 Answer no_room() {
-  return answer_to(Error{Errc::overloaded, "too many large answers are being sent: wait, then retry"});
+  return answer_to(Error{Errc::overloaded, "too many large responses are being sent; retry later"});
 }
 
 Answer plain(int status, std::string_view body) { return {status, "text/plain", std::string(body), {}}; }
@@ -102,7 +102,7 @@ Answer with_session(Answer answer, const std::shared_ptr<Session>& session) {
   return answer;
 }
 
-Error no_body_expected() { return {Errc::bad_request, "this request takes no body"}; }
+Error no_body_expected() { return {Errc::bad_request, "this request must not have a body"}; }
 
 const std::string& DateText::now() {
   const std::time_t now = std::time(nullptr);

@@ -38,13 +38,13 @@ std::variant<std::size_t, Refusal> ChunkedBody::take_line(std::string_view bytes
   const auto end = bytes.substr(0, most).find('\n');
   if (end == bytes.npos) {
     if (bytes.size() < most) return std::size_t{0};
-    return bad_chunk(part_ == Part::data_end ? "a chunk is longer than its size says"
-                                             : "a chunk's size, or what follows the last chunk, is too long");
+    return bad_chunk(part_ == Part::data_end ? "a chunk is longer than its declared size"
+                                             : "a chunk size line or the trailer is too long");
   }
   if (end == 0 || bytes[end - 1] != '\r') return bad_chunk("a line between chunks ends without CR LF");
   const auto line = bytes.substr(0, end - 1);
   if (std::any_of(line.begin(), line.end(), is_no_text))
-    return bad_chunk("a line between chunks holds a control character");
+    return bad_chunk("a line between chunks contains a control character");
   if (auto refusal = end_line(line)) return *refusal;
   return end + 1;
 }
@@ -56,7 +56,7 @@ std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
     return std::nullopt;
   }
   if (part_ == Part::data_end) {
-    if (!line.empty()) return bad_chunk("a chunk is longer than its size says");
+    if (!line.empty()) return bad_chunk("a chunk is longer than its declared size");
     part_ = Part::size;
     return std::nullopt;
   }
@@ -74,7 +74,7 @@ std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
 std::variant<std::size_t, Refusal> ChunkedBody::take_data(std::string_view bytes) {
   const auto piece = bytes.substr(0, left_);
   if (!make_room(piece.size()))
-    return Refusal{429, "overloaded", "too many large bodies are being received: wait, then retry"};
+    return Refusal{429, "overloaded", "too many large bodies are being received; retry later"};
   body_.append(piece);
   left_ -= piece.size();
   if (left_ == 0) part_ = Part::data_end;

@@ -184,7 +184,7 @@ bool Connection::begin_body(Responder& responder, const Head& head) {
   if (body_bytes_ > kSmallBytes) {
     auto share = shared_.bodies.take(body_bytes_);
     if (!share) {
-      refuse(responder, {429, "overloaded", "too many large bodies are being received: wait, then retry"});
+      refuse(responder, {429, "overloaded", "too many large bodies are being received; retry later"});
       return false;
     }
     body_share_ = std::move(*share);

@@ -362,7 +362,7 @@ void EventLoop::hand_over(std::vector<rpc::Request>& requests, Scope scope) {
     backend_.send(std::exchange(requests, {}), {scope});
   } catch (const std::exception&) {
     for (const auto id : ids)
-      answer({id, Error{Errc::internal, "the request failed inside the server: its outcome is unknown"}});
+      answer({id, Error{Errc::internal, "internal server error; the outcome of the request is unknown"}});
   }
 }
 

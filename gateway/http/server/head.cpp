@@ -95,13 +95,14 @@ class HeadParser {
 std::optional<Refusal> HeadParser::request_line(std::string_view line) {
   const auto first = line.find(' ');
   const auto last = line.rfind(' ');
-  if (first == line.npos || first == last) return bad("the request line must read: METHOD TARGET HTTP/1.1");
+  if (first == line.npos || first == last)
+    return bad("the request line must have the form METHOD TARGET HTTP/1.1");
   head_.method = line.substr(0, first);
   head_.target = line.substr(first + 1, last - first - 1);
-  if (!is_token(head_.method)) return bad("the request method holds characters that no method may hold");
+  if (!is_token(head_.method)) return bad("the request method contains invalid characters");
   const auto wrong = [](char c) { return is_control(c) || c == ' '; };
   if (head_.target.empty() || std::any_of(head_.target.begin(), head_.target.end(), wrong)) {
-    return bad("the request target holds a space or control character: percent-encode it");
+    return bad("the request target contains a space or control character: percent-encode it");
   }
   return version(line.substr(last + 1));
 }
@@ -113,7 +114,7 @@ std::optional<Refusal> HeadParser::version(std::string_view text) {
     return std::nullopt;
   }
   if (text.starts_with("HTTP/")) {
-    return Refusal{505, "http_version_not_supported", "this server speaks HTTP/1.1 and HTTP/1.0"};
+    return Refusal{505, "http_version_not_supported", "unsupported HTTP version; use HTTP/1.1 or HTTP/1.0"};
   }
   return bad("the request line must end with HTTP/1.1");
 }
@@ -121,11 +122,11 @@ std::optional<Refusal> HeadParser::version(std::string_view text) {
 std::optional<Refusal> HeadParser::header(std::string_view line) {
   const auto colon = line.find(':');
   if (colon == line.npos || !is_token(line.substr(0, colon))) {
-    return bad("a header line must read Name: value, without a space before the colon or the name");
+    return bad("a header must have the form 'Name: value', without a space before the colon or the name");
   }
   const auto value = trim(line.substr(colon + 1));
   if (std::any_of(value.begin(), value.end(), [](char c) { return is_control(c) && c != '\t'; })) {
-    return bad("a header value holds a control character");
+    return bad("a header value contains a control character");
   }
   return known_header(line.substr(0, colon), value);
 }
@@ -135,21 +136,17 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
   if (same_name(name, "Transfer-Encoding")) {
     if (head_.chunked) return bad("there are two Transfer-Encoding headers");
     if (!same_name(value, "chunked")) {
-      return Refusal{
-          411, "length_required",
-          "the only Transfer-Encoding that this server takes is chunked: send that, or a Content-Length"};
+      return Refusal{411, "length_required", "unsupported Transfer-Encoding; use chunked or Content-Length"};
     }
     head_.chunked = head_.fields.is_stream = true;
     return std::nullopt;
   }
   if (same_name(name, "Content-Encoding")) {
-    return Refusal{415, "unsupported_encoding",
-                   "Content-Encoding is not accepted: send the bytes to be stored"};
+    return Refusal{415, "unsupported_encoding", "Content-Encoding is not supported; send the body unencoded"};
   }
   if (same_name(name, "Expect")) {
     if (!same_name(value, "100-continue")) {
-      return Refusal{417, "expectation_failed",
-                     "the only expectation that this server knows is 100-continue"};
+      return Refusal{417, "expectation_failed", "unsupported Expect header; only 100-continue is supported"};
     }
     head_.expect_continue = true;
   } else if (same_name(name, "Connection")) {
@@ -210,8 +207,9 @@ std::optional<Refusal> HeadParser::content_length(std::string_view value) {
 std::optional<Refusal> HeadParser::finish() {
   if (!has_host_ && !head_.http_1_0) return bad("the Host header is missing");
   // Whoever stands between may go by the other: then one request would hide in another.
-  if (head_.chunked && has_length_) return bad("a body has a Content-Length or comes in chunks, not both");
-  if (head_.chunked && head_.http_1_0) return bad("HTTP/1.0 has no chunks: send a Content-Length");
+  if (head_.chunked && has_length_) return bad("send either Content-Length or Transfer-Encoding, not both");
+  if (head_.chunked && head_.http_1_0)
+    return bad("HTTP/1.0 does not support chunked bodies; send a Content-Length");
   head_.keep_alive = !asked_close_ && (!head_.http_1_0 || asked_keep_alive_);
   if (head_.http_1_0) head_.expect_continue = false;  // RFC 9110, 10.1.1: such a client cannot mean it
   return std::nullopt;
@@ -239,7 +237,7 @@ std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_
         return Refusal{414, "uri_too_long",
                        "the request line is too long: send large values with PUT or POST"};
       }
-      return Refusal{431, "headers_too_large", "a header line, or all of them together, are too large"};
+      return Refusal{431, "headers_too_large", "the request headers are too large"};
     }
     if (!whole) return std::optional<std::size_t>();
     if (end == line_start_ || bytes[end - 1] != '\r') return bad("a line ends without CR LF");

@@ -10,10 +10,10 @@ namespace {
 
 constexpr std::string_view kButton =
     "<!doctype html>\n<meta charset=\"utf-8\">\n<title>distri-kv</title>\n"
-    "<p>This address changes a record. Any page could have sent you here, so nothing has been done yet.</p>\n"
+    "<p>This URL changes a record. Another site may have sent you here, so please confirm.</p>\n"
     "<form method=\"post\">";
 constexpr std::string_view kForwards = "<input type=\"hidden\" name=\"forward\" value=\"true\">";
-constexpr std::string_view kButtonEnd = "<button>Do it</button></form>\n";
+constexpr std::string_view kButtonEnd = "<button>Confirm</button></form>\n";
 
 std::string_view without_scheme(std::string_view origin) {
   const std::size_t at = origin.find("://");
@@ -28,8 +28,7 @@ std::string_view name_in(std::string_view host) {
 
 Answer another_site() {
   return error_answer(403, "cross_site",
-                      "a page of another site may not change anything; nothing was done. The node's option "
-                      "--allow-origin allows it");
+                      "cross-site write refused; to allow this origin, start the node with --allow-origin");
 }
 
 /// So that who typed the address can do it.

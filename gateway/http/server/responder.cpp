@@ -8,7 +8,7 @@ namespace {
 constexpr std::string_view kClose = "close";
 
 Answer failed_inside() {
-  return error_answer(500, "internal", "the request failed inside the server: its outcome is unknown");
+  return error_answer(500, "internal", "internal server error; the outcome of the request is unknown");
 }
 }  // namespace
 
@@ -78,7 +78,8 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
   Outcome outcome;
   Answer answer = run_handler(&route, request, outcome.share);
   if (answer.watch && shared_.streams >= shared_.limits.max_streams)
-    answer = answer_to(Error{Errc::overloaded, "too many watch here: wait, then retry, or ask another node"});
+    answer =
+        answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
   if (answer.watch) {
     outcome.watch = std::move(answer.watch);
     output += stream_head(date_.now(), answer.headers);

@@ -79,7 +79,7 @@ std::string percent_encode_path(std::string_view raw) {
 
 Result<Target> parse_target(std::string_view raw) {
   if (raw.find('#') != raw.npos) {
-    return Error{Errc::bad_request, "the request target holds a '#': send it as %23"};
+    return Error{Errc::bad_request, "the request target contains a '#': send it as %23"};
   }
   Target target;
   target.origin = raw.substr(authority_length(raw));
