@@ -75,7 +75,7 @@ const CLI::App* without_command(const CLI::App& app) {
 /// CLI11 says only that a command is required: this names the word that is none, and those that are.
 int report_no_command(const CLI::App& app, const CLI::App& at) {
   const std::vector<std::string> words = app.remaining(true);
-  std::string problem = "a command is missing";
+  std::string problem = "a command is required";
   if (!words.empty())
     problem =
         (words.front().starts_with('-') ? "unknown option \"" : "unknown command \"") + words.front() + '"';
@@ -89,7 +89,7 @@ int report_no_command(const CLI::App& app, const CLI::App& at) {
   return kUsage;
 }
 
-constexpr const char* kBehind = "; a value that begins with - goes behind --";
+constexpr const char* kBehind = "; put -- before a value that starts with a dash";
 
 /// A word that the command takes for an option and does not know, or nothing.
 std::string unknown_option(const CLI::App& command) {
@@ -108,7 +108,7 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
   if (const CLI::App* at = without_command(app)) return report_no_command(app, *at);
   // An unknown option first: that a value is missing, as CLI11 says, may be because it was taken for one.
   std::string problem = unknown_option(app);
-  if (!problem.empty()) problem += " is no option of all commands: it goes behind the command";
+  if (!problem.empty()) problem += " is not a global option; put it after the command";
   const CLI::App* command = &app;
   while (problem.empty() && !command->get_subcommands().empty()) {
     command = command->get_subcommands().front();
@@ -116,7 +116,7 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
     if (problem.empty()) continue;
     const auto is_positional = [](const CLI::Option* option) { return option->get_positional(); };
     const bool takes_values = !command->get_options(is_positional).empty();
-    problem += " is no option of " + command->get_name() + (takes_values ? kBehind : "");
+    problem += " is not an option of " + command->get_name() + (takes_values ? kBehind : "");
   }
   if (problem.empty()) {
     problem = error.what();

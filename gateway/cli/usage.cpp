@@ -17,7 +17,7 @@ Option Option::required(bool is_required) { return Option(option_->required(is_r
 
 Option Option::not_empty() {
   return Option(
-      option_->check([](const std::string& text) { return text.empty() ? "must not be empty" : ""; }));
+      option_->check([](const std::string& text) { return text.empty() ? "the value is empty" : ""; }));
 }
 
 Option Option::positive() {

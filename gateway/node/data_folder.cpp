@@ -92,10 +92,9 @@ Result<std::uint64_t> incarnation_of(const std::string& folder) {
   const char* end = (*text)->data() + (*text)->size();
   const auto read = std::from_chars((*text)->data(), end, number, 16);
   if (read.ec != std::errc() || number == 0 || std::string_view(read.ptr, end) != "\n")
-    return Error{Errc::corrupt,
-                 file +
-                     " holds no incarnation; it was damaged. Without it this copy of the shard "
-                     "is a new member: remove the file if another member has the shard's data"};
+    return Error{Errc::corrupt, file +
+                                    " is damaged: invalid incarnation. If another node has the shard's data, "
+                                    "remove the file; this node then rejoins the shard as a new replica"};
   return number;
 }
 
@@ -112,11 +111,11 @@ std::string text_of(const nlohmann::json& json, const char* name) {
 Result<nlohmann::json> parse_identity(const std::string& text, const std::string& file) {
   auto json = nlohmann::json::parse(text, nullptr, false);
   if (!json.is_object() || !json.contains("format") || !json["format"].is_number_unsigned()) {
-    return Error{Errc::corrupt, file + " cannot be understood; it was damaged or written by somebody else"};
+    return Error{Errc::corrupt, file + " cannot be parsed: it is damaged or was written by another program"};
   }
   if (json["format"].get<std::uint64_t>() != kFormat) {
     return Error{Errc::wrong_version, file + " has format " + json["format"].dump() +
-                                          ", and this program knows " + std::to_string(kFormat) +
+                                          ", but this program supports format " + std::to_string(kFormat) +
                                           " only; start the version that wrote it"};
   }
   return json;
@@ -168,9 +167,10 @@ Result<void> DataFolder::check(const std::string& wanted_path, const std::string
   const auto foreign = is_somebody_elses(path);
   if (!foreign) return foreign.error();
   if (*foreign) {
-    return Error{Errc::in_use, "the folder " + path +
-                                   " holds other files and no node.json: it is not a data folder; give "
-                                   "an empty or new folder"};
+    return Error{
+        Errc::in_use,
+        "the folder " + path +
+            " holds other files and no node.json: it is not a data folder; use an empty or new folder"};
   }
   const auto identity = read_small_file(path + "/" + kIdentityFile);
   if (!identity) return identity.error();
@@ -249,15 +249,14 @@ Result<void> DataFolder::check_identity(const std::string& text, const std::stri
                                    "', not to '" + node + "'; nothing was changed"};
   }
   if (cluster_id && text_of("cluster") != to_hex(*cluster_id)) {
-    return Error{
-        Errc::in_use,
-        "the data folder " + path_ + " belongs to another cluster (" + text_of("cluster") +
-            ", the given topology describes " + to_hex(*cluster_id) +
-            "); its name, node names, shards and keepers must be those that the folder was made with: use "
-            "that file, or another folder; nothing was changed"};
+    return Error{Errc::in_use, "the data folder " + path_ + " belongs to another cluster (" +
+                                   text_of("cluster") + ", the given topology describes " +
+                                   to_hex(*cluster_id) +
+                                   "). The cluster name, node names, shards and keepers must match: use the "
+                                   "original topology file or another folder; nothing was changed"};
   }
   incarnation_ = text_of("incarnation");
-  if (incarnation_.empty()) return Error{Errc::corrupt, file + " names no incarnation; it was damaged"};
+  if (incarnation_.empty()) return Error{Errc::corrupt, file + " is damaged: the incarnation is missing"};
   return {};
 }
 
@@ -368,7 +367,7 @@ Result<std::string> DataFolder::node_name() const {
   if (!json) return json.error();
   const std::string name = text_of(*json, "node");
   if (name.empty() || text_of(*json, "cluster").empty() || text_of(*json, "incarnation").empty()) {
-    return Error{Errc::corrupt, file + " does not say whose folder this is; it was damaged"};
+    return Error{Errc::corrupt, file + " is damaged: the node, cluster or incarnation is missing"};
   }
   return name;
 }

@@ -72,7 +72,7 @@ Result<void> add_node_through(const std::string& endpoint, std::uint64_t cluster
   const auto known = client.whole_topology_of(endpoint);
   if (!known && known.error().code == Errc::bad_request)
     return Error{Errc::bad_request,
-                 endpoint + " is of an older release, which adds no nodes: upgrade it first"};
+                 endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
   if (known->id != cluster) return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   const auto added = client.control(endpoint, {rpc::ControlAction::add_node, "", node, addresses, 0});
@@ -85,7 +85,7 @@ Result<void> check_new_node(const Topology& cluster, const std::string& node,
                             const std::vector<std::string>& at) {
   if (!at.empty()) return check_addresses(inner_addresses({{}, node, at[0], at[1], at[2], at[3], at[4]}));
   Error unknown = unknown_node("the cluster", cluster, node);
-  unknown.message += ". To add it, say where it can be reached: --host ADDRESS";
+  unknown.message += ". To add it, specify --host ADDRESS";
   return unknown;
 }
 
@@ -133,7 +133,7 @@ Result<TopologyPtr> join_cluster(std::vector<std::string> endpoints, const std::
   auto timeout = kDiscoveryTimeout;
   std::uint64_t cluster = 0;
   std::vector<std::string> failed;
-  Error why{Errc::unavailable, "no node of the cluster answers"};
+  Error why{Errc::unavailable, "no node of the cluster is reachable"};
   while (std::chrono::steady_clock::now() < deadline) {
     auto live = live_endpoints(endpoints, timeout);
     auto topology = live ? topology_among(*live, cluster, timeout) : Result<TopologyPtr>(live.error());

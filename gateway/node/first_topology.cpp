@@ -11,7 +11,7 @@ namespace {
 
 Result<TopologyPtr> from_file(const TopologySources& sources) {
   if (sources.file.empty())
-    return Error{Errc::bad_request, "give --topology FILE, or --join HOST:PORT of a node"};
+    return Error{Errc::bad_request, "specify --topology FILE, or --join HOST:PORT of a running node"};
   auto file = load_topology(sources.file);
   if (!file) return file.error();
   return std::make_shared<const Topology>(std::move(*file));
@@ -60,8 +60,7 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
     if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
   } else if (const auto file = from_file(sources)) {
     if ((*file)->id != known->id) return *file;
-    sources.say("commands have changed the cluster's layout since " + sources.file +
-                ": that no longer counts");
+    sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
   }
   if (!told) told = ask_other_nodes(*known, sources.node);
   if (!told) return known;
@@ -71,7 +70,7 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
   if (is_foreign(*told, *known))
     return Error{Errc::in_use,
                  "the data folder " + sources.data +
-                     " belongs to another cluster than the nodes of --join; nothing was changed"};
+                     " belongs to another cluster, not to that of the --join nodes; nothing was changed"};
   return told->version >= known->version ? told : known;
 }
 

@@ -34,7 +34,7 @@ TopologyPtr Layout::newest() {
 bool Layout::save(const Topology& topology) {
   if (!topology.is_changed() || topology.version == remembered_) return true;
   if (auto written = save_topology(data_.path(), topology); !written) {
-    actions_.warn("the topology was not written down: " + written.error().message);
+    actions_.warn("cannot save the topology: " + written.error().message);
     return false;
   }
   remembered_ = topology.version;
@@ -88,7 +88,7 @@ void Layout::start_copies(const Topology& topology) {
     // Of a shard that was removed, whose folder this one is to have.
     if (runs_copy_named(shard.name)) continue;
     if (auto started = actions_.start(shard); !started) {
-      actions_.warn("cannot start a copy of shard " + shard.name + ": " + started.error().message);
+      actions_.warn("cannot start a replica of shard " + shard.name + ": " + started.error().message);
     } else {
       copies_.emplace(shard.id, Copy{shard.name});
     }

@@ -1,4 +1,4 @@
-// distrikvd: runs one node of a cluster. README.md in this folder has the options, the signals and the
+// distrikvd: runs one node of a cluster. gateway/docs/configuration.md has the options and the
 // exit codes.
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "gateway/help_formatter.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/first_topology.hpp"
 #include "gateway/node/machine_memory.hpp"
@@ -112,7 +113,7 @@ int exit_code(const Node::Failure& failure) {
 
 int end_as_removed() {
   log_line(LogLevel::info,
-           "the cluster has removed this node; ending. To add it again, start it with an empty data folder, "
+           "the cluster has removed this node; exiting. To add it again, start it with an empty data folder, "
            "--join and --host");
   return kClean;
 }
@@ -128,8 +129,7 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
         node.drain();
         return kClean;
       }
-      log_line(LogLevel::info,
-               name + " changes nothing: options and the topology file are read at the start only");
+      log_line(LogLevel::info, name + " ignored: options and the topology file are read only at startup");
       continue;
     }
     if (number < 0 && errno != EAGAIN) continue;
@@ -137,13 +137,13 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
       case Node::State::serves:
         break;
       case Node::State::failed:
-        log_line(LogLevel::error, "every copy on this node has failed, see above; ending");
+        log_line(LogLevel::error, "every shard on this node has failed (see the errors above); exiting");
         return kInternalFailure;
       case Node::State::removed:
         return end_as_removed();
       case Node::State::outdated:
         log_line(LogLevel::warning,
-                 "the cluster has changed without this node; restarting with its topology");
+                 "this node's topology is out of date; restarting with the cluster's topology");
         return std::nullopt;
     }
   }
@@ -216,29 +216,30 @@ void add_limit(CLI::App& app, const char* name, Bytes& value, std::uint64_t leas
       ->transform(CLI::AsSizeValue(false))
       ->check(CLI::Range(least, most))
       ->option_text("SIZE=" + std::to_string(value / kMiB) + "MiB")
-      ->group("Limits, of each shard copy on this node (SIZE in bytes, or with KiB, MiB, GiB)");
+      ->group("Limits per shard on this node (SIZE is in bytes, KiB, MiB or GiB)");
 }
 
 void add_limits(CLI::App& app, NodeOptions& limits) {
   constexpr std::uint64_t kMost = kMiB << 20;
   add_limit(app, "--memtable", limits.copy.freeze_bytes, kMiB, kMost,
-            "records gather in memory up to this size; then they go to the store in one checkpoint");
+            "Memtable size that triggers a checkpoint");
   add_limit(app, "--memtable-log", limits.copy.freeze_log_bytes, kMiB, kMost,
-            "... or when their log has this size: what a restart has to read again");
+            "Log growth that triggers a checkpoint; bounds replay at restart");
   add_limit(app, "--memtable-max", limits.copy.max_bytes, kMiB, kMost,
-            "when a checkpoint takes long: past this, writes are refused as overloaded");
+            "Memtable size above which writes are rejected as overloaded");
   app.add_option("--memtable-growth", limits.copy.most_growth,
-                 "above a large store --memtable and --memtable-max are up to so many times as large; without "
-                 "this option as many as fit into a tenth of the memory, or 1 if you set one of the two")
+                 "Maximum factor (1 to 64) by which --memtable and --memtable-max grow with the store. "
+                 "Default: what fits in 10% of memory, or 1 if either is set")
+      ->option_text("N")
       ->check(CLI::Range(1, 64));
-  add_limit(app, "--log-segment", limits.log_segment_bytes, kMiB, kMiB << 10, "size of one log file");
+  add_limit(app, "--log-segment", limits.log_segment_bytes, kMiB, kMiB << 10, "Size of a log file");
   add_limit(app, "--log-retain", limits.log_retain_bytes, 0, kMost,
-            "log kept for replicas that were away, beyond what a restart needs");
+            "Extra log retained so that replicas can catch up");
   add_limit(app, "--in-flight", limits.primary.max_in_flight_bytes, kMiB, kMiB << 10,
-            "writes on their way to disk; past this, more are refused as overloaded");
+            "Pending writes above which writes are rejected as overloaded");
   add_limit(app, "--owed-replies", limits.primary.max_owed_bytes, kMiB, kMost,
-            "replies waiting to leave; past this, requests are refused as overloaded");
-  add_limit(app, "--max-value", limits.primary.max_value_bytes, 1, kMaxValueBytes, "size of a value");
+            "Pending replies above which requests are rejected as overloaded");
+  add_limit(app, "--max-value", limits.primary.max_value_bytes, 1, kMaxValueBytes, "Maximum value size");
 }
 
 /// Where nothing else was asked for, memtables grow as far as the machine has room.
@@ -256,37 +257,44 @@ std::string contradiction(const NodeOptions& limits) {
 }
 
 void add_options(CLI::App& app, Options& options) {
-  app.add_option(
-      "--topology", options.topology,
-      "The cluster's topology file (TOML), for its first start; later the data folder knows better");
-  app.add_option("--join", options.join, "Or HOST:PORT (rpc) of any of its nodes, which is asked")
+  app.add_option("--topology", options.topology,
+                 "Initial topology (TOML). Later changes are saved in the data folder and take precedence")
+      ->option_text("FILE");
+  app.add_option("--join", options.join, "Get the topology from these nodes (comma-separated rpc endpoints)")
+      ->option_text("HOST:PORT")
       ->delimiter(',')
       ->check([](const std::string& text) {
         const auto endpoint = read_endpoint(text);
         return endpoint ? "" : endpoint.error().message;
       });
   app.add_option("--host", options.host,
-                 "With --join: a node that is new is added to the cluster, and reached at this address. The "
-                 "only keeper listens here if it cannot use its registered address");
-  app.add_option("--clients", options.clients,
-                 "With --host: where clients reach it, if that is another host");
-  app.add_option("--node", options.node, "Which of its nodes to run")->required();
-  app.add_option("--data", options.data, "The node's data folder; made if it is missing")
+                 "With --join: add this node to the cluster at this address. A sole keeper listens here if "
+                 "it cannot use its registered address")
+      ->option_text("ADDRESS");
+  app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
+      ->option_text("HOST");
+  app.add_option("--node", options.node, "Name of this node")->option_text("NAME")->required();
+  app.add_option("--data", options.data, "Data folder; created if missing")
+      ->option_text("DIR")
       ->required()
       ->check([](const std::string& folder) { return folder.empty() ? "must name a folder" : ""; });
-  app.add_flag(
-      "--forward", options.forwards,
-      "Pass HTTP requests for other nodes' keys on, always, in place of a redirect: for clients that "
-      "reach only some nodes, behind a balancer say");
+  app.add_flag("--forward", options.forwards,
+               "Forward HTTP requests for other nodes' keys instead of redirecting, for example behind a "
+               "load balancer");
   app.add_option("--allow-origin", options.allowed_origins,
-                 "Pages of this origin may write and read from a browser: https://app.example.org; * is any")
+                 "Allow browser requests (CORS) from these comma-separated origins, such as "
+                 "https://app.example.org; * allows all")
+      ->option_text("ORIGIN")
       ->delimiter(',');
-  app.add_option("--log-level", options.log_level, "The least that is logged")
+  app.add_option("--log-level", options.log_level, "debug, info (the default), warning or error")
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}))
-      ->capture_default_str();
+      ->option_text("LEVEL");
   add_limits(app, options.limits);
   app.set_version_flag("--version", "distrikvd " DKV_VERSION);
-  app.footer("Exit codes: 0 clean, 1 internal failure, 2 usage or topology file, 3 port or data folder.");
+  app.formatter(std::make_shared<HelpFormatter>());
+  app.footer(
+      "Exit codes: 0 clean shutdown, 1 internal failure, 2 usage error or invalid topology,\n3 port or data "
+      "folder unavailable.");
 }
 
 }  // namespace
@@ -295,7 +303,7 @@ void add_options(CLI::App& app, Options& options) {
 int main(int argc, char** argv) {
   dkv::keep_standard_streams();
   dkv::Options options;
-  CLI::App app("Runs one node of a distri-kv cluster.", "distrikvd");
+  CLI::App app("Run one node of a distri-kv cluster", "distrikvd");
   dkv::add_options(app, options);
   try {
     app.parse(argc, argv);

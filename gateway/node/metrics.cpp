@@ -91,7 +91,7 @@ void for_requests(const Measures& measures, const Show& show) {
 
 void add_requests(const Measures& measures, Page& page) {
   page.family("distrikv_operations_total", "counter",
-              "Operations answered, by the door that they came through and their outcome.");
+              "Completed operations by API (door), operation and outcome.");
   for_requests(measures, [&](const std::string& labels, const RequestMeasures& one) {
     for (std::size_t code = 0; code < kOutcomes; ++code) {
       const std::uint64_t count = one.outcomes[code].value();
@@ -102,7 +102,7 @@ void add_requests(const Measures& measures, Page& page) {
     }
   });
   page.family("distrikv_request_duration_seconds", "histogram",
-              "From a request's arrival at the node until its reply leaves.");
+              "Time from receiving a request to sending its reply.");
   for_requests(measures,
                [&](const std::string& labels, const RequestMeasures& one) { page.sample(labels, one.took); });
 }
@@ -122,13 +122,12 @@ void add_measures(const Measures& measures, Page& page) {
     }
   };
   family("distrikv_log_write_duration_seconds", "histogram",
-         "At the primary: until a turn's writes are on its own disk.", &ShardMeasures::on_disk);
+         "Time until a write batch is durable on the primary.", &ShardMeasures::on_disk);
   family("distrikv_commit_duration_seconds", "histogram",
-         "At the primary: until a turn's writes are on the disks of all copies in sync.",
+         "Time until a write batch is durable on the primary and all in-sync replicas.",
          &ShardMeasures::committed);
-  family("distrikv_led_total", "counter", "How often this copy has begun to lead its shard.",
-         &ShardMeasures::led);
-  family("distrikv_memtable_bytes", "gauge", "Records in memory that no checkpoint has written yet.",
+  family("distrikv_led_total", "counter", "Times this node became the shard's primary.", &ShardMeasures::led);
+  family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",
          &ShardMeasures::memory_bytes);
   family("distrikv_checkpoints_total", "counter", "Checkpoints written.", &ShardMeasures::checkpoints);
   family("distrikv_checkpoint_failures_total", "counter", "Checkpoints that failed.",
@@ -141,18 +140,19 @@ void add_members(const NodeStatus& status, Page& page) {
     for (const MemberStatus& member : status.members)
       page.sample(shard_label(member.shard_name), std::uint64_t{value_of(member)});
   };
-  family("distrikv_copy_ready", "1: this copy serves.", [](const auto& one) { return one.ready ? 1U : 0U; });
-  family("distrikv_copy_primary", "1: this copy leads its shard.",
+  family("distrikv_copy_ready", "1 if the shard is ready on this node.",
+         [](const auto& one) { return one.ready ? 1U : 0U; });
+  family("distrikv_copy_primary", "1 if this node is the shard's primary.",
          [](const auto& one) { return one.primary ? 1U : 0U; });
-  family("distrikv_copy_leased", "1: this copy leads, and may acknowledge writes.",
+  family("distrikv_copy_leased", "1 if this node is the primary and may acknowledge writes.",
          [](const auto& one) { return one.leased ? 1U : 0U; });
-  family("distrikv_copy_epoch", "The shard's epoch. It rises when another copy takes over.",
+  family("distrikv_copy_epoch", "The shard's epoch. It increases with each new primary.",
          [](const auto& one) { return one.epoch.value; });
-  family("distrikv_copy_head", "The last event in this copy's log.",
+  family("distrikv_copy_head", "Sequence number of the last event in the local log.",
          [](const auto& one) { return one.head.value; });
-  family("distrikv_copy_committed", "The last event that this copy knows to be committed.",
+  family("distrikv_copy_committed", "Sequence number of the last event known to be committed.",
          [](const auto& one) { return one.commit.value; });
-  family("distrikv_copy_lag", "Events that a replica is behind its primary.",
+  family("distrikv_copy_lag", "Replication lag in events.",
          [](const auto& one) { return compat::replication_lag(one); });
 }
 
@@ -165,10 +165,10 @@ void add_replication(const NodeStatus& status, Page& page) {
       if (member.primary) page.sample(shard_label(member.shard_name), static_cast<std::uint64_t>(count));
     }
   };
-  family("distrikv_replicas", "At the primary: replicas of the shard.",
+  family("distrikv_replicas", "Number of replicas, reported by the primary.",
          [](const ReplicaStatus&) { return true; });
   family("distrikv_replicas_in_sync",
-         "At the primary: replicas that could take over. 0: writes reach one disk only.",
+         "Number of in-sync replicas, reported by the primary. Failover needs at least one.",
          [](const ReplicaStatus& one) { return one.in_sync; });
 }
 
@@ -179,23 +179,26 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   };
   page.family("distrikv_build_info", "gauge", "The program's version.");
   page.sample("version=\"" + status.version + '"', std::uint64_t{1});
-  one("distrikv_ready", "gauge", "1: every copy of this node serves.", std::uint64_t{status.ready});
-  one("distrikv_isolated", "gauge", "1: this node reaches no majority of the keepers.",
+  one("distrikv_ready", "gauge", "1 if every shard on this node is ready.", std::uint64_t{status.ready});
+  one("distrikv_isolated", "gauge", "1 if this node cannot reach a majority of the keepers.",
       std::uint64_t{status.isolated});
   const auto reached = std::count_if(status.keepers.begin(), status.keepers.end(),
                                      [](const KeeperStatus& keeper) { return keeper.reached; });
-  one("distrikv_keepers", "gauge", "Keepers of the cluster.", std::uint64_t{status.keepers.size()});
-  one("distrikv_keepers_reached", "gauge", "Keepers that answer this node. Failover needs a majority.",
+  one("distrikv_keepers", "gauge", "Number of keepers.", std::uint64_t{status.keepers.size()});
+  one("distrikv_keepers_reached", "gauge", "Keepers reachable from this node. Failover needs a majority.",
       static_cast<std::uint64_t>(reached));
-  one("distrikv_topology_version", "gauge", "The newest topology that this node knows.",
+  one("distrikv_topology_version", "gauge", "Latest topology version known to this node.",
       status.topology_version);
   one("distrikv_http_connections", "gauge", "Open HTTP connections.", levels.http_connections);
-  one("distrikv_http_streams", "gauge", "HTTP connections that watch keys.", levels.http_streams);
-  one("distrikv_disk_free_bytes", "gauge", "Room on the disk of the data folder.", levels.disk_free_bytes);
-  one("distrikv_disk_bytes", "gauge", "Size of that disk.", levels.disk_bytes);
-  one("process_resident_memory_bytes", "gauge", "Memory of this process.", levels.resident_bytes);
-  one("process_cpu_seconds_total", "counter", "Processor time of this process.", levels.processor_seconds);
-  one("process_start_time_seconds", "gauge", "When this process began, since 1970.", levels.start_time);
+  one("distrikv_http_streams", "gauge", "Open HTTP watch streams.", levels.http_streams);
+  one("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.",
+      levels.disk_free_bytes);
+  one("distrikv_disk_bytes", "gauge", "Size of the data folder's file system.", levels.disk_bytes);
+  one("process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", levels.resident_bytes);
+  one("process_cpu_seconds_total", "counter", "User and system CPU time in seconds.",
+      levels.processor_seconds);
+  one("process_start_time_seconds", "gauge", "Process start time in seconds since the Unix epoch.",
+      levels.start_time);
 }
 
 void add_folders(const NodeLevels& levels, Page& page) {

@@ -24,7 +24,7 @@ Result<SavedState> read_saved_state(const std::string& data) {
   if (*bytes) {
     auto topology = decode_topology(**bytes);
     if (!topology) {
-      return Error{Errc::corrupt, file + " cannot be understood (" + topology.error().message +
+      return Error{Errc::corrupt, file + " cannot be parsed (" + topology.error().message +
                                       "): remove it, and start this node with --join"};
     }
     saved.chosen = std::make_shared<const Topology>(std::move(*topology));

@@ -43,8 +43,8 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
     const auto aside = data.set_aside(shard.name);
     if (!aside) return aside.error();
     say(LogLevel::error, "shard " + shard.name + ": " + *missing +
-                             " missing from this node's folder: what is left is in " + *aside +
-                             "; this copy begins anew, empty");
+                             " missing from the data folder; the remaining files were moved to " + *aside +
+                             ", and this replica restarts empty");
   }
   auto folder = data.shard_folder(shard.name);
   if (!folder) return folder.error();

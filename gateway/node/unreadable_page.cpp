@@ -97,9 +97,8 @@ void handle(int, siginfo_t* info, void*) {
   say(place.path);
   say(" at offset ");
   say({offset, static_cast<std::size_t>(written.ptr - offset)});
-  say(": the disk is failing, or the file was cut short. 'distrikv check' with this node's data folder says "
-      "what is "
-      "damaged and how to restore it\n");
+  say(": the disk is failing, or the file was truncated. Run 'distrikv check' on the data folder for details "
+      "and recovery steps\n");
   ::_exit(exit_code);
 }
 

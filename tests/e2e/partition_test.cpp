@@ -185,7 +185,7 @@ TEST_F(Partition, TheCommandLineEndsInTimeWhenThePrimaryIsOutOfReach) {
   const Finished status =
       run({program("distrikv"), "status", "--node", cluster_->rpc(kDoor), "--timeout", "1"});
   EXPECT_EQ(status.code, 3) << status.out << status.err;
-  EXPECT_NE(status.out.find(leader + " does not answer"), std::string::npos) << status.out << status.err;
+  EXPECT_NE(status.out.find(leader + " is unreachable"), std::string::npos) << status.out << status.err;
 }
 
 }  // namespace

@@ -167,7 +167,7 @@ TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
   EXPECT_NE(refused.err.find("no answer from node-3"), std::string::npos) << refused.err;
   cluster.join("node-4", "node-3");
   EXPECT_EQ(cluster.process("node-4").wait(kReadyTimeout), 2);
-  EXPECT_NE(read_file(cluster.log("node-4")).find("of an older release"), std::string::npos);
+  EXPECT_NE(read_file(cluster.log("node-4")).find("an older release"), std::string::npos);
   cluster.expect_all_served();
 
   EXPECT_EQ(cluster.stop("node-3"), 0);

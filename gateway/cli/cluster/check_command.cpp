@@ -117,8 +117,8 @@ ShardReport check_shard(const std::string& name, const DataFolder::ShardFolder& 
   take_problems(report, report.log.problems, "");
   if (report.store.shard && report.log.shard && report.store.shard != report.log.shard) {
     report.problems.add({"", std::nullopt,
-                         "the log is of shard number " + std::to_string(report.log.shard->value) +
-                             ", the store of number " + std::to_string(report.store.shard->value)});
+                         "the log belongs to shard number " + std::to_string(report.log.shard->value) +
+                             ", but the store to number " + std::to_string(report.store.shard->value)});
   }
   return report;
 }
@@ -147,11 +147,11 @@ void print_log(const LogSurvey& log) {
                 to_string(log.end).c_str(), size_text(log.bytes).c_str());
   }
   if (log.unfinished_bytes > 0) {
-    std::printf("         its last turn (%s) is unfinished: normal after a crash, nobody was told of it\n",
+    std::printf("         the last write (%s) is unfinished and was not acknowledged; normal after a crash\n",
                 size_text(log.unfinished_bytes).c_str());
   }
   if (log.left_over > 0) {
-    std::printf("         %s of what it has forgotten, at a reset or a cut: the next start removes them\n",
+    std::printf("         %s left over from a reset or truncation, to be removed at the next start\n",
                 counted(log.left_over, "segment").c_str());
   }
 }
@@ -161,8 +161,8 @@ void print_store(const StoreSurvey& store) {
     std::printf("  store  none yet\n");
     return;
   }
-  const std::string applied = !store.applied                 ? "at a place that cannot be read"
-                              : *store.applied == Position{} ? "not begun"
+  const std::string applied = !store.applied                 ? "unreadable"
+                              : *store.applied == Position{} ? "not written yet"
                                                              : "up to " + to_string(*store.applied);
   std::printf("  store  %s, %s in a file of %s, checkpoint %s\n", counted(store.records, "record").c_str(),
               size_text(store.bytes).c_str(), size_text(store.file_bytes).c_str(), applied.c_str());
@@ -171,9 +171,8 @@ void print_store(const StoreSurvey& store) {
                 to_string(*store.reached).c_str());
   }
   if (store.import) {
-    std::printf(
-        "         a copy of the whole shard is unfinished, %s so far: it goes on after the next start\n",
-        counted(store.import->records, "record").c_str());
+    std::printf("         a snapshot transfer is unfinished, %s so far: it resumes at the next start\n",
+                counted(store.import->records, "record").c_str());
   }
 }
 
@@ -191,12 +190,11 @@ void print_problems(const ShardReport& report) {
 void print_advice(const ShardReport& report, const std::string& data) {
   const std::string damaged = data + "/damaged-" + report.name;
   std::printf(
-      "  Restore this copy from another one:\n"
+      "  To restore this shard from another node, first run:\n"
       "    mv %s %s\n"
-      "  If this node is a replica of %s, that is all: start it, and it takes a copy from the primary.\n"
-      "  If it is the primary: stop a replica's node, check that, copy its shard-%s to here, and start "
-      "both.\n"
-      "  A write that had not reached the replica is lost then: keep %s.\n",
+      "  If this node is a replica of %s, start it: it fetches a snapshot from the primary.\n"
+      "  If it is the primary: stop and check a replica, copy its shard-%s here, and start both.\n"
+      "  Writes that had not reached the replica will be missing, so keep %s.\n",
       report.folder.c_str(), damaged.c_str(), report.name.c_str(), report.name.c_str(), damaged.c_str());
 }
 
@@ -313,7 +311,7 @@ int check_folder(const std::string& path, bool json) {
   std::printf("%s, %s\n\n", data->path().c_str(),
               node ? ("the data folder of node " + *node).c_str() : "a data folder");
   for (const ShardReport& report : reports) print_words(report, data->path());
-  if (!node) std::printf("! %s. Take the file from a copy of this folder.\n", node.error().message.c_str());
+  if (!node) std::printf("! %s. Restore the file from a backup.\n", node.error().message.c_str());
   if (code == kOk) std::printf("All is well: %s checked.\n", counted(reports.size(), "shard").c_str());
   return code;
 }

@@ -26,7 +26,7 @@ std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
     return is_member(shard, node.id) && view.server_of(shard.id) == nullptr;
   });
   if (is_needed || !view.has_register_majority()) return {};
-  return " If it is lost for good, join a new node, then run: distrikv node remove " + node.name;
+  return " If it is permanently lost, join a new node, then run: distrikv node remove " + node.name;
 }
 
 /// The topology does not list the nodes that were given up, but it knows none of their folders.
@@ -51,22 +51,21 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
   if (!answer.status) {
     const std::string duties = duties_of(*view.topology, answer.node->id);
     problems.push_back(
-        name + " does not answer at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
-        ". Start it if it is down (distrikvd --node " + name +
-        " …), or see its log and the network between." + given_up_warning(*view.topology, answer.node->id) +
-        way_to_replace(view, *answer.node));
+        name + " is unreachable at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
+        ". Start it if it is down (distrikvd --node " + name + " ...), or check its log and the network." +
+        given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;
   }
   if (answer.status->isolated) {
     problems.push_back(name +
-                       " is isolated: it reaches no majority of the keepers, does not hear of changes, and "
-                       "cannot take over. See the network between it and them (peer ports).");
+                       " is isolated: it cannot reach a majority of the keepers, so it receives no topology "
+                       "changes and cannot become primary. Check the network to their peer ports.");
   } else if (!answer.status->ready && answer.status->members.empty()) {
-    problems.push_back(name + " is starting: it has not learnt the topology yet.");
+    problems.push_back(name + " is starting: it has not received the topology yet.");
   } else if (answer.status->topology_version != view.topology->version) {
-    problems.push_back(name + " goes by version " + text_of(answer.status->topology_version) +
-                       " of the topology, where others have version " + text_of(view.topology->version) +
-                       ". It catches up by itself within a second or two; if it does not, see its log.");
+    problems.push_back(name + " has topology version " + text_of(answer.status->topology_version) +
+                       ", but the latest is " + text_of(view.topology->version) +
+                       ". If it does not catch up within a few seconds, check its log.");
   }
 }
 
@@ -77,22 +76,20 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
   if (is_read_only(member)) {
     const bool has_heir = std::any_of(member.replicas.begin(), member.replicas.end(),
                                       [](const ReplicaStatus& one) { return one.in_sync; });
-    if (!has_heir) return where + member.problem + ". Make room on that disk, or delete keys.";
+    if (!has_heir) return where + member.problem + ". Free disk space or delete keys.";
     return where + member.problem +
-           ". Make room on that disk, or delete keys; or let a replica that has room lead: distrikv "
-           "failover " +
+           ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
            member.shard_name + ".";
   }
   if (!member.problem.empty()) return where + member.problem;
   if (compat::state_of(member) == compat::State::copying) {
-    return where + "its data is being copied from the primary: " + text_of(member.copied_records) +
+    return where + "receiving a snapshot from the primary: " + text_of(member.copied_records) +
            " records so far, " + text_of(member.copied_bytes >> 20) +
-           " MiB. It answers no reads until that is done.";
+           " MiB. It serves no reads until the snapshot is complete.";
   }
   if (compat::state_of(member) == compat::State::failed)
-    return where + "it has failed. See the node's log, then restart the node.";
-  return where + "it is not ready yet (" + member.state +
-         "). Wait; if that does not end, see the node's log.";
+    return where + "failed. Check the node's log, then restart the node.";
+  return where + "not ready yet (" + member.state + "). If this persists, check the node's log.";
 }
 
 // ---- shards
@@ -107,7 +104,8 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
     // Of a node that is down all is said already.
     if (replica.heard || node == nullptr || !view.answers_at(node->id)) continue;
     problems.push_back("the primary of shard " + shard.name + " has not heard from its replica " +
-                       replica.node + " since it leads. Check that the two reach each other's peer ports.");
+                       replica.node +
+                       " since it became primary. Check that they can reach each other's peer ports.");
   }
   if (primary.replicas.empty()) return;
   for (const ReplicaStatus& replica : primary.replicas) {
@@ -119,12 +117,12 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
       continue;
     problems.push_back(
         "shard " + shard.name + ": the replica on " + replica.node +
-        " is not in sync yet, so it could not take over. It is admitted by itself within seconds.");
+        " is not in sync yet, so it cannot take over. It joins the in-sync set once it has caught up.");
   }
   if (!in_sync.empty()) return;
   problems.push_back("shard " + shard.name +
-                     ": no replica is in sync, so what is written is on one disk only, and "
-                     "nobody can take over. A replica that runs catches up and is admitted by itself.");
+                     ": no replica is in sync, so new writes are stored only on the primary and failover is "
+                     "not possible. Running replicas catch up automatically.");
 }
 
 /// The copies of a shard that nobody serves, by what becomes of them.
@@ -180,7 +178,7 @@ std::string way_to_restart_empty(const ClusterView& view, const ShardInfo& shard
   if (answers(shard.primary) || std::any_of(shard.replicas.begin(), shard.replicas.end(), answers) ||
       nodes.empty() || view.slots_of(shard.id) == 0 || !view.has_register_majority())
     return {};
-  return " If all its copies are lost for good, so are its keys. To continue with an empty shard, run "
+  return " If all its nodes are permanently lost, so are its keys. To continue with an empty shard, run "
          "distrikv shard add-copy " +
          shard.name + " " + nodes.front() + ", then distrikv promote " + shard.name + " --to " +
          nodes.front() + " --force";
@@ -191,49 +189,50 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
   const Copies copies = copies_of(view, shard);
   const std::string promote = promote_command(view, shard);
   const std::string then =
-      promote.empty() ? "."
-                      : ": " + promote + " says what would be lost, and promotes that copy once you confirm.";
+      promote.empty() ? "." : ", run: " + promote + " (shows what would be lost and asks for confirmation).";
   const MemberStatus* primary = view.member(shard.primary, shard.id);
   if (primary != nullptr && !waits_for_operator(*primary) &&
       compat::state_of(*primary) != compat::State::comparing)
     return view.has_register_majority() ? "until its primary " + view.name_of(shard.primary) + " is ready."
-                                        : "until a majority of the keepers answers.";
+                                        : "until a majority of the keepers is reachable.";
   if (!copies.heirs.empty() && (primary == nullptr || waits_for_operator(*primary))) {
-    return "until " + list(copies.heirs) +
-           ", in sync, takes over, which should take two seconds; if it does not, see "
-           "whether it reaches a majority of the keepers.";
+    return "until an in-sync replica (" + list(copies.heirs) +
+           ") takes over, normally within two seconds. If this persists, check that it can reach a majority "
+           "of the keepers.";
   }
   if (!copies.silent.empty()) {
     const auto& down = copies.needed.empty() ? copies.silent : copies.needed;
-    const std::string way = (copies.needed.empty() ? "until all its copies can be compared: start "
-                                                   : "until one of its in-sync members runs again: start ") +
-                            list(down) + ".";
+    const std::string way =
+        (copies.needed.empty() ? "until all its replicas can be compared: start "
+                               : "until its primary or an in-sync replica is back: start ") +
+        list(down) + ".";
     return promote.empty() ? way + way_to_restart_empty(view, shard)
                            : way + " Only if " + (down.size() == 1 ? "it is" : "all of them are") +
-                                 " lost for good" + then;
+                                 " permanently lost" + then;
   }
-  if (copies.compare) return "until its members know who of them has everything, which takes some seconds.";
+  if (copies.compare) return "until its replicas have compared their logs, which takes a few seconds.";
   if (copies.most != nullptr && copies.most->durable == Seq{})
-    return "until an operator decides: all its copies are empty. If no node with its data comes back" + then;
-  return "until an operator decides: each copy lacks what another has, or was replaced. The newest is on " +
-         (copies.best == nullptr ? "no node" : copies.best->name) + then;
+    return "until you promote a replica: all its replicas are empty. If no node with its data can be "
+           "restored" +
+           then;
+  return "until you promote a replica: its replicas have diverged or were replaced" +
+         (copies.best == nullptr ? "" : ". To use the newest, on " + copies.best->name) + then;
 }
 
 void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Findings& problems) {
   for (const Answer& answer : view.answers) {
     const bool is_current = answer.status && answer.status->topology_version == view.topology->version;
     if (is_current && is_member(shard, answer.node->id) && view.member(answer.node->id, shard.id) == nullptr)
-      problems.push_back(answer.node->name + " has not started its copy of shard " + shard.name +
-                         ". If that lasts, see its log.");
+      problems.push_back(answer.node->name + " has not started its replica of shard " + shard.name +
+                         ". If this persists, check its log.");
   }
   const NodeInfo* server = view.server_of(shard.id);
   if (server == nullptr) {
-    const std::string what = view.slots_of(shard.id) > 0
-                                 ? " is not served: its keys can be neither read nor written "
-                                 : " has no slots, and can get none ";
+    const std::string what =
+        view.slots_of(shard.id) > 0 ? " is unavailable " : " has no slots and cannot receive any ";
     const bool can_go = view.slots_of(shard.id) == 0 && !view.answers_at(shard.primary);
     problems.push_back("shard " + shard.name + what + way_back(view, shard) +
-                       (can_go ? " To give it up: distrikv shard remove " + shard.name : ""));
+                       (can_go ? " To remove it: distrikv shard remove " + shard.name : ""));
     return;
   }
   add_replica_problems(view, shard, *view.member(server->id, shard.id), problems);
@@ -259,33 +258,33 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   const std::vector<Keeper>& keepers = view.topology->keepers;
   const std::size_t alive = keepers.size() - missing.size();
   const std::string who = (missing.size() == 1 ? "keeper " : "keepers ") + list(missing) +
-                          (missing.size() == 1 ? " does not answer" : " do not answer");
+                          (missing.size() == 1 ? " is unreachable" : " are unreachable");
   const std::string count = text_of(alive) + " of " + text_of(keepers.size());
   if (view.has_register_majority()) {
-    problems.push_back(who + ": the register goes on with " + count + ", and needs " +
-                       text_of(keepers.size() / 2 + 1) +
-                       ". One whose data folder is new is admitted within seconds.");
+    problems.push_back(who + ": " + count + " remain, and a majority is " + text_of(keepers.size() / 2 + 1) +
+                       ". A keeper with a new data folder is admitted within seconds.");
     return;
   }
   const std::vector<std::string> silent = view.silent_nodes();
-  std::string way = who + ": " +
-                    (alive > keepers.size() / 2 ? "no node reaches a majority" : count + " are no majority") +
-                    ", so nothing in "
-                    "the topology can change: shards are served as they are, and no replica can take over. ";
+  std::string way =
+      who + ": " +
+      (alive > keepers.size() / 2 ? "no node reaches a majority" : count + " is not a majority") +
+      ", so the topology cannot change. Shards keep their primaries, and no replica can take over. ";
   if (silent.empty()) {
     way +=
-        "All nodes answer, so where folders were lost the register begins anew within seconds; else see the "
-        "network between the nodes (peer ports).";
+        "All nodes are running. If data folders were lost, the keepers recover within seconds; otherwise "
+        "check the network between the peer ports.";
   } else {
-    way += "Start " + list(silent) + ", with " + (silent.size() == 1 ? "its folder" : "their folders") + ".";
+    way += "Start " + list(silent) + " with " +
+           (silent.size() == 1 ? "its data folder" : "their data folders") + ".";
     const auto& shards = view.topology->shards;
     const auto with_copy = std::find_if(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
       return copies_of(view, shard).best != nullptr;
     });
     if (with_copy != shards.end()) {
       way += " Only if " + std::string(silent.size() == 1 ? "it is" : "they are") +
-             " lost for good: " + promote_command(view, *with_copy) +
-             " says what would be lost, and goes ahead once you confirm.";
+             " permanently lost, run: " + promote_command(view, *with_copy) +
+             " (shows what would be lost and asks for confirmation).";
     }
   }
   problems.push_back(std::move(way));
@@ -302,15 +301,13 @@ void add_keeper_problems(const ClusterView& view, Findings& problems) {
     }
     if (is_being_admitted(view, keeper)) {
       problems.push_back("keeper " + name +
-                         " is being admitted. If that takes more than a few seconds, see its log.");
+                         " is being admitted. If that takes more than a few seconds, check its log.");
       continue;
     }
     for (const Answer& answer : view.answers) {
       if (!answer.status || answer.status->isolated || reaches(*answer.status, name)) continue;
-      problems.push_back(
-          answer.node->name + " does not reach the keeper on " + name +
-          ". One whose data folder is new is admitted within seconds; else see the network between "
-          "them (peer ports).");
+      problems.push_back(answer.node->name + " cannot reach the keeper on " + name +
+                         ". If this persists, check the network between their peer ports.");
     }
   }
   if (!missing.empty()) add_missing_keepers(view, missing, problems);
@@ -375,19 +372,20 @@ std::string zero_weight_notice(const ClusterView& view, const ShardInfo& shard) 
   std::string text = "Shard " + name;
   if (slots == 0) {
     text +=
-        " has no slots: it is being added or removed. If that command was interrupted, give it again: "
+        " has no slots: it is being added or removed. If that command was interrupted, run it again: "
         "distrikv shard remove " +
         name + ", or distrikv shard add " + name + " " + view.name_of(shard.primary);
     for (const NodeId replica : shard.replicas) text += " " + view.name_of(replica);
     if (shard.store == StoreKind::memory) text += " --volatile";
     text += kWeightAdvice;
   } else if (!keeps_some) {
-    text += " is being removed, and has " + text_of(slots) + " slots yet. distrikv shard remove " + name +
-            " waits for that.";
+    text += " is being removed and still has " + text_of(slots) +
+            " slots. To finish, run: distrikv shard remove " + name;
   } else {
-    text += " was being removed, and has " + text_of(slots) + " slots yet: moves were stopped. " +
-            "distrikv rebalance moves them; distrikv shard add " + name + " " + view.name_of(shard.primary) +
-            " keeps the shard" + kWeightAdvice;
+    text += " was being removed and still has " + text_of(slots) +
+            " slots: migration was stopped. To continue, run: distrikv rebalance. To keep the shard, run: "
+            "distrikv shard add " +
+            name + " " + view.name_of(shard.primary) + kWeightAdvice;
   }
   return text;
 }
@@ -409,21 +407,20 @@ Findings notices_of(const ClusterView& view) {
   const Topology& topology = *view.topology;
   Findings notices;
   add_keeper_notice(view, notices);
-  for (const Move& move : moves_of(view)) notices.push_back("On the way: " + describe(move) + ".");
+  for (const Move& move : moves_of(view)) notices.push_back("Migrating " + describe(move) + ".");
   if (const std::string rate = describe_rate(topology); !rate.empty())
-    notices.push_back("Moves are " + rate + ". distrikv rebalance --resume ends that.");
+    notices.push_back("Migration is " + rate + ". For normal speed, run: distrikv rebalance --resume");
   for (const ShardInfo& shard : topology.shards) {
     if (shard.weight == 0) notices.push_back(zero_weight_notice(view, shard));
     if (shard.store == StoreKind::memory)
-      notices.push_back(
-          "Shard " + shard.name +
-          " is volatile: it is kept in memory only, and empty once all its members have stopped.");
+      notices.push_back("Shard " + shard.name +
+                        " is volatile: its data is in memory only, and is lost if all its nodes stop.");
   }
   for (const NodeId id : topology.leaving) {
     const std::string& name = view.name_of(id);
     const std::string duties = duties_of(topology, id);
-    notices.push_back("Node " + name + " is being removed" + (duties.empty() ? "" : ", and is still ") +
-                      duties + ". distrikv node remove " + name + " waits for that.");
+    notices.push_back("Node " + name + " is being removed" + (duties.empty() ? "" : " and is still ") +
+                      duties + ". To finish, run: distrikv node remove " + name);
   }
   return notices;
 }

@@ -43,9 +43,7 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
     if (!step || !step->change) return {};
     const bool is_only_keeper =
         topology.keepers.size() == 1 && topology.keepers.front().node == topology.find_node(command.node)->id;
-    return command.node +
-           " is still running, and does not change its addresses until it restarts. Stop it, and start it at "
-           "the new ones with --join" +
+    return command.node + " is still running at its old addresses. Restart it at the new ones with --join" +
            (is_only_keeper ? ". It is the only keeper: if the new address is wrong, start it with --host "
                              "ADDRESS and move it again"
                            : "");
@@ -58,8 +56,7 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
   });
   if (has_source) return {};
   return "shard " + command.shard +
-         " gets no slots: they do not move between volatile shards and shards on disk. Remove it, and add "
-         "it " +
+         " gets no slots: slots cannot migrate between volatile and durable shards. Remove it and add it " +
          (is_volatile ? "without" : "with") + " --volatile";
 }
 
@@ -117,7 +114,7 @@ class Sender {
                                 UINT64_MAX - statuses[i]->topology_version),
                      endpoints[i]);
     }
-    Error why{Errc::unavailable, "no node answers"};
+    Error why{Errc::unavailable, "no node is reachable"};
     for (const auto& [rank, endpoint] : ranked) {
       auto known = observer.whole_topology_of(endpoint);
       if (known && known->id == (*topology)->id) {
@@ -127,7 +124,7 @@ class Sender {
         return known;
       }
       if (!known && known.error().code == Errc::bad_request)
-        why.message = "the nodes that answer are of an older release: upgrade them first";
+        why.message = "the reachable nodes run an older release; upgrade them first";
     }
     return why;
   }
@@ -148,7 +145,7 @@ std::vector<std::string> obstacles_in(const ClusterView& view) {
   for (const ShardInfo& shard : view.topology->shards) {
     if (view.server_of(shard.id) == nullptr) {
       if (!view.answers_at(shard.primary))
-        obstacles.push_back("shard " + shard.name + " is not served: see distrikv status");
+        obstacles.push_back("shard " + shard.name + " is unavailable: see distrikv status");
       continue;
     }
     for (const NodeInfo& node : view.topology->nodes) {
@@ -198,10 +195,10 @@ class LayoutProgress {
     }
     for (const std::string& obstacle : obstacles_in(*view)) say(obstacle);
     if (const auto silent = view->silent_nodes(); !silent.empty())
-      say(list(silent) + (silent.size() == 1 ? " does not answer" : " do not answer"));
+      say(list(silent) + (silent.size() == 1 ? " is unreachable" : " are unreachable"));
     for (const NodeInfo& node : view->topology->nodes) {
       if (holds_up_removal(*view, node.id, command))
-        say("if " + node.name + " is lost for good, also run: distrikv node remove " + node.name);
+        say("if " + node.name + " is permanently lost, also run: distrikv node remove " + node.name);
     }
     return text;
   }

@@ -13,10 +13,10 @@ namespace {
 /// What keeps slots from moving from one to the other.
 std::string obstacle(const ClusterView& view, const ShardInfo& from, const ShardInfo& to) {
   for (const ShardInfo* shard : {&from, &to}) {
-    if (view.server_of(shard->id) == nullptr) return "shard " + shard->name + " is served again";
+    if (view.server_of(shard->id) == nullptr) return "shard " + shard->name + " is available";
   }
-  if (!view.takes_writes(to.id)) return "shard " + to.name + " takes writes again";
-  if (!view.has_register_majority()) return "a majority of the keepers answers";
+  if (!view.takes_writes(to.id)) return "shard " + to.name + " accepts writes";
+  if (!view.has_register_majority()) return "a majority of the keepers is reachable";
   return {};
 }
 
@@ -47,7 +47,7 @@ std::string describe(const Move& move) {
     text += ": " + std::to_string(move.taker->copied_records) + " records (" +
             std::to_string(move.taker->copied_bytes >> 20) + " MiB) copied";
     if (compat::records_to_migrate(*move.taker) > 0)
-      text += ", about " + std::to_string(compat::records_to_migrate(*move.taker)) + " to come";
+      text += ", about " + std::to_string(compat::records_to_migrate(*move.taker)) + " remaining";
   }
   if (!move.awaits.empty())
     text += (move.taker == nullptr ? ": waiting until " : ", waiting until ") + move.awaits;

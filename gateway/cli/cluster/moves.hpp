@@ -20,10 +20,10 @@ struct Move {
 /// In the order in which each shard takes them. They point into the view.
 std::vector<Move> moves_of(const ClusterView& view);
 
-/// "820 slots from delhi to pune: 1234 records (5 MiB) copied, about 300 to come"
+/// "820 slots from delhi to pune: 1234 records (5 MiB) copied, about 300 remaining"
 std::string describe(const Move& move);
 
-/// "paused", "limited to 10 MiB/s"; empty: as fast as it goes.
+/// "paused", "limited to 10 MiB/s"; empty for the default pacing.
 std::string describe_rate(const Topology& topology);
 
 }  // namespace dkv::cli

@@ -89,8 +89,8 @@ Result<const ShardInfo*> find(const ClusterView& view, const std::string& shard_
   if (node_name.empty()) return shard;
   const NodeInfo* node = view.topology->find_node(node_name);
   if (node == nullptr || !is_member(*shard, node->id)) {
-    return Error{Errc::bad_request, "no node \"" + node_name + "\" has a copy of shard " + shard_name +
-                                        "; those that have are " + names_of_members(view, *shard)};
+    return Error{Errc::bad_request, "node \"" + node_name + "\" has no replica of shard " + shard_name +
+                                        "; the shard's nodes are " + names_of_members(view, *shard)};
   }
   return shard;
 }
@@ -105,7 +105,7 @@ Result<ClusterView> await_new_primary(const Attempt& attempt, const ShardInfo& b
       const NodeInfo* server = view->server_of(before.id);
       if (server != nullptr && shard->epoch > before.epoch && server->id == shard->primary) return view;
       if (!attempt.has_time()) {
-        return Error{Errc::unavailable, "it was done, and " + view->name_of(shard->primary) +
+        return Error{Errc::unavailable, "the change was accepted, but " + view->name_of(shard->primary) +
                                             " does not serve the shard yet: see distrikv status"};
       }
     }
@@ -123,11 +123,11 @@ int report_leader(const GlobalOptions& options, const Attempt& attempt, const Sh
            {"seconds", attempt.seconds()},
            {"message", done}});
   } else if (leader == before) {
-    std::printf("%s leads shard %s: %s.\n", leader.c_str(), shard.name.c_str(), done.c_str());
+    std::printf("%s is the primary of shard %s: %s.\n", leader.c_str(), shard.name.c_str(), done.c_str());
   } else {
-    std::printf("%s leads shard %s since epoch %llu (before: %s). It took %.2f s.\n", leader.c_str(),
-                shard.name.c_str(), static_cast<unsigned long long>(shard.epoch.value), before.c_str(),
-                attempt.seconds());
+    std::printf("%s is the primary of shard %s in epoch %llu (previously %s). Completed in %.2f s.\n",
+                leader.c_str(), shard.name.c_str(), static_cast<unsigned long long>(shard.epoch.value),
+                before.c_str(), attempt.seconds());
   }
   return kOk;
 }
@@ -146,14 +146,13 @@ int report_new_primary(const GlobalOptions& options, const Attempt& attempt, con
 /// Empty, or why no node may be given up: the register would go on twice.
 std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
   if (view.silent_nodes().empty()) {
-    return "all nodes answer, so none is to be given up: the register begins anew by itself within seconds, "
-           "if the "
-           "nodes reach each other's peer ports";
+    return "all nodes are reachable, so none can be given up. The keepers recover within seconds if the "
+           "nodes can reach each other's peer ports";
   }
   for (const Answer& answer : view.answers) {
     if (answer.status && !answer.status->isolated) {
-      return answer.node->name + " reaches a majority of the keepers, and " + node.name +
-             " does not: see the network between " + node.name + " and the others (peer ports)";
+      return answer.node->name + " reaches a majority of the keepers, but " + node.name +
+             " does not: check the network between " + node.name + " and the others (peer ports)";
     }
   }
   return {};
@@ -161,7 +160,7 @@ std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
 
 /// By typing the shard's name.
 bool is_confirmed(const std::string& shard) {
-  std::fprintf(stderr, "Type the shard's name, %s, to go on: ", shard.c_str());
+  std::fprintf(stderr, "Type the shard name (%s) to confirm: ", shard.c_str());
   std::string typed;
   return std::getline(std::cin, typed) && typed == shard;
 }
@@ -184,7 +183,7 @@ bool is_opening_copy(const ClusterView& view, const std::string& shard_name, con
 /// Asks for it until `node` reaches a majority of the keepers; what the cluster looks like then.
 Result<ClusterView> begin_register_anew(const Attempt& attempt, const ShardInfo& shard,
                                         const NodeInfo& node) {
-  Error last{Errc::unavailable, "the register has not begun anew"};
+  Error last{Errc::unavailable, "the keepers have not recovered yet"};
   Clock::time_point ask_at{};
   while (attempt.has_time()) {
     auto view = attempt.look();
@@ -198,7 +197,7 @@ Result<ClusterView> begin_register_anew(const Attempt& attempt, const ShardInfo&
     }
     attempt.pause();
   }
-  last.message += ". Time is up: the same command goes on from here";
+  last.message += ". Timed out; run the command again to continue";
   return last;
 }
 
@@ -246,12 +245,12 @@ int promote_without_missing(const GlobalOptions& options, const ClientOptions& c
   const auto view = await_a_leader(attempt, shard, node);
   if (!view) return report(view.error(), options.json);
   if (is_led_anew(*view, shard))
-    return report_new_primary(options, attempt, shard, old_primary, "the register has begun anew");
+    return report_new_primary(options, attempt, shard, old_primary, "the keepers have recovered");
   const ShardInfo& now = *view->topology->find_shard(shard.id);
   if (!yes && !is_known(*before.member(node.id, shard.id)) && view->member(node.id, shard.id) != nullptr) {
-    std::fprintf(stderr, "The register has begun anew.\n%s", risk_of(*view, now, node).c_str());
+    std::fprintf(stderr, "The keepers have recovered.\n%s", risk_of(*view, now, node).c_str());
     if (!is_confirmed(shard.name))
-      return report({Errc::bad_request, "not confirmed: no copy was made primary"}, options.json);
+      return report({Errc::bad_request, "not confirmed: no replica was promoted"}, options.json);
   }
   const Attempt last(client);
   const auto done = force(last, shard, node);
@@ -273,19 +272,18 @@ std::optional<int> try_failover(const GlobalOptions& options, const Attempt& att
   if (!found) return report(found.error(), options.json);
   const ShardInfo& shard = **found;
   const NodeInfo& primary = *view->topology->find_node(shard.primary);
-  if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it leads already");
+  if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it already had that role");
   if (shard.replicas.empty())
-    return report({Errc::bad_request, "shard " + shard_name + " has no replica to hand over to"},
+    return report({Errc::bad_request, "shard " + shard_name + " has no replica to fail over to"},
                   options.json);
   if (!view->answers_at(primary.id)) {
-    why = {Errc::unavailable, "its primary " + primary.name +
-                                  " does not answer. An in-sync replica takes over by "
-                                  "itself within seconds; where there is none, see distrikv promote --help"};
+    why = {Errc::unavailable, "the primary " + primary.name +
+                                  " is unreachable. An in-sync replica takes over automatically within "
+                                  "seconds; if there is none, see distrikv promote --help"};
     return std::nullopt;
   }
   if (shard.in_sync.empty()) {
-    why = {Errc::unavailable,
-           "none of the shard's replicas is in-sync, so none can take over: see distrikv status"};
+    why = {Errc::unavailable, "the shard has no in-sync replica to take over: see distrikv status"};
     return std::nullopt;
   }
   const auto done = attempt.ask(primary, {rpc::ControlAction::hand_over, shard_name, to});
@@ -378,19 +376,18 @@ class PromoteCommand final : public Command {
       words += risk_of_giving_up(*view, shard, node);
     } else if (is_isolated(*view, node)) {
       words += node.name +
-               " reaches no majority of the keepers, and cannot be made primary before it does: start their "
-               "nodes. "
-               "Only if they are lost for good, give --give-up-missing as well.\n";
+               " cannot be promoted until it reaches a majority of the keepers: start them. Only if they are "
+               "permanently lost, add --give-up-missing.\n";
     }
     std::fprintf(stderr, "%s", words.c_str());
     if (!force_) {
       return report({Errc::bad_request,
-                     "nothing was done: an in-sync member would lead again by itself once it runs. "
-                     "Give --force to go on with this copy all the same"},
+                     "nothing was changed. Restart the primary or an in-sync replica to recover without data "
+                     "loss, or add --force to promote this replica"},
                     options.json);
     }
     if (!yes_ && !is_confirmed(shard_name_))
-      return report({Errc::bad_request, "not confirmed: nothing was done"}, options.json);
+      return report({Errc::bad_request, "not confirmed: nothing was changed"}, options.json);
     if (begins_anew) return promote_without_missing(options, *made, *view, shard, node, yes_);
     const Attempt attempt(std::move(*made));  // the time that a person took does not count
     const auto done = attempt.ask(node, {rpc::ControlAction::promote, shard_name_, to_});
@@ -413,22 +410,24 @@ class PromoteCommand final : public Command {
                              bool begins_anew) const {
     const MemberStatus* copy = view.member(node.id, shard.id);
     if (copy == nullptr && view.answers_at(node.id)) {
-      return Error{
-          Errc::unavailable,
-          "node " + node.name + " has not started its copy yet: try again, or see its log. Nothing was done"};
+      return Error{Errc::unavailable,
+                   "node " + node.name +
+                       " has not started its replica yet: try again, or check its log. Nothing was changed"};
     }
     if (copy == nullptr) {
-      return Error{Errc::unavailable, "node " + node.name + " does not answer at " + node.rpc +
-                                          ": start it first. Nothing was done"};
+      return Error{Errc::unavailable, "node " + node.name + " is unreachable at " + node.rpc +
+                                          ": start it first. Nothing was changed"};
     }
     const NodeInfo* server = view.server_of(shard.id);
     if (server != nullptr && !begins_anew) {
-      return Error{Errc::bad_request, "shard " + shard_name_ + " is served, by " + server->name +
-                                          ": nothing needs to be forced. distrikv failover " + shard_name_ +
-                                          " --to " + to_ + " hands over without loss"};
+      return Error{
+          Errc::bad_request,
+          "shard " + shard_name_ + " is available on " + server->name +
+              " and needs no promotion. To change its primary without data loss, run: distrikv failover " +
+              shard_name_ + " --to " + to_};
     }
     if (const std::string why = begins_anew ? why_not_anew(view, node) : ""; !why.empty())
-      return Error{Errc::unavailable, why + ". Nothing was done"};
+      return Error{Errc::unavailable, why + ". Nothing was changed"};
     return {};
   }
 

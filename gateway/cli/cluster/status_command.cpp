@@ -84,7 +84,7 @@ void print_keepers(const ClusterView& view) {
     names += (names.empty() ? "" : ", ") + view.name_of(keeper.node);
     reached += view.reached_by(view.name_of(keeper.node)) > 0 ? 1 : 0;
   }
-  std::printf("Topology version %s; keepers %s: %zu of %zu answer.\n", shown(topology.version).c_str(),
+  std::printf("Topology version %s; keepers %s: %zu of %zu reachable.\n", shown(topology.version).c_str(),
               names.c_str(), reached, topology.keepers.size());
 }
 
@@ -95,7 +95,7 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis) {
   for (const std::string& notice : diagnosis.notices) std::printf("%s\n", notice.c_str());
   for (const std::string& problem : diagnosis.problems) std::printf("! %s\n", problem.c_str());
   if (!diagnosis.problems.empty()) return;
-  std::printf("All is well: %zu of %zu nodes answer, %zu of %zu shards are served.\n", view.answers.size(),
+  std::printf("All is well: %zu of %zu nodes reachable, %zu of %zu shards available.\n", view.answers.size(),
               view.answers.size(), topology.shards.size(), topology.shards.size());
 }
 

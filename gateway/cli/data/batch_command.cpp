@@ -34,7 +34,7 @@ class BatchCommand final : public Command {
     const auto text = read_stdin(2 * kMaxRequestBytes);
     if (!text) return report(text.error(), options.json);
     if (text->size() > 2 * kMaxRequestBytes)
-      return report({Errc::too_large, "stdin holds more than a batch can"}, options.json);
+      return report({Errc::too_large, "the batch on stdin is too large; split it"}, options.json);
     auto request = http::read_batch(*text);
     if (!request) return report(request.error(), options.json);
     return settings_.with_client(options, [&](Client& client, const CallOptions& call) {

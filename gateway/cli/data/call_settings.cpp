@@ -35,7 +35,7 @@ Result<void> save_session(const std::string& path, const Session& session) {
   file.close();
   if (file && std::rename(next.c_str(), path.c_str()) == 0) return {};
   std::remove(next.c_str());
-  return Error{Errc::io_error, path + ": the session cannot be written"};
+  return Error{Errc::io_error, path + ": cannot write the session file"};
 }
 
 }  // namespace

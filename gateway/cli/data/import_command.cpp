@@ -68,9 +68,8 @@ int report_stopped(Error error, std::uint64_t stored, bool json) {
   if (code == kUsage && stored == 0) {
     error.message += "; nothing was stored";
   } else {
-    error.message +=
-        "; " + std::to_string(stored) +
-        " records were stored. To go on, import all of it again: what is stored is only stored once more";
+    error.message += "; " + std::to_string(stored) +
+                     " records were stored. Import the whole input again; those records will be overwritten";
   }
   report(error, json);
   return code == kUsage && stored > 0 ? kPartly : code;

@@ -27,8 +27,7 @@ class JsonConverter {
     const auto format = format_ == Format::detect ? detect(object, container, document) : format_;
     if (!format) return sink_.error(format.error().message);
     if (records_++ > 0 && *format != previous_)
-      return sink_.error(
-          "only some records look as if they were base64: --format json, consul or etcd decides");
+      return sink_.error("only some records appear to be base64; specify --format json, consul or etcd");
     previous_ = *format;
     if (*format == Format::etcd) from_etcd(object);
     if (*format == Format::consul) from_consul(object);
@@ -54,8 +53,8 @@ class JsonConverter {
 
   static Error invalid(std::string message) { return {Errc::bad_request, std::move(message)}; }
   static Error ambiguous(const std::string& origin) {
-    return invalid("it may come from " + origin + ", whose values are base64: --format " + origin +
-                   " decodes them, --format json takes them as they are");
+    return invalid("the input may come from " + origin + ", whose values are base64: --format " + origin +
+                   " decodes them, --format json stores them unchanged");
   }
 
   /// Null if the field is missing.
@@ -81,7 +80,8 @@ class JsonConverter {
     const bool is_export = container == Container::array && object["flags"].is_number() &&
                            object.size() == 3 + object.count("namespace") + object.count("partition");
     if (!is_export) return ambiguous("consul");
-    sink_.warn("this is a Consul export: its values are base64 (--format json: they are not)");
+    sink_.warn(
+        "this is a Consul export: values are decoded from base64 (--format json stores them unchanged)");
     return Format::consul;
   }
 

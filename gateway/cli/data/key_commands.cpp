@@ -18,7 +18,7 @@ void declare_key(Usage& usage, std::string& key) {
 
 Result<Condition> parse_version_condition(const std::string& text) {
   const auto version = parse_position(text);
-  if (!version) return Error{Errc::bad_request, '"' + text + "\" is no version, like 7-1042"};
+  if (!version) return Error{Errc::bad_request, '"' + text + "\" is not a version such as 7-1042"};
   return Condition{Condition::Kind::version, *version};
 }
 

@@ -189,13 +189,14 @@ class DelAllCommand final : public Command {
   int run(const GlobalOptions& options) override {
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
       std::uint64_t removed = 0;
-      Progress progress("removed");
+      Progress progress("deleted");
       do {
         const auto done = client.remove_all(range_);
         if (!done) {
           Error error = done.error();
           if (removed > 0)
-            error.message += "; " + std::to_string(removed) + " keys were removed: the same command goes on";
+            error.message +=
+                "; " + std::to_string(removed) + " keys were deleted. Run the command again to continue";
           return report(error, options.json);
         }
         removed += done->removed;

@@ -21,7 +21,7 @@ Result<void> read_packed_records(TextInput& text, RecordSink& sink) {
         fields.is_array() && fields.size() == kPackedFields + 1 && fields.back().is_string();
     const bool is_record = fields.is_array() && (fields.size() == kPackedFields || is_typed) &&
                            fields[0].is_binary() && fields[1].is_binary() && fields[4].is_number_unsigned();
-    if (!is_record) return sink.error("it is no record as `export --format msgpack` writes them");
+    if (!is_record) return sink.error("invalid record; expected the output of `export --format msgpack`");
     Record record;
     record.key.assign(fields[0].get_binary().begin(), fields[0].get_binary().end());
     record.value.assign(fields[1].get_binary().begin(), fields[1].get_binary().end());

@@ -1,4 +1,4 @@
-// Records out of what `export` and other programs write: see README.md for the forms.
+// Records out of what `export` and other programs write: gateway/docs/cli.md lists the formats.
 #pragma once
 
 #include <cstdio>

@@ -87,7 +87,7 @@ class TableReader {
     const std::string expected = "key, value and optionally ttl or ttl_ms, and content_type";
     if (!has_column(names_, "key") && !has_column(names_, "value"))
       return sink_.error('"' + printable(names_.front()) +
-                         "\" begins neither JSON nor a header. Remove titles and comments; a table begins "
+                         "\" is neither JSON nor a table header. Remove titles and comments; a table begins "
                          "with the columns " +
                          expected);
     std::string wrong;
@@ -112,7 +112,7 @@ class TableReader {
 
   Result<void> take(Row& row) {
     if (row.size() != names_.size())
-      return sink_.error("it has " + std::to_string(row.size()) + " columns, and the first line names " +
+      return sink_.error("the row has " + std::to_string(row.size()) + " columns, but the header has " +
                          std::to_string(names_.size()));
     Record record;
     for (std::size_t i = 0; i < row.size(); ++i) {
@@ -125,7 +125,7 @@ class TableReader {
         record.content_type = trim(row[i]);
       } else if (!is_blank(row[i])) {
         if (name.empty())
-          return sink_.error("column " + std::to_string(i + 1) + " has no name in the first line");
+          return sink_.error("column " + std::to_string(i + 1) + " has no name in the header");
         const auto ttl = name == "ttl" ? parse_ttl(trim(row[i])) : parse_ttl_ms(trim(row[i]));
         if (!ttl) return sink_.error(ttl.error().message);
         record.ttl = *ttl;
@@ -176,13 +176,14 @@ class TableReader {
     std::string cell;
     text_.sbumpc();
     for (int next = text_.sbumpc(); next != '"' || text_.sgetc() == '"'; next = text_.sbumpc()) {
-      if (next == kEnd) return quote_error("a quote has no end");
-      if (cell.size() > kMaxValueBytes) return quote_error("a cell is over 16 MiB: a quote may lack its end");
+      if (next == kEnd) return quote_error("a closing quote is missing");
+      if (cell.size() > kMaxValueBytes)
+        return quote_error("a cell is over 16 MiB: a closing quote may be missing");
       cell += static_cast<char>(next == '"' ? text_.sbumpc() : next);
     }
     skip_padding();
     if (!at_end_of_cell())
-      return quote_error("something follows a closing quote: within quotes, \"\" stands for one");
+      return quote_error("unexpected text after a closing quote; write \"\" for a quote inside a cell");
     if (!may_be_tsv_) return cell;
     if (cell.find('\t') != cell.npos && cell.find_first_of("\r\n") != cell.npos)
       return quote_error("quotes enclose what may be several rows: --format csv reads them as one cell");

@@ -53,7 +53,7 @@ Result<void> TextInput::decode(const std::string& encoding) {
   // iconv_open() has no other way to say it.
   if (opened == reinterpret_cast<iconv_t>(-1))  // NOLINT(performance-no-int-to-ptr)
     return Error{Errc::bad_request,
-                 "--encoding: \"" + encoding_ + "\" is not known here; `iconv --list` has those that are"};
+                 "--encoding: \"" + encoding_ + "\" is not a supported encoding; see `iconv --list`"};
   converter_ = opened;
   return {};
 }
@@ -101,7 +101,7 @@ void TextInput::read_into(std::string& buffer) {
   buffer.resize(kChunkBytes);
   buffer.resize(left + std::fread(buffer.data() + left, 1, kChunkBytes - left, file_));
   if (std::ferror(file_) != 0)
-    problem_ = Error{Errc::bad_request, std::string("it cannot be read: ") + std::strerror(errno)};
+    problem_ = Error{Errc::bad_request, std::string("cannot read the input: ") + std::strerror(errno)};
 }
 
 TextInput::int_type TextInput::underflow() {
@@ -130,7 +130,7 @@ TextInput::int_type TextInput::underflow() {
     }
     if (!has_moved) {
       problem_ = Error{Errc::bad_request,
-                       "it is not " + encoding_ + ": --encoding names what it is, such as windows-1252"};
+                       "the input is not " + encoding_ + "; specify its --encoding, such as windows-1252"};
       return traits_type::eof();
     }
   }

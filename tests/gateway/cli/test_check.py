@@ -256,7 +256,7 @@ class CheckTest(unittest.TestCase):
         self.edit(self.segments[-1], cut)
         report = self.check(0)
         self.assertGreater(report["log"]["unfinished_bytes"], 0)
-        self.assertIn("unfinished: normal", self.words)
+        self.assertIn("was not acknowledged; normal", self.words)
 
     def test_leaves_what_a_start_would_clean_up(self):
         for number in range(5):

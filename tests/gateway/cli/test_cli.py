@@ -97,10 +97,10 @@ class CommandLineTest(unittest.TestCase):
             for command in (["get"], ["set", "flags"], ["set", "flags", "x"], ["del"], ["ttl"], ["touch"], ["incr", "flags"],
                             ["scan"], ["export"], ["watch"], ["import"], ["failover"], ["check"]):
                 finished = distrikv(*command, word, "--node", NOBODY) if command != ["check"] else distrikv("check", word)
-                self.expect(finished, 2, f"{word} is no option of {command[0]}", "goes behind --")
-        self.expect(distrikv("set", "flags", "--json"), 2, "VALUE", "goes behind --")
-        self.expect(distrikv("--ttl", "5s", "set", "k", "v"), 2, "--ttl", "behind the command")
-        self.expect(distrikv("status", "--param"), 2, "--param is no option of status\n")
+                self.expect(finished, 2, f"{word} is not an option of {command[0]}", "put -- before")
+        self.expect(distrikv("set", "flags", "--json"), 2, "VALUE", "put -- before")
+        self.expect(distrikv("--ttl", "5s", "set", "k", "v"), 2, "--ttl", "after the command")
+        self.expect(distrikv("status", "--param"), 2, "--param is not an option of status\n")
 
     def test_takes_what_begins_with_a_dash_behind_two(self):
         for command in (["get", "--", "-k"], ["set", "--", "-k", "--param"], ["set", "k", "--", "-5"], ["set", "k", "-5"], ["del", "--", "--k"],

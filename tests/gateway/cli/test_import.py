@@ -204,7 +204,7 @@ class ImportTest(OneNodeTest):
                                    "--node", self.node],
                                   capture_output=True, timeout=60, check=False)
         self.assertEqual(finished.returncode, 2)
-        self.assertIn(b"cannot be read", finished.stderr)
+        self.assertIn(b"cannot read the input", finished.stderr)
         self.assertEqual(self.taken(b""), {})
 
 

@@ -104,7 +104,7 @@ class LayoutTest(ScriptedTest):
         self.assertEqual(finished.stdout.decode(), "done, in topology version 9\n")
         self.assertEqual(finished.stderr.decode().splitlines(),
                          ["8192 slots from city to town",
-                          "8192 slots from city to town: 1234 records (5 MiB) copied, about 300 to come"])
+                          "8192 slots from city to town: 1234 records (5 MiB) copied, about 300 remaining"])
         self.assertEqual(self.actions(), [WEIGH_SHARD, WEIGH_SHARD])
 
     def test_does_not_begin_to_rebalance_again_once_somebody_may_have_stopped_it(self):
@@ -115,7 +115,7 @@ class LayoutTest(ScriptedTest):
     def test_names_the_nodes_that_do_not_answer(self):
         self.cluster.down = {"gamma"}
         self.answer_in_turn(under_way("all copies of shard town are to be in sync"), (CONTROL, ["done"]))
-        self.expect(self.distrikv("shard", "add", "town", "gamma"), 0, "are to be in sync\n", "gamma does not answer")
+        self.expect(self.distrikv("shard", "add", "town", "gamma"), 0, "are to be in sync\n", "gamma is unreachable")
 
     def test_a_waiting_command_shows_the_problems_of_copies(self):
         self.cluster.said = {"alpha": (True, "serving", "the disk is nearly full")}
@@ -154,8 +154,8 @@ class LayoutTest(ScriptedTest):
         self.cluster.town = Town(slots=0, goal=8192, copied=(1234, 5 << 20), left=300)
         self.cluster.rate = 10 * 1024
         self.expect(self.distrikv("status"), 0,
-                    "On the way: 8192 slots from city to town: 1234 records (5 MiB) copied, about 300 to come.\n",
-                    "Moves are limited to 10 MiB/s.")
+                    "Migrating 8192 slots from city to town: 1234 records (5 MiB) copied, about 300 remaining.\n",
+                    "Migration is limited to 10 MiB/s.")
         shown = self.status()
         self.assertEqual(shown["moves"], [{"from": "city", "to": "town", "slot_count": 8192, "copied_records": 1234,
                                            "copied_bytes": 5 << 20, "records_to_come": 300, "waits_until": ""}])
@@ -165,25 +165,25 @@ class LayoutTest(ScriptedTest):
     def test_status_says_what_keeps_slots_from_moving(self):
         self.cluster.town = Town(slots=0, goal=8192)
         self.cluster.down = {"gamma"}
-        self.expect(self.distrikv("status", timeout="1"), 0, "to town: waiting until shard town is served again",
-                    "shard town has no slots, and can get none")
+        self.expect(self.distrikv("status", timeout="1"), 0, "to town: waiting until shard town is available",
+                    "shard town has no slots and cannot receive any")
         self.cluster.down = set()
         self.cluster.rate = 0
-        self.expect(self.distrikv("status"), 0, "Moves are paused. distrikv rebalance --resume")
+        self.expect(self.distrikv("status"), 0, "Migration is paused. For normal speed, run: distrikv rebalance --resume")
 
     def test_status_shows_shards_that_come_or_go(self):
         self.cluster.town = Town(slots=0, goal=0, weight=0)
         self.expect(self.distrikv("status"), 0, "Shard town has no slots: it is being added or removed", "--weight N")
         self.cluster.town = Town(slots=100, goal=0, weight=0)
-        self.expect(self.distrikv("status"), 0, "Shard town is being removed, and has 100 slots yet")
+        self.expect(self.distrikv("status"), 0, "Shard town is being removed and still has 100 slots")
         self.cluster.town = Town(slots=100, goal=100, weight=0)
-        self.expect(self.distrikv("status"), 0, "moves were stopped", "distrikv shard add town gamma keeps the shard",
+        self.expect(self.distrikv("status"), 0, "migration was stopped", "keep the shard, run: distrikv shard add town gamma ",
                     "--weight N")
 
     def test_status_shows_nodes_that_are_being_removed(self):
         self.cluster.leaving = ["beta"]
         self.expect(self.distrikv("status"), 0,
-                    "Node beta is being removed, and is still replica of shard city. distrikv node remove beta waits")
+                    "Node beta is being removed and is still replica of shard city. To finish, run: distrikv node remove beta")
         self.assertEqual(self.status()["leaving"], ["beta"])
 
     def test_status_reports_a_removal_that_cannot_finish(self):

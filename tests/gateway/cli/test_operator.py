@@ -13,7 +13,7 @@ class OperatorTest(ScriptedTest):
 
     def test_status_shows_in_sync_sets_leases_and_keepers(self):
         finished = self.distrikv("status")
-        self.expect(finished, 0, "800 ms", "keepers alpha, beta, gamma: 3 of 3 answer")
+        self.expect(finished, 0, "800 ms", "keepers alpha, beta, gamma: 3 of 3 reachable")
         rows = {line.split()[0]: line.split() for line in finished.stdout.decode().splitlines() if line.strip()}
         self.assertEqual([rows[name][8] for name in NAMES], ["-", "yes", "no"])
         shown = json.loads(self.distrikv("status", "--json").stdout)
@@ -29,13 +29,13 @@ class OperatorTest(ScriptedTest):
         self.expect(self.distrikv("status"), 0, "All is well")
         self.cluster.silent_keepers = {"gamma"}
         finished = self.distrikv("status")
-        self.expect(finished, 0, "keeper gamma does not answer", "2 of 3, and needs 2", "is new is admitted")
+        self.expect(finished, 0, "keeper gamma is unreachable", "2 of 3 remain, and a majority is 2", "new data folder is admitted")
         self.assertNotIn("All is well", finished.stdout.decode())
 
     def test_status_says_how_to_go_on_without_keepers_that_are_lost_for_good(self):
         self.cluster.down = {"alpha", "beta"}
         self.cluster.isolated = {"gamma"}
-        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha and beta, with their folders",
+        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha and beta with their data folders",
                     "distrikv promote city --to gamma --give-up-missing")
 
     def test_status_says_when_only_an_operator_can_choose_a_copy(self):
@@ -43,23 +43,23 @@ class OperatorTest(ScriptedTest):
         self.cluster.said = {name: (False, "contradicted", "another copy has writes that this one lacks")
                              for name in NAMES}
         self.cluster.leaderless = True
-        self.expect(self.distrikv("status"), 3, "until an operator decides", "each copy lacks what another has",
-                    "distrikv promote city --to alpha --force says")
+        self.expect(self.distrikv("status"), 3, "until you promote a replica", "its replicas have diverged",
+                    "distrikv promote city --to alpha --force (shows")
         self.cluster.said["beta"] = (False, "comparing", "it leads only once it knows what alpha has")
-        self.expect(self.distrikv("status"), 3, "which takes some seconds")
+        self.expect(self.distrikv("status"), 3, "which takes a few seconds")
         self.cluster.said = {name: (False, "empty", "this copy is empty") for name in NAMES}
         self.cluster.durable = {name: 0 for name in NAMES}
-        self.expect(self.distrikv("status"), 3, "all its copies are empty", "distrikv promote city --to alpha --force says")
+        self.expect(self.distrikv("status"), 3, "all its replicas are empty", "distrikv promote city --to alpha --force (shows")
 
     def test_status_says_who_takes_over_from_a_dead_primary(self):
         self.cluster.down = {"alpha"}
-        self.expect(self.distrikv("status", timeout="1"), 3, "alpha does not answer", "city is not served",
-                    "until beta, in sync, takes over", "keeper alpha does not answer", "2 of 3, and needs 2")
+        self.expect(self.distrikv("status", timeout="1"), 3, "alpha is unreachable", "city is unavailable",
+                    "until an in-sync replica (beta) takes over", "keeper alpha is unreachable", "2 of 3 remain, and a majority is 2")
 
     def test_status_says_how_to_go_on_without_any_in_sync_member(self):
         self.cluster.down = {"alpha", "beta"}
         self.expect(self.distrikv("status", timeout="1"), 3, "start alpha and beta",
-                    "distrikv promote city --to gamma --give-up-missing", "1 of 3 are no majority")
+                    "distrikv promote city --to gamma --give-up-missing", "1 of 3 is not a majority")
 
     def test_status_names_a_command_when_an_in_sync_replica_waits_for_a_dead_node(self):
         self.cluster.down = {"alpha"}
@@ -68,14 +68,14 @@ class OperatorTest(ScriptedTest):
 
     def test_status_claims_no_majority_while_every_node_is_isolated(self):
         self.cluster.down = {"gamma"}
-        self.expect(self.distrikv("status", timeout="1"), 0, "2 of 3, and needs 2", "distrikv node remove gamma")
+        self.expect(self.distrikv("status", timeout="1"), 0, "2 of 3 remain, and a majority is 2", "distrikv node remove gamma")
         self.cluster.isolated = {"alpha", "beta"}
         self.expect(self.distrikv("status", timeout="1"), 0, "no replica can take over", "--give-up-missing --force")
 
     def test_status_names_isolated_nodes_and_those_that_are_behind(self):
         self.cluster.isolated = {"beta"}
         self.cluster.old = {"gamma": "alpha"}
-        self.expect(self.distrikv("status"), 0, "beta is isolated", "gamma goes by version 4")
+        self.expect(self.distrikv("status"), 0, "beta is isolated", "gamma has topology version 4")
 
     def test_status_says_that_nobody_could_take_over(self):
         self.cluster.in_sync = []
@@ -86,7 +86,7 @@ class OperatorTest(ScriptedTest):
         finished = self.distrikv("status")
         self.expect(finished, 3, "alpha, primary of shard city: the disk is full", "distrikv failover city")
         self.assertNotIn("All is well", finished.stdout.decode())
-        self.assertNotIn("is not served", finished.stdout.decode())
+        self.assertNotIn("is unavailable", finished.stdout.decode())
 
     def test_status_names_the_problem_of_a_copy_that_serves(self):
         self.cluster.said = {"alpha": (True, "serving", "store: cannot commit")}
@@ -101,7 +101,7 @@ class OperatorTest(ScriptedTest):
 
     def test_status_does_not_blame_the_network_for_a_new_keeper(self):
         self.cluster.unreached = {("beta", "gamma")}
-        self.expect(self.distrikv("status"), 0, "beta does not reach the keeper on gamma")
+        self.expect(self.distrikv("status"), 0, "beta cannot reach the keeper on gamma")
         self.cluster.unreached.add(("gamma", "gamma"))
         finished = self.distrikv("status")
         self.expect(finished, 0, "keeper gamma is being admitted")
@@ -130,7 +130,7 @@ class OperatorTest(ScriptedTest):
             self.cluster.in_sync = [node]  # who hands over stays in sync
             return CONTROL, ["done"]
         self.cluster.on_control = hand_over
-        self.expect(self.distrikv("failover", "city"), 0, "beta leads shard city since epoch 6 (before: alpha)", " s.")
+        self.expect(self.distrikv("failover", "city"), 0, "beta is the primary of shard city in epoch 6 (previously alpha)", " s.")
         self.assertEqual(self.cluster.controls, [("alpha", HAND_OVER, "city", "")])
         finished = self.distrikv("failover", "city", "--to", "alpha", "--json")
         self.expect(finished, 0)
@@ -149,7 +149,7 @@ class OperatorTest(ScriptedTest):
             self.cluster.lead(to)
             return CONTROL, ["done"]
         self.cluster.on_control = hand_over
-        self.expect(self.distrikv("failover", "city", "--to", "gamma", ask=["alpha"]), 0, "gamma leads shard city")
+        self.expect(self.distrikv("failover", "city", "--to", "gamma", ask=["alpha"]), 0, "gamma is the primary of shard city")
 
     def test_failover_tries_again_while_nothing_was_done(self):
         refusals = [3]
@@ -161,7 +161,7 @@ class OperatorTest(ScriptedTest):
             self.cluster.lead("beta")
             return CONTROL, ["done"]
         self.cluster.on_control = hand_over
-        self.expect(self.distrikv("failover", "city"), 0, "beta leads")
+        self.expect(self.distrikv("failover", "city"), 0, "beta is the primary")
         self.assertEqual(len(self.cluster.controls), 4)
 
     def test_a_failover_without_an_answer_is_of_unknown_outcome_and_asked_once(self):
@@ -178,7 +178,7 @@ class OperatorTest(ScriptedTest):
 
     def test_failover_from_a_dead_primary_says_what_happens_by_itself(self):
         self.cluster.down = {"alpha"}
-        self.expect(self.distrikv("failover", "city", timeout="1"), 3, "takes over by itself")
+        self.expect(self.distrikv("failover", "city", timeout="1"), 3, "takes over automatically")
 
     # ---- promote
 
@@ -189,7 +189,7 @@ class OperatorTest(ScriptedTest):
     def test_promote_says_what_may_be_lost_and_does_nothing_without_force(self):
         self.lose_all_in_sync()
         self.expect(self.distrikv("promote", "city", "--to", "gamma", typed="city\n"), 2, "event 70", "NOT in sync",
-                    "alpha and beta", "--force", "nothing was done")
+                    "alpha and beta", "--force", "nothing was changed")
         self.assertEqual(self.cluster.controls, [])
 
     def test_promote_wants_the_shards_name_to_be_typed(self):
@@ -199,7 +199,7 @@ class OperatorTest(ScriptedTest):
             self.expect(finished, 2, "not confirmed")
         self.assertEqual(self.cluster.controls, [])
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", typed="city\n")
-        self.expect(finished, 0, "gamma leads shard city since epoch 6")
+        self.expect(finished, 0, "gamma is the primary of shard city in epoch 6")
         self.assertEqual(self.cluster.controls, [("gamma", PROMOTE, "city", "gamma")])
 
     def test_promote_names_the_newest_copy_of_those_that_answer(self):
@@ -207,12 +207,12 @@ class OperatorTest(ScriptedTest):
         self.cluster.down = {"alpha"}
         self.cluster.in_sync = []
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes")
-        self.expect(finished, 0, "on beta reaches event 90", "at least 20 events", "gamma leads")
+        self.expect(finished, 0, "on beta ends at event 90", "At least 20 events", "gamma is the primary")
 
     def test_promote_calls_only_an_intact_registered_copy_in_sync(self):
         self.cluster.leaderless = True
         for state, durable, registered, verdict in (
-                ("comparing", 90, NAMES, "registered as in sync"), ("comparing", 90, [], "No copy is known"),
+                ("comparing", 90, NAMES, "registered as in sync"), ("comparing", 90, [], "No replica is known"),
                 ("empty", 0, [], "EMPTY"), ("replaced", 0, NAMES, "EMPTY"), ("catching_up", 0, NAMES, "EMPTY"),
                 ("replaced", 40, NAMES, "NOT in sync"), ("contradicted", 40, NAMES, "NOT in sync")):
             with self.subTest(state=state, durable=durable):
@@ -222,9 +222,9 @@ class OperatorTest(ScriptedTest):
 
     def test_promote_does_not_ask_to_stop_a_primary_that_was_replaced(self):
         self.cluster.leaderless = True
-        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "Be sure that alpha")
+        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "Make sure that alpha")
         self.cluster.said = {"alpha": (False, "replaced", "")}
-        self.assertNotIn(b"Be sure", self.distrikv("promote", "city", "--to", "gamma").stderr)
+        self.assertNotIn(b"Make sure", self.distrikv("promote", "city", "--to", "gamma").stderr)
 
     def test_promote_waits_for_a_new_copy_to_open(self):
         self.cluster.leaderless = True
@@ -234,16 +234,16 @@ class OperatorTest(ScriptedTest):
             if node == "gamma":
                 self.cluster.said = {node: (False, next(states, "catching_up"), "")}
         self.cluster.on_status = open_copy
-        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "on gamma reaches event 70")
+        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "on gamma ends at event 70")
 
     def test_promote_refuses_while_the_shard_is_served(self):
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes")
-        self.expect(finished, 2, "is served, by alpha", "distrikv failover city --to gamma")
+        self.expect(finished, 2, "is available on alpha", "distrikv failover city --to gamma")
         self.assertEqual(self.cluster.controls, [])
 
     def test_promote_needs_a_copy_that_runs(self):
         self.cluster.down = {"alpha", "gamma"}
-        self.expect(self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes"), 3, "gamma does not answer")
+        self.expect(self.distrikv("promote", "city", "--to", "gamma", "--force", "--yes"), 3, "gamma is unreachable")
         self.expect(self.distrikv("promote", "city", "--force"), 2, "--to")
 
     # ---- promote --give-up-missing
@@ -262,10 +262,10 @@ class OperatorTest(ScriptedTest):
 
     def test_promote_says_what_giving_up_the_missing_means_and_does_nothing_without_force(self):
         self.lose_the_register()
-        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "no majority of the keepers",
+        self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "until it reaches a majority of the keepers",
                     "--give-up-missing")
         self.expect(self.distrikv("promote", "city", "--to", "gamma", "--give-up-missing"), 2, "event 70",
-                    "begins anew without alpha and beta", "empty its data folder", "nothing was done")
+                    "will continue without alpha and beta", "empty its data folder", "nothing was changed")
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", typed="no\n")
         self.expect(finished, 2, "not confirmed")
         self.assertEqual(self.cluster.controls, [])
@@ -274,7 +274,7 @@ class OperatorTest(ScriptedTest):
         self.lose_the_register()
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", typed="city\n",
                                  timeout="30")
-        self.expect(finished, 0, "gamma leads shard city since epoch 6")
+        self.expect(finished, 0, "gamma is the primary of shard city in epoch 6")
         self.assertEqual(self.cluster.controls, [("gamma", PROMOTE_WITHOUT_MISSING, "city", "gamma"),
                                                  ("gamma", PROMOTE, "city", "gamma")])
 
@@ -289,7 +289,7 @@ class OperatorTest(ScriptedTest):
         self.cluster.on_control = open_copy
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", typed="city\n",
                                  timeout="30")
-        self.expect(finished, 2, "is not open yet", "may lack any", "reaches event 70", "no copy was made primary")
+        self.expect(finished, 2, "is not open yet", "may lack any", "ends at event 70", "no replica was promoted")
         self.assertEqual(len(self.cluster.controls), 1)
 
     def test_promote_forces_nothing_where_the_members_find_a_primary_by_themselves(self):
@@ -303,15 +303,15 @@ class OperatorTest(ScriptedTest):
         self.cluster.on_control = begin_anew
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", "--yes",
                                  timeout="30")
-        self.expect(finished, 0, "beta leads shard city")
+        self.expect(finished, 0, "beta is the primary of shard city")
         self.assertEqual(len(self.cluster.controls), 1)
 
     def test_promote_gives_nobody_up_while_the_register_lives_elsewhere(self):
         self.cluster.isolated = {"gamma"}
         forced = ("promote", "city", "--to", "gamma", "--force", "--give-up-missing", "--yes")
-        self.expect(self.distrikv(*forced), 3, "all nodes answer", "Nothing was done")
+        self.expect(self.distrikv(*forced), 3, "all nodes are reachable", "Nothing was changed")
         self.cluster.down = {"alpha"}
-        self.expect(self.distrikv(*forced), 3, "beta reaches a majority", "Nothing was done")
+        self.expect(self.distrikv(*forced), 3, "beta reaches a majority", "Nothing was changed")
         self.assertEqual(self.cluster.controls, [])
 
 
