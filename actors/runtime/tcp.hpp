@@ -15,7 +15,5 @@ namespace dkv {
 Result<Descriptor> listen_on(const Endpoint& endpoint, std::string_view what);
 /// Why not, by what errno says.
 Error cannot_listen(const std::string& endpoint, std::string_view what, int code);
-/// One that is about to connect, to an address: no name is looked up. Less than 0: it cannot.
-int connect_to(const Endpoint& endpoint);
 
 }  // namespace dkv

@@ -17,6 +17,7 @@
 #include "actors/runtime/zmq/actor_thread.hpp"
 #include "actors/runtime/zmq/local_door.hpp"
 #include "actors/runtime/zmq/ports.hpp"
+#include "actors/runtime/zmq/sockets.hpp"
 #include "actors/runtime/zmq/time_slice.hpp"
 #include "actors/runtime/zmq/watch_door.hpp"
 
@@ -24,8 +25,6 @@ namespace dkv {
 
 namespace {
 
-/// One per subscription, some for the ports: far from it, far above libzmq's 1,023.
-constexpr int kMaxSockets = 16'384;
 /// What Linux takes of a thread's name.
 constexpr std::size_t kMaxThreadName = 15;
 
@@ -41,7 +40,6 @@ class ZmqWorld::Impl {
   explicit Impl(ZmqWorldOptions options) : shared_{std::move(options), {}}, door_(shared_) {
     DKV_ASSERT(shared_.options.topology != nullptr);
     DKV_ASSERT(shared_.options.topology->find_node(shared_.options.self) != nullptr);
-    context_.set(zmq::ctxopt::max_sockets, kMaxSockets);
     thread(kMainThread);
   }
 
@@ -53,7 +51,7 @@ class ZmqWorld::Impl {
 
   // The context outlives every socket, and what libzmq's own threads still refer to outlives the context.
   runtime::Shared shared_;
-  zmq::context_t context_;
+  zmq::context_t context_ = runtime::make_context();
   runtime::LocalDoor door_;
   runtime::WatchDoor watch_door_;
 
@@ -121,7 +119,7 @@ Result<void> ZmqWorld::Impl::start() {
   const std::lock_guard lock(changing_);
   DKV_ASSERT(state_ == State::new_);
   runtime::ActorThread& main_thread = *homes_.front().actors;
-  auto ports = std::make_unique<runtime::Ports>(shared_, door_);
+  auto ports = std::make_unique<runtime::Ports>(context_, shared_, door_);
   if (auto bound = ports->bind(); !bound) return bound;
   main_thread.set_ports(std::move(ports));
   const Address watcher{shared_.options.self, Role::watcher, {}};

@@ -116,13 +116,13 @@ TopologyPtr listen_for_cluster(const TopologyPtr& file) {
   shared.options.self = file->nodes.front().id;
   shared.options.topology = file;
   shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
-  runtime::PeerPort port(shared);
+  auto context = runtime::make_context();
+  runtime::PeerPort port(context, shared);
   if (!port.bind()) return nullptr;  // the node's start reports why
   std::vector<Envelope> ignored;
   for (auto left = kListenTime; !heard && left > 0ms; left -= kListenStep) {
     std::this_thread::sleep_for(kListenStep);
     port.drain(ignored);
-    port.nodes().end_turn();
   }
   return heard;
 }

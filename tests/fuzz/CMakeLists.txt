@@ -29,7 +29,6 @@ decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
 decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/scan.cpp ${http}/json.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/store_format.cpp ${actors}/runtime/memory_disk.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
-decoders(zmtp ${actors}/runtime/zmq/zmtp_peer.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
 dkv_library(dkv_fuzz_targets SOURCES ${decoders}

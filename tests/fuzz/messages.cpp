@@ -1,7 +1,6 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
-#include "actors/runtime/zmq/zmtp_peer.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/frame.hpp"
@@ -141,56 +140,10 @@ void outcome(std::string_view bytes) {
   require(again.has_value() && encode(*again) == encoded, "an outcome is the same once more");
 }
 
-/// Of a client.
-struct Heard {
-  std::string answer;
-  std::vector<std::string> messages;
-  bool goes_on = true;
-  bool operator==(const Heard&) const = default;
-};
-
-Heard hear(runtime::ZmtpPeer& peer, std::string_view bytes, std::size_t piece_bytes) {
-  Heard heard;
-  std::vector<runtime::ZmtpPeer::Message> arrived;
-  while (!bytes.empty() && heard.goes_on) {
-    const Exact piece(bytes.substr(0, piece_bytes));
-    heard.goes_on = peer.take(piece, heard.answer, arrived);
-    bytes.remove_prefix(std::min(piece_bytes, bytes.size()));
-  }
-  for (const auto& message : arrived) heard.messages.push_back(message ? "+" + *message : "");
-  return heard;
-}
-
-/// What a client says: the first byte is into how large pieces the others are cut.
-void zmtp(std::string_view bytes) {
-  if (bytes.empty()) return;
-  constexpr std::size_t kMostBytes = 4096;
-  runtime::ZmtpPeer peer(kMostBytes);
-  runtime::ZmtpPeer other(kMostBytes);
-  const Heard heard = hear(peer, bytes.substr(1), 1);
-  require(hear(other, bytes.substr(1), 2 + static_cast<unsigned char>(bytes[0])) == heard,
-          "a client is heard the same however its bytes are cut");
-  if (!heard.goes_on || !peer.is_greeted()) return;
-  // An empty message is also an identity, with which version 1 begins; 2 and 3 write messages alike.
-  std::string said;
-  peer.begin_message(said, 0);
-  if (said.front() == 0) said.insert(0, std::string(runtime::ZmtpPeer::signature()) + "\1\5");
-  peer.begin_message(said, bytes.size());
-  runtime::ZmtpPeer reader(kMostBytes);
-  const Heard read = hear(reader, said.append(bytes), kMostBytes);
-  require(read.messages == std::vector{"+" + std::string(bytes)}, "a reply is read as it was written");
-}
-
 }  // namespace
 
-const std::vector<Target> kMessages = {{"rpc_request", rpc_request},
-                                       {"rpc_reply", rpc_reply},
-                                       {"frame", frame},
-                                       {"peer", peer_message},
-                                       {"records", records},
-                                       {"topology", topology},
-                                       {"words", words},
-                                       {"outcome", outcome},
-                                       {"zmtp", zmtp}};
+const std::vector<Target> kMessages = {
+    {"rpc_request", rpc_request}, {"rpc_reply", rpc_reply}, {"frame", frame}, {"peer", peer_message},
+    {"records", records},         {"topology", topology},   {"words", words}, {"outcome", outcome}};
 
 }  // namespace dkv::fuzz

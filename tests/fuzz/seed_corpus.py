@@ -33,14 +33,3 @@ for group, target in {"rpc_requests": "rpc_request", "rpc_replies": "rpc_reply",
             if target == "frame":
                 write("log_segment", vector["name"], b"\xff" + content)
             write(target, vector["name"], content)
-
-SIGNATURE = b"\xff" + bytes(7) + b"\x01\x7f"
-READY = b"\x04\x1c\x05READY\x0bSocket-Type\x00\x00\x00\x06DEALER"
-for name, said in {
-    "version 1": b"\x01\x00" b"\x03\x00hi" b"\x02\x01a" b"\x02\x00b",
-    "version 1 long": b"\xff" + bytes(7) + b"\x04\x00me!" b"\xff" + bytes(7) + b"\x03\x00hi",
-    "version 2": SIGNATURE + b"\x01\x05" b"\x00\x00" b"\x00\x02hi" b"\x01\x01a" b"\x00\x01b",
-    "version 3": SIGNATURE + b"\x03\x01NULL" + bytes(48) + READY + b"\x00\x02hi" b"\x04\x0a\x04PING\x00\x00ctx"
-                 b"\x02" + bytes(7) + b"\x02yo",
-}.items():
-    write("zmtp", name, b"\x05" + said)

@@ -1,23 +1,18 @@
 #include "actors/runtime/zmq/awaited.hpp"
 
-#include <cerrno>
 #include <poll.h>
+
+#include "actors/runtime/zmq/sockets.hpp"
 
 namespace dkv::runtime {
 
 bool Awaited::receive(zmq::message_t& part) {
-  while (zmq_msg_recv(part.handle(), socket_->handle(), ZMQ_DONTWAIT) < 0) {
-    if (zmq_errno() == EINTR) continue;
-    if (zmq_errno() != EAGAIN) throw zmq::error_t();
-    is_idle_ = true;
-    return false;
-  }
-  is_idle_ = false;
-  return true;
+  is_idle_ = !receive_part(*socket_, part);
+  return !is_idle_;
 }
 
 bool Awaited::has_event() {
-  if (!is_idle_) is_idle_ = (socket_->get(zmq::sockopt::events) & ZMQ_POLLIN) == 0;
+  if (!is_idle_) is_idle_ = (poll_events(*socket_) & ZMQ_POLLIN) == 0;
   return !is_idle_;
 }
 

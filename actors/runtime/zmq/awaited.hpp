@@ -15,8 +15,6 @@ namespace dkv::runtime {
 class Awaited {
  public:
   explicit Awaited(zmq::socket_t& socket) : socket_(&socket), descriptor_(socket.get(zmq::sockopt::fd)) {}
-  /// What is no socket of ZeroMQ: a descriptor that is readable while there is something to do.
-  explicit Awaited(int descriptor) : descriptor_(descriptor), is_idle_(true) {}
 
   /// Whether the last wait ended with something to do here.
   bool is_ready() const { return is_ready_; }
@@ -29,7 +27,7 @@ class Awaited {
   friend void wait_for(Inbox& inbox, const std::vector<Awaited*>& all, std::chrono::milliseconds timeout);
   bool has_event();
 
-  zmq::socket_t* socket_ = nullptr;
+  zmq::socket_t* socket_;
   int descriptor_;
   bool is_idle_ = false;  // since it was asked its descriptor tells of all that comes
   bool is_ready_ = false;

@@ -8,29 +8,40 @@ namespace dkv::runtime {
 
 namespace {
 
-/// A larger frame would take so long on a slow link that heartbeats, ZeroMQ's and ours, were missed.
+/// A larger frame would take so long on a slow link that heartbeats were missed.
 /// Subscribers are told of it, and pull it: that goes in pieces. Only a frame with a large event in it can be
 /// larger.
 constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
-/// A frozen node is given up after twice that. The largest of those frames takes half of it at 0.5 MB/s.
-constexpr std::chrono::milliseconds kSilence{2'000};
-/// What waits for subscribers who have not read all before: some ten milliseconds at full speed. Beyond that
-/// pulling from the log is the better way.
-constexpr std::size_t kMaxUnreadBytes = std::size_t{80} << 20;
-/// Who subscribes sends a topic, nothing larger, and few of them.
-constexpr std::size_t kMaxTopicBytes = 1'024;
-constexpr std::size_t kMostTopics = 64;
-constexpr char kWants = 1;
-constexpr char kWantsNoMore = 0;
+/// Frames queued for one subscriber. One that is further behind pulls from the log.
+constexpr int kFrameQueue = 256;
+/// For all subscribers; a shared frame counts once. More than a full queue of ordinary frames, so one stalled
+/// subscriber does not affect the others.
+constexpr std::size_t kMaxUnreadBytes = kFrameQueue * kTargetFrameBytes * 5 / 4;
+
+// TCP detects dead peers here. ZeroMQ heartbeats would wake idle nodes, and libzmq 4.3 asserts if it handles
+// one on a connection that was reset while its receive queue was full.
+constexpr SocketOptions kPublisherSocket{
+    .type = zmq::socket_type::pub,
+    .max_part_bytes = 1'024,  // subscribers send only topics
+    .send_queue = kFrameQueue,
+    .stall_timeout = 4s,
+};
+constexpr SocketOptions kSubscriberSocket{
+    .type = zmq::socket_type::sub,
+    .max_part_bytes = kMaxMessageBytes,
+    .stall_timeout = 4s,
+    .keepalive = 2s,
+};
 
 }  // namespace
 
-EventPort::EventPort(Shared& shared)
-    : shared_(shared), topology_(shared.options.topology), connections_({.silence = kSilence}) {}
+EventPort::EventPort(zmq::context_t& context, Shared& shared)
+    : context_(context),
+      shared_(shared),
+      topology_(shared.options.topology),
+      publisher_(make_socket(context, kPublisherSocket)) {}
 
-Result<void> EventPort::bind() {
-  return connections_.listen(shared_.self().events, ZmtpPeer(kMaxTopicBytes, SocketType::pub), "events");
-}
+Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
 
 void EventPort::publish(const FrameBytes& frame) {
   if (frame->size() > kMaxPublishedBytes) {
@@ -38,29 +49,14 @@ void EventPort::publish(const FrameBytes& frame) {
     DKV_ASSERT(large.has_value());
     return publish(FramePacker().finish(large->shard, large->epoch, large->last(), large->commit));
   }
-  for (const auto& [number, topics] : readers_) {
-    const Connection* const reader = connections_.find(number);
-    if (reader == nullptr || std::none_of(topics.begin(), topics.end(), [&](const std::string& topic) {
-          return frame->starts_with(topic);
-        }))
-      continue;
-    if (reader->unsent() == 0 || connections_.unsent() + frame->size() <= kMaxUnreadBytes) {
-      connections_.send(number, frame);
-    } else {
-      ++shared_.counters.frames_unsent;
-      unsent_.say(shared_, "did not publish a frame: subscribers leave too much unread; they will pull it");
-    }
-  }
-}
-
-/// A subscriber's.
-void EventPort::take(Number subscriber, std::string_view wish) {
-  if (wish.empty() || (wish[0] != kWants && wish[0] != kWantsNoMore)) return;
-  std::vector<std::string>& topics = readers_[subscriber];
-  if (wish[0] == kWantsNoMore) {
-    std::erase(topics, wish.substr(1));
-  } else if (topics.size() < kMostTopics) {
-    topics.emplace_back(wish.substr(1));
+  // PUB never reports a full queue: it drops the frame for that subscriber.
+  if (frame->size() < kMinCountedBytes) {
+    send_part(publisher_, copied_message(*frame));
+  } else if (unread_->bytes() + frame->size() <= kMaxUnreadBytes) {
+    send_part(publisher_, counted_message(frame, unread_));
+  } else {
+    ++shared_.counters.frames_unsent;
+    unsent_.say(shared_, "did not publish a frame: subscribers leave too much unread; they will pull it");
   }
 }
 
@@ -72,10 +68,7 @@ void EventPort::subscribe(const Address& member, NodeId node) {
 }
 
 void EventPort::end_subscriptions(const Address& member) {
-  std::erase_if(subscriptions_, [&](const Subscription& one) {
-    if (one.member == member) connections_.close(one.connection);
-    return one.member == member;
-  });
+  std::erase_if(subscriptions_, [&](const Subscription& one) { return one.member == member; });
 }
 
 void EventPort::learn(TopologyPtr topology) {
@@ -87,37 +80,47 @@ void EventPort::learn(TopologyPtr topology) {
 void EventPort::connect(Subscription& subscription) {
   const NodeInfo* publisher = topology_->find_node(subscription.node);
   const std::string endpoint = publisher == nullptr ? "" : inner_addresses(*publisher).events;
-  if (endpoint == subscription.endpoint && connections_.find(subscription.connection) != nullptr) return;
-  connections_.close(subscription.connection);
+  const TimePoint now = boot_now();
+  auto& connection = subscription.connection;
+  if (endpoint == subscription.endpoint && connection &&
+      connection->refresh(now) != OutgoingSocket::State::closed)
+    return;
+  subscription.reader.reset();
   subscription.endpoint = endpoint;
-  subscription.connection =
-      endpoint.empty() ? 0 : connections_.connect(endpoint, ZmtpPeer(kMaxMessageBytes, SocketType::sub));
-  if (subscription.connection != 0)
-    connections_.send(subscription.connection, kWants + topic_of(subscription.member.shard));
+  connection = endpoint.empty() ? nullptr : OutgoingSocket::open(context_, kSubscriberSocket, endpoint, now);
+  if (!connection) return;
+  connection->socket().set(zmq::sockopt::subscribe, topic_of(subscription.member.shard));
+  subscription.reader.emplace(connection->socket(), std::size_t{1});
 }
 
 void EventPort::tidy() {
   for (Subscription& one : subscriptions_) connect(one);
-  std::erase_if(readers_, [&](const auto& one) { return connections_.find(one.first) == nullptr; });
+  poll_events(publisher_);
+}
+
+void EventPort::add_awaited(std::vector<Awaited*>& all) {
+  for (Subscription& one : subscriptions_) {
+    if (one.reader) all.push_back(&one.reader->awaited());
+  }
 }
 
 void EventPort::drain(std::vector<Envelope>& arrived) {
-  connections_.drain(messages_);
-  for (const auto& [from, message] : messages_) {
-    const auto subscription = std::find_if(subscriptions_.begin(), subscriptions_.end(),
-                                           [&](const Subscription& one) { return one.connection == from; });
-    if (subscription == subscriptions_.end()) {
-      if (message) take(from, *message);
-    } else if (message) {
-      arrived.push_back({Address{subscription->node, Role::member, subscription->member.shard},
-                         subscription->member, EventFrame{message}});
-    } else {
-      ++shared_.counters.frames_refused;
-      refused_.say(shared_,
-                   "ignored an event of several parts from node " + std::to_string(subscription->node.value));
-    }
+  for (Subscription& one : subscriptions_) {
+    if (one.reader && one.reader->awaited().is_ready())
+      one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
   }
-  messages_.clear();
+}
+
+void EventPort::take(const Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived) {
+  if (parts.size() == 1) {
+    arrived.push_back({Address{subscription.node, Role::member, subscription.member.shard},
+                       subscription.member,
+                       EventFrame{std::make_shared<const std::string>(parts[0].to_string_view())}});
+  } else {
+    ++shared_.counters.frames_refused;
+    refused_.say(shared_,
+                 "ignored an event of several parts from node " + std::to_string(subscription.node.value));
+  }
 }
 
 }  // namespace dkv::runtime

@@ -3,11 +3,14 @@
 // follow notice by `prev`.
 #pragma once
 
-#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "actors/runtime/zmq/connections.hpp"
+#include "actors/runtime/zmq/counted_message.hpp"
+#include "actors/runtime/zmq/message_reader.hpp"
+#include "actors/runtime/zmq/outgoing_socket.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "messages/frame.hpp"
 
@@ -15,10 +18,10 @@ namespace dkv::runtime {
 
 class EventPort {
  public:
-  explicit EventPort(Shared& shared);
+  EventPort(zmq::context_t& context, Shared& shared);
 
   Result<void> bind();
-  Connections& connections() { return connections_; }
+  void add_awaited(std::vector<Awaited*>& all);
   void publish(const FrameBytes& frame);
 
   /// From now on, and until the member has left, `node`'s frames of its shard come to it, wherever the newest
@@ -33,23 +36,23 @@ class EventPort {
   void drain(std::vector<Envelope>& arrived);
 
  private:
-  using Number = Connections::Number;
   /// Of a member here.
   struct Subscription {
     Address member;
     NodeId node;
     std::string endpoint{};  // of its publisher; empty while the node is not in the topology
-    Number connection = 0;
+    std::unique_ptr<OutgoingSocket> connection{};
+    std::optional<MessageReader> reader{};  // of the connection
   };
 
   void connect(Subscription& subscription);
-  void take(Number subscriber, std::string_view wish);
+  void take(const Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived);
 
+  zmq::context_t& context_;
   Shared& shared_;
   TopologyPtr topology_;
-  Connections connections_;
-  std::vector<Connections::Arrival> messages_;          // of one burst
-  std::map<Number, std::vector<std::string>> readers_;  // with what the frames that they want begin
+  zmq::socket_t publisher_;
+  std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
   std::vector<Subscription> subscriptions_;
   Complaint refused_;
   Complaint unsent_;

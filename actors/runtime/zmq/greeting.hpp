@@ -25,7 +25,7 @@ class Greeting {
   bool understands(std::uint64_t feature, TimePoint now) const;
 
  private:
-  std::uint64_t connection_ = 0;  // its number
+  std::uint64_t connection_ = 0;  // a hash of its routing id
   std::uint64_t feature_ = 0;
   TimePoint greeted_at_{};
   TimePoint asked_at_{};

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "actors/runtime/zmq/shared.hpp"
+
 namespace dkv::runtime {
 
 namespace {
@@ -13,8 +15,14 @@ constexpr std::size_t kMaxUnsentBytes = std::size_t{64} << 20;
 constexpr std::size_t kSmallBytes = 10'000;
 constexpr std::size_t kRoomForSmallBytes = std::size_t{1} << 20;
 
-/// The other node answers the call, and no more.
-constexpr std::size_t kMostHeardBytes = 1'024;
+constexpr SocketOptions kLinkSocket{
+    .type = zmq::socket_type::dealer,
+    .max_part_bytes = 1'024,  // only the handshake comes back
+    .send_queue = 16'384,
+    .receive_queue = 1,
+    .stall_timeout = 2s,
+    .linger = 200ms,  // the replicas of a stopping node announce that they leave
+};
 
 /// The first messages wait so long for the connection, and no more of them than that.
 constexpr Duration kOpensWithin = 1s;
@@ -35,57 +43,77 @@ void Link::open(TimePoint now) {
 }
 
 bool Link::is_connected() const {
-  const Connection* found = nodes_.find(connection_);
-  return found != nullptr && found->is_greeted();
+  return connection_ && connection_->state() == OutgoingSocket::State::connected;
 }
 
 void Link::call_now(TimePoint now) {
   calls_again_at_ = used_at_ = now;
-  is_open_ ? void(reach(now)) : open(now);
+  is_open_ ? reach(now) : open(now);
 }
 
-/// The connection, which may be on its way yet; nullptr: there is none, and it is too early to call again.
-const Connection* Link::reach(TimePoint now) {
-  const Connection* found = nodes_.find(connection_);
-  if (found != nullptr && found->is_greeted()) {
+void Link::refresh(TimePoint now) {
+  if (connection_ && connection_->refresh(now) == OutgoingSocket::State::closed) {
+    connection_.reset();
+    batch_.clear();
+  }
+  if (is_connected()) {
     pause_ = {};
     waits_until_ = {};
   }
   if (now >= waits_until_) waiting_.clear();
-  if (found != nullptr || now < calls_again_at_) return found;
+}
+
+/// Starts to connect if there is no connection, unless the last attempt was too recent.
+void Link::reach(TimePoint now) {
+  refresh(now);
+  if (connection_ || now < calls_again_at_) return;
   pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
   calls_again_at_ = now + pause_;
-  connection_ = nodes_.connect(endpoint_, ZmtpPeer(kMostHeardBytes, SocketType::dealer));
-  if (connection_ == 0) return nullptr;
-  if (!introduction_.empty()) nodes_.send(connection_, introduction_);
-  for (const std::string& message : waiting_) nodes_.send(connection_, message);
-  return nodes_.find(connection_);
+  connection_ = OutgoingSocket::open(context_, kLinkSocket, endpoint_, now);
+  if (!connection_) return;
+  if (!introduction_.empty()) send_part(connection_->socket(), to_message(introduction_));
+  for (const std::string& message : waiting_) send_part(connection_->socket(), to_message(message));
+}
+
+zmq::message_t Link::to_message(std::string bytes) const {
+  return bytes.size() < kMinCountedBytes ? copied_message(bytes) : counted_message(std::move(bytes), unsent_);
 }
 
 bool Link::send(std::string bytes, TimePoint now) {
   if (!is_open_) open(now);
   used_at_ = now;
-  const Connection* const found = reach(now);
+  if (!is_connected()) reach(now);
   if (calls(now)) {
     if (waiting_.size() == kMostWaiting) return false;
     waiting_.push_back(bytes);
-    if (found == nullptr) return true;
-  } else if (found == nullptr || !found->is_greeted()) {
+    if (!connection_) return true;
+  } else if (!is_connected()) {
     return false;
   }
   const std::size_t room = kMaxUnsentBytes + (bytes.size() < kSmallBytes ? kRoomForSmallBytes : 0);
-  if (found->unsent() + bytes.size() > room) return false;
-  nodes_.send(connection_, std::move(bytes));
+  if (unsent_->bytes() + bytes.size() > room) return false;
+  batch_.push_back(to_message(std::move(bytes)));
   return true;
+}
+
+std::size_t Link::flush() {
+  std::size_t lost = 0;
+  for (zmq::message_t& message : batch_) {
+    if (send_part(connection_->socket(), std::move(message)) != SendResult::queued) ++lost;
+  }
+  batch_.clear();
+  if (lost > 0) reach(boot_now());
+  return lost;
 }
 
 void Link::tidy(TimePoint now) {
   if (!is_open_) return;
-  now < used_at_ + kClosesAfter ? void(reach(now)) : close();
+  now < used_at_ + kClosesAfter ? reach(now) : close();
 }
 
 void Link::close() {
-  nodes_.close(connection_);
+  flush();
+  connection_.reset();
   is_open_ = false;
   waiting_.clear();
   // The other node's is closed too: when it speaks again it may be another process.

@@ -1,5 +1,5 @@
-// The way to one other node: a connection that is there while the two have something to say to each other. In
-// a cluster of many nodes most pairs have nothing.
+// The way to one other node: a DEALER socket that is there while the two have something to say to each other.
+// In a cluster of many nodes most pairs have nothing.
 //
 // It opens for the first message, which waits until the other node has answered the call, for a short time.
 // Afterwards nothing is kept for a node that is away: it will ask again for what it misses. It closes when
@@ -9,11 +9,13 @@
 // anything only to see whether the other node is still there.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
-#include "actors/runtime/zmq/connections.hpp"
+#include "actors/runtime/zmq/counted_message.hpp"
 #include "actors/runtime/zmq/greeting.hpp"
+#include "actors/runtime/zmq/outgoing_socket.hpp"
 #include "actors/runtime/zmq/pieces.hpp"
 
 namespace dkv::runtime {
@@ -22,19 +24,24 @@ class Link {
  public:
   /// `endpoint`: the other node's `peer`.
   /// `introduction` must outlive the link. Unless empty, it is the first message on each connection.
-  Link(Connections& nodes, std::string endpoint, const std::string& introduction)
-      : nodes_(nodes), endpoint_(std::move(endpoint)), introduction_(introduction) {}
+  Link(zmq::context_t& context, std::string endpoint, const std::string& introduction)
+      : context_(context), endpoint_(std::move(endpoint)), introduction_(introduction) {}
 
   const std::string& endpoint() const { return endpoint_; }
   bool is_open() const { return is_open_; }
   void open(TimePoint now);
   void close();
+  /// A lost connection is noticed by the next flush(), tidy() or call_now().
   bool is_connected() const;
+  /// Ready when tidy() would notice a change of the connection. Null without one.
+  Awaited* state_changes() { return connection_ ? &connection_->state_changes() : nullptr; }
   /// Connects at once if there is no connection, whatever earlier calls came to.
   void call_now(TimePoint now);
 
-  /// Never waits. False when it is lost: the node is away, or does not read.
+  /// Queues a message until flush(). False when it is lost: the node is away, or does not read.
   bool send(std::string bytes, TimePoint now);
+  /// Passes the queued messages to libzmq together. Returns how many of them were lost.
+  std::size_t flush();
   /// The other node said something.
   void heard(TimePoint now) { used_at_ = now; }
   /// Every second or so, and more often while it calls.
@@ -47,12 +54,16 @@ class Link {
   PieceReceiver arriving{};
 
  private:
-  const Connection* reach(TimePoint now);
+  void refresh(TimePoint now);
+  void reach(TimePoint now);
+  zmq::message_t to_message(std::string bytes) const;
 
-  Connections& nodes_;
+  zmq::context_t& context_;
   std::string endpoint_;
   const std::string& introduction_;
-  Connections::Number connection_ = 0;
+  std::unique_ptr<OutgoingSocket> connection_;
+  std::vector<zmq::message_t> batch_;  // for connection_, until flush()
+  std::shared_ptr<QueuedBytes> unsent_ = std::make_shared<QueuedBytes>();
   bool is_open_ = false;
   TimePoint waits_until_{};           // for the first connection
   std::vector<std::string> waiting_;  // what was said until then: a call that fails loses it

@@ -12,10 +12,7 @@ namespace dkv::runtime {
 
 namespace {
 
-/// So long may the other machine leave bytes unacknowledged.
-constexpr std::chrono::milliseconds kUnread{2'000};
-/// For the last words of a node that stops: its replicas say that they leave.
-constexpr std::chrono::milliseconds kLinger{200};
+constexpr SocketOptions kPeerSocket{.type = zmq::socket_type::router, .max_part_bytes = kMaxMessageBytes};
 /// So few nodes greet each other at once: the first message between any two finds an open link.
 constexpr std::size_t kFewNodes = 8;
 constexpr NodeId kFirstNode{1};
@@ -139,20 +136,17 @@ Address address(NodeId node, Role role, ShardId shard) {
 
 }  // namespace
 
-PeerPort::PeerPort(Shared& shared) : shared_(shared), nodes_({.unread = kUnread, .linger = kLinger}) {
+PeerPort::PeerPort(zmq::context_t& context, Shared& shared)
+    : context_(context), shared_(shared), socket_(make_socket(context, kPeerSocket)) {
   learn(*shared.options.topology);
 }
 
-Result<void> PeerPort::bind() {
-  return nodes_.listen(shared_.self().peer, ZmtpPeer(kMaxMessageBytes), "peer");
-}
+Result<void> PeerPort::bind() { return bind_socket(socket_, shared_.self().peer, "peer"); }
 
 void PeerPort::learn(const Topology& topology) {
+  flush();  // before links are removed
   layout_ = topology.layout;
   introduction_ = layout_ == 0 ? "" : encode(peer::RegisterChosen{{}, dkv::encode(topology)});
-  for (auto& [node, link] : outgoing_) {
-    if (topology.find_node(node) == nullptr) link.close();
-  }
   std::erase_if(outgoing_, [&](const auto& one) { return topology.find_node(one.first) == nullptr; });
   link_to(topology.nodes);
   const TopologyPtr& accepted = shared_.options.accepted;
@@ -172,17 +166,30 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
     if (node.id == shared_.options.self) continue;
     if (const auto known = outgoing_.find(node.id); known != outgoing_.end()) {
       if (known->second.endpoint() == node.peer) continue;
-      known->second.close();
       outgoing_.erase(known);
     }
-    Link& link = outgoing_.try_emplace(node.id, nodes_, node.peer, introduction_).first->second;
+    Link& link = outgoing_.try_emplace(node.id, context_, node.peer, introduction_).first->second;
     if (nodes.size() <= kFewNodes) link.open(boot_now());
   }
 }
 
-bool PeerPort::misses_first_node() const {
-  return !always_called_.empty() && always_called_.front() == kFirstNode &&
-         !outgoing_.at(kFirstNode).is_connected();
+Link* PeerPort::first_node_link() {
+  return !always_called_.empty() && always_called_.front() == kFirstNode ? &outgoing_.at(kFirstNode)
+                                                                         : nullptr;
+}
+
+void PeerPort::add_awaited(std::vector<Awaited*>& all) {
+  all.push_back(&awaited());
+  // Only the loss of this connection is urgent enough to wake the thread.
+  if (Link* first = first_node_link(); first != nullptr && first->is_connected())
+    all.push_back(first->state_changes());
+}
+
+bool PeerPort::misses_first_node() {
+  Link* const first = first_node_link();
+  if (first == nullptr) return false;
+  if (first->is_connected() && first->state_changes()->is_ready()) first->tidy(boot_now());
+  return !first->is_connected();
 }
 
 void PeerPort::report_introduction(const std::string& bytes) const {
@@ -193,13 +200,13 @@ void PeerPort::report_introduction(const std::string& bytes) const {
 }
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
-  nodes_.drain(messages_);
-  for (const auto& [from, message] : messages_)
-    message ? take(from, *message, arrived) : refuse("it was empty or had several parts");
-  messages_.clear();
+  reader_.read_burst([&](MessageParts parts) {
+    if (parts.size() != 2 || parts[1].empty()) return refuse("it was empty or had several parts");
+    take(std::hash<std::string_view>{}(parts[0].to_string_view()), parts[1].to_string_view(), arrived);
+  });
 }
 
-void PeerPort::take(Connections::Number connection, std::string_view bytes, std::vector<Envelope>& arrived) {
+void PeerPort::take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived) {
   auto message = open(bytes);
   if (!message) return;
   if (const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body)) {
@@ -291,10 +298,20 @@ bool PeerPort::send(Link& link, peer::Body body, TimePoint now) {
   const Question question = question_of(body);
   std::string bytes = encode(std::move(body));
   if (bytes.size() <= kSmallestPiece || !link.greeting.understands(peer::feature_of(peer::Piece{}), now))
-    return link.send(std::move(bytes), now);
+    return queue(link, std::move(bytes), now);
   if (!link.pieces.add(std::move(bytes), question, now)) return false;
   send_pieces(link, now);
   return true;
+}
+
+bool PeerPort::queue(Link& link, std::string bytes, TimePoint now) {
+  if (unflushed_.empty() || unflushed_.back() != &link) unflushed_.push_back(&link);
+  return link.send(std::move(bytes), now);
+}
+
+void PeerPort::flush() {
+  for (Link* link : unflushed_) shared_.counters.peer_unsent += link->flush();
+  unflushed_.clear();
 }
 
 void PeerPort::send_pieces(Link& link, TimePoint now) {

@@ -1,5 +1,5 @@
-// The `peer` port: what nodes tell each other. What comes, comes through connections that others have made; a Link
-// to each other node sends, and nothing ever comes back through it. Losing a message is allowed, and never blocks.
+// The `peer` port: what nodes tell each other. A ROUTER socket receives, and a Link to each other node
+// sends. Messages may be lost, and sending never blocks.
 #pragma once
 
 #include <map>
@@ -9,16 +9,18 @@
 #include <vector>
 
 #include "actors/runtime/zmq/link.hpp"
+#include "actors/runtime/zmq/message_reader.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
 
 class PeerPort {
  public:
-  explicit PeerPort(Shared& shared);
+  PeerPort(zmq::context_t& context, Shared& shared);
 
   Result<void> bind();
-  Connections& nodes() { return nodes_; }
+  Awaited& awaited() { return reader_.awaited(); }
+  void add_awaited(std::vector<Awaited*>& all);
   /// Speaks with the nodes of this topology from now on, and forgets all others.
   void learn(const Topology& topology);
 
@@ -26,18 +28,22 @@ class PeerPort {
   void drain(std::vector<Envelope>& arrived);
   /// `message` must be one of peer::Body's. One that the other node may not know is lost.
   void send(const Address& to, Message message);
+  /// Sends what this turn has queued.
+  void flush();
   /// Every second or so, and more often while it calls.
   void tidy();
   /// A node that has not answered yet.
   bool calls(TimePoint now) const;
   /// The first node of a changed cluster is down. It may return with an empty folder and a topology file that
   /// names only itself, so it must be called before it bootstraps a second cluster.
-  bool misses_first_node() const;
+  bool misses_first_node();
 
  private:
+  /// Null unless this node must stay connected to the first node.
+  Link* first_node_link();
   void link_to(const std::vector<NodeInfo>& nodes);
   void report_introduction(const std::string& bytes) const;
-  void take(Connections::Number connection, std::string_view bytes, std::vector<Envelope>& arrived);
+  void take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived);
   void take(Link& link, const peer::Piece& piece, TimePoint now, std::vector<Envelope>& arrived);
   /// Refuses messages of other clusters, and all but a chosen topology from unknown nodes.
   std::optional<peer::Message> open(std::string_view bytes);
@@ -51,17 +57,20 @@ class PeerPort {
   std::string encode(peer::Body body) const;
   /// As it is.
   bool send_whole(Link& link, peer::Body body, TimePoint now) {
-    return link.send(encode(std::move(body)), now);
+    return queue(link, encode(std::move(body)), now);
   }
+  bool queue(Link& link, std::string bytes, TimePoint now);
 
+  zmq::context_t& context_;
   Shared& shared_;
-  Connections nodes_;
-  std::vector<Connections::Arrival> messages_;  // of one burst
+  zmq::socket_t socket_;
+  MessageReader reader_{socket_, 2};
   std::uint64_t layout_ = 0;
   /// The topology, once commands have changed the layout. It lets a node with an empty or old folder find us.
   std::string introduction_;
   std::vector<NodeId> always_called_;  // so that every node gets an introduction
   std::map<NodeId, Link> outgoing_;
+  std::vector<Link*> unflushed_;  // into outgoing_
   Complaint refused_;
 };
 

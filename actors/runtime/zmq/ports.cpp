@@ -18,19 +18,20 @@ Result<void> Ports::bind() {
 }
 
 void Ports::add_awaited(std::vector<Awaited*>& all) {
-  for (Connections* one : connections_) all.push_back(&one->awaited());
+  peer_.add_awaited(all);
+  all.push_back(&rpc_.awaited());
+  events_.add_awaited(all);
 }
 
 void Ports::drain(std::vector<Envelope>& arrived) {
-  if (peer_.nodes().awaited().is_ready()) peer_.drain(arrived);
-  if (rpc_.clients().awaited().is_ready()) rpc_.drain(arrived);
-  if (events_.connections().awaited().is_ready()) events_.drain(arrived);
+  if (peer_.awaited().is_ready()) peer_.drain(arrived);
+  if (rpc_.awaited().is_ready()) rpc_.drain(arrived);
+  events_.drain(arrived);
 }
 
 void Ports::tidy(TimePoint now) {
-  if (tidy_at_ > now + kCallInterval && peer_.misses_first_node()) tidy_at_ = now;
+  if (peer_.misses_first_node() && tidy_at_ > now + kCallInterval) tidy_at_ = now;
   if (now < tidy_at_) return;
-  for (Connections* one : connections_) one->tidy(now);
   peer_.tidy();
   events_.tidy();
   tidy_at_ = now + (peer_.calls(now) || peer_.misses_first_node() ? kCallInterval : kTidyInterval);
@@ -38,7 +39,8 @@ void Ports::tidy(TimePoint now) {
 
 void Ports::end_turn() {
   local_.end_turn();
-  for (Connections* one : connections_) one->end_turn();
+  peer_.flush();
+  rpc_.flush();
 }
 
 void Ports::send(const Address& to, Message message) {
@@ -58,7 +60,6 @@ void Ports::send(const Address& to, Message message) {
 
 void Ports::publish(const std::vector<FrameBytes>& frames) {
   for (const FrameBytes& frame : frames) events_.publish(frame);
-  events_.connections().end_turn();
 }
 
 void Ports::reply(ClientReply reply) {
@@ -80,7 +81,7 @@ void Ports::learn(const TopologyPtr& topology) {
 }
 
 void Ports::refuse_requests() {
-  rpc_.clients().refuse();
+  rpc_.refuse_requests();
   local_.refuse();
 }
 

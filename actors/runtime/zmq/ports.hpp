@@ -1,7 +1,6 @@
 // Everything of a node that is not an actor, as the main thread sees it: its doors and ports.
 #pragma once
 
-#include <array>
 #include <vector>
 
 #include "actors/runtime/zmq/event_port.hpp"
@@ -13,8 +12,12 @@ namespace dkv::runtime {
 
 class Ports {
  public:
-  Ports(Shared& shared, LocalDoor& local)
-      : shared_(shared), local_(local), rpc_(shared), peer_(shared), events_(shared) {}
+  Ports(zmq::context_t& context, Shared& shared, LocalDoor& local)
+      : shared_(shared),
+        local_(local),
+        rpc_(context, shared),
+        peer_(context, shared),
+        events_(context, shared) {}
 
   Result<void> bind();
 
@@ -36,7 +39,7 @@ class Ports {
   void subscribe(const Address& member, NodeId node) { events_.subscribe(member, node); }
   void end_subscriptions(const Address& member) { events_.end_subscriptions(member); }
 
-  /// From now on requests are left unread.
+  /// From now on requests are answered with `unavailable`.
   void refuse_requests();
   /// Whether a client still waits for a reply.
   bool owes_replies() { return rpc_.owed() > 0 || local_.owed() > 0; }
@@ -50,7 +53,6 @@ class Ports {
   RpcDoor rpc_;
   PeerPort peer_;
   EventPort events_;
-  const std::array<Connections*, 3> connections_{&peer_.nodes(), &rpc_.clients(), &events_.connections()};
   Complaint undeliverable_;
   TimePoint tidy_at_{};
 };

@@ -1,68 +1,92 @@
 #include "actors/runtime/zmq/rpc_door.hpp"
 
-#include <cstring>
+#include <algorithm>
+#include <utility>
 
+#include "actors/runtime/zmq/return_address.hpp"
+#include "actors/runtime/zmq/sockets.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::runtime {
 
 namespace {
 
-/// Replies that wait for one client: the four largest, or many smaller ones.
-constexpr std::size_t kMaxUnreadBytes = std::size_t{64} << 20;
-/// And for all together. When it is reached, each may still have its fair share: several that do not read
-/// must not silence those who do.
-constexpr std::size_t kMaxUnreadBytesOfAll = std::size_t{256} << 20;
-constexpr std::size_t kFairShareBytes = std::size_t{1} << 20;
-/// Beside them small ones have room: more than any sensible window of a pipelining client, all of whose
-/// replies may leave in one turn after a slow sync.
-constexpr std::size_t kSmallReplyBytes = 1'024;
-constexpr std::size_t kRoomForSmallBytes = std::size_t{16} << 20;
-/// What a request may have beyond its limit and still be told so; the codec checks the limit itself.
-constexpr std::size_t kSlackBytes = std::size_t{64} << 10;
-/// For the replies that are on their way when a node stops.
-constexpr std::chrono::milliseconds kLinger{200};
+constexpr SocketOptions kRpcSocket{
+    .type = zmq::socket_type::router,
+    // A request slightly over the limit gets an error from the codec, and keeps its connection.
+    .max_part_bytes = kMaxRequestBytes + (std::size_t{64} << 10),
+    // All replies to a pipelining client may leave in one turn. ReplyBudget limits the bytes.
+    .send_queue = 65'536,
+    .linger = 200ms,
+};
 
-/// As Origin has it.
-std::string name_of(Connections::Number number) {
-  return {reinterpret_cast<const char*>(&number), sizeof number};
+/// A smaller message shares libzmq's receive buffer, and would keep all of it allocated.
+constexpr std::size_t kReceiveBufferBytes = 8'192;
+
+constexpr const char* kClientStalled = "dropped a reply to a client that does not read its replies";
+constexpr const char* kClientGone = "dropped a reply to a client that has gone";
+
+/// The bytes of `body`, and their new owner.
+std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& body) {
+  if (body.size() < kReceiveBufferBytes) {
+    auto copy = std::make_shared<const std::string>(body.to_string_view());
+    const std::string_view bytes = *copy;
+    return {bytes, std::move(copy)};
+  }
+  auto kept = std::make_shared<const zmq::message_t>(std::move(body));
+  const std::string_view bytes = kept->to_string_view();
+  return {bytes, std::move(kept)};
 }
 
-Connections::Number number_in(std::string_view name) {
-  Connections::Number number = 0;
-  if (name.size() == sizeof number) std::memcpy(&number, name.data(), sizeof number);
-  return number;
-}
+bool fits_address(const zmq::message_t& part) { return part.size() <= kMaxAddressPartBytes; }
 
 }  // namespace
 
-RpcDoor::RpcDoor(Shared& shared) : shared_(shared), clients_({.linger = kLinger}) {
+RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared)
+    : shared_(shared), socket_(make_socket(context, kRpcSocket)), reader_(socket_, kMaxEnvelopeParts + 2) {
+  socket_.set(zmq::sockopt::router_mandatory, true);
   learn(*shared_.options.topology);
 }
 
-Result<void> RpcDoor::bind() {
-  return clients_.listen(shared_.self().rpc, ZmtpPeer(kMaxRequestBytes + kSlackBytes), "rpc");
-}
+Result<void> RpcDoor::bind() { return bind_socket(socket_, shared_.self().rpc, "rpc"); }
 
 void RpcDoor::drain(std::vector<Envelope>& arrived) {
-  clients_.drain(requests_);
-  if (requests_.empty()) return;
   const TimePoint now = boot_now();
-  for (Connections::Arrival& request : requests_)
-    take(request.from, std::move(request.message), now, arrived);
-  requests_.clear();
-  scans_.prune([this](Number number) { return clients_.find(number) == nullptr; });
+  reader_.read_burst([&](MessageParts parts) { take(parts, now, arrived); });
 }
 
-void RpcDoor::take(Number from, ZmtpPeer::Message body, TimePoint now, std::vector<Envelope>& arrived) {
-  if (!body) return refuse(from, 0, {Errc::bad_request, "a request is one ZeroMQ message of one part"});
-  // The operations are views into the message, which lives as long as the request.
+void RpcDoor::take(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived) {
+  if (parts.size() < 2 || !fits_address(parts.front())) {  // no ZeroMQ library sends this
+    ++shared_.counters.requests_refused;
+    return;
+  }
+  std::string address;
+  append_address_part(address, parts.front().to_string_view());
+  const MessageParts envelope = parts.subspan(1, parts.size() - 2);
+  if (envelope.size() > kMaxEnvelopeParts || !std::all_of(envelope.begin(), envelope.end(), fits_address)) {
+    return refuse(std::move(address), 0,
+                  {Errc::bad_request,
+                   "a request must be one message part, after at most 8 envelope parts of up to 255 bytes"});
+  }
+  for (const zmq::message_t& part : envelope) append_address_part(address, part.to_string_view());
+  take_request(std::move(address), parts.back(), now, arrived);
+}
+
+void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint now,
+                           std::vector<Envelope>& arrived) {
+  auto [bytes, owner] = retain(body);
   std::uint64_t request_id = 0;
-  auto request = rpc::decode_request(*body, request_id);
-  if (!request) return refuse(from, request_id, request.error());
-  if (auto refusal = scans_.check(from, *request)) return refuse(from, request_id, std::move(*refusal));
-  request->owner = std::move(body);
-  Origin origin{kRpcDoor, name_of(from), Asked::node, now, join_types(request->operations)};
+  auto request = rpc::decode_request(bytes, request_id);
+  if (!request) return refuse(std::move(address), request_id, request.error());
+  if (is_stopping_) {
+    return queue_reply(
+        std::move(address),
+        {request_id, Error{Errc::unavailable, "the node is shutting down; retry on another node"}});
+  }
+  if (auto refusal = scans_.check(routing_id_of(address), *request))
+    return refuse(std::move(address), request_id, std::move(*refusal));
+  request->owner = std::move(owner);  // the operations are views into the bytes
+  Origin origin{kRpcDoor, std::move(address), Asked::node, now, join_types(request->operations)};
   origin.asked = asked_by(*request);
   ++owed_;
   arrived.push_back({Address{shared_.options.self, Role::client, {}},
@@ -70,43 +94,47 @@ void RpcDoor::take(Number from, ZmtpPeer::Message body, TimePoint now, std::vect
                      ClientRequest{std::move(origin), std::move(*request)}});
 }
 
-void RpcDoor::refuse(Number to, std::uint64_t request_id, Error error) {
+void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error) {
   ++shared_.counters.requests_refused;
-  send_reply(to, rpc::Reply{request_id, std::move(error)});
+  queue_reply(std::move(address), rpc::Reply{request_id, std::move(error)});
 }
 
 void RpcDoor::reply(ClientReply reply) {
   if (owed_ > 0) --owed_;
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
   if (results != nullptr) part_types(*results, reply.origin.typed);
-  const Number to = number_in(reply.origin.connection);
-  if (auto refusal = scans_.check(to, reply.reply, reply.origin.came)) reply.reply.body = std::move(*refusal);
-  send_reply(to, reply.reply);
+  if (auto refusal = scans_.check(routing_id_of(reply.origin.connection), reply.reply, reply.origin.came))
+    reply.reply.body = std::move(*refusal);
+  queue_reply(std::move(reply.origin.connection), reply.reply);
 }
 
-void RpcDoor::send_reply(Number to, const rpc::Reply& reply) {
-  const Connection* const client = clients_.find(to);
-  if (client == nullptr) return drop("dropped a reply to a client that has gone");
-  std::string bytes = rpc::encode(reply);
-  if (!fits(*client, bytes.size())) {
-    bytes = rpc::encode(rpc::Reply{
-        reply.request_id,
-        Error{Errc::unknown_outcome, "too many large replies wait to be read; read them, then retry"}});
+void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
+  auto body = budget_.admit(address, rpc::encode(reply));
+  if (!body) {
+    const Error unread{Errc::unknown_outcome,
+                       "too many large replies wait to be read; read them, then retry"};
+    body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}));
   }
-  if (!fits(*client, bytes.size())) return drop("dropped a reply to a client that does not read its replies");
-  clients_.send(to, std::move(bytes));
+  if (!body) return drop(kClientStalled);
+  replies_.push_back({std::move(address), std::move(*body)});
 }
 
-void RpcDoor::drop(const std::string& why) {
+void RpcDoor::flush() {
+  if (replies_.empty()) return;
+  for (QueuedReply& queued : replies_) {
+    SendResult result = SendResult::queued;
+    for (std::string_view rest = queued.address; !rest.empty() && result == SendResult::queued;)
+      result = send_part(socket_, copied_message(pop_address_part(rest)), true);
+    if (result == SendResult::queued) result = send_part(socket_, std::move(queued.body));
+    if (result != SendResult::queued) drop(result == SendResult::full ? kClientStalled : kClientGone);
+  }
+  replies_.clear();
+  awaited().touched();
+}
+
+void RpcDoor::drop(const char* why) {
   ++shared_.counters.replies_dropped;
   dropped_.say(shared_, why);
-}
-
-bool RpcDoor::fits(const Connection& client, std::size_t size) const {
-  const bool all_full = clients_.unsent() + size > kMaxUnreadBytesOfAll;
-  const std::size_t most =
-      (all_full ? kFairShareBytes : kMaxUnreadBytes) + (size < kSmallReplyBytes ? kRoomForSmallBytes : 0);
-  return client.unsent() + size <= most;
 }
 
 }  // namespace dkv::runtime

@@ -1,12 +1,14 @@
-// The `rpc` door: where clients on the network connect, with a DEALER of ZeroMQ. Requests go to the router
-// actor; what is malformed is answered here. A client that does not read loses its replies, and in the end
-// its connection, and slows nobody.
+// The `rpc` port: a ROUTER socket for DEALER and REQ clients, and for proxies. Requests go to the router
+// actor, and malformed ones are answered here. A client that does not read loses its replies and delays
+// nobody else.
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
-#include "actors/runtime/zmq/connections.hpp"
+#include "actors/runtime/zmq/message_reader.hpp"
+#include "actors/runtime/zmq/reply_budget.hpp"
 #include "actors/runtime/zmq/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
@@ -16,33 +18,45 @@ inline constexpr std::uint8_t kRpcDoor = 1;
 
 class RpcDoor {
  public:
-  explicit RpcDoor(Shared& shared);
+  RpcDoor(zmq::context_t& context, Shared& shared);
 
   Result<void> bind();
-  Connections& clients() { return clients_; }
+  Awaited& awaited() { return reader_.awaited(); }
   void learn(const Topology& topology) { scans_.learn(topology); }
 
   /// One burst of requests, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
+  /// Queues the reply until flush().
   void reply(ClientReply reply);
+  /// Passes the queued replies to libzmq together, so that its I/O thread wakes once.
+  void flush();
   /// Requests that were handed in, less the replies that were handed out.
   std::uint64_t owed() const { return owed_; }
+  /// From now on, drain() answers requests with `unavailable`. They must still be read: closing a connection
+  /// with unread input discards the replies in transit.
+  void refuse_requests() { is_stopping_ = true; }
 
  private:
-  using Number = Connections::Number;
+  struct QueuedReply {
+    std::string address;
+    zmq::message_t body;
+  };
 
-  void take(Number from, ZmtpPeer::Message body, TimePoint now, std::vector<Envelope>& arrived);
-  void refuse(Number to, std::uint64_t request_id, Error error);
-  void send_reply(Number to, const rpc::Reply& reply);
-  void drop(const std::string& why);
-  bool fits(const Connection& client, std::size_t size) const;
+  void take(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived);
+  void take_request(std::string address, zmq::message_t& body, TimePoint now, std::vector<Envelope>& arrived);
+  void refuse(std::string address, std::uint64_t request_id, Error error);
+  void queue_reply(std::string address, const rpc::Reply& reply);
+  void drop(const char* why);
 
   Shared& shared_;
-  Connections clients_;
-  std::vector<Connections::Arrival> requests_;  // of one burst
+  zmq::socket_t socket_;
+  MessageReader reader_;
+  ReplyBudget budget_;
+  std::vector<QueuedReply> replies_;
   ScanGuard scans_;
   Complaint dropped_;
   std::uint64_t owed_ = 0;
+  bool is_stopping_ = false;
 };
 
 }  // namespace dkv::runtime

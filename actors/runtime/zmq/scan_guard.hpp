@@ -5,12 +5,14 @@
 // the move, one scan then fails for good, because it may have begun with the old list of shards.
 //
 // Limit: a client that keeps its old list of shards while it retries, and all of whose connections are newer
-// than the move, looks like a new client.
+// than the move, looks like a new client. All clients behind one proxy count as one.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
+#include <string_view>
 
 #include "actors/runtime/time.hpp"
 #include "messages/rpc.hpp"
@@ -20,38 +22,37 @@ namespace dkv::runtime {
 
 class ScanGuard {
  public:
-  /// Later connections have higher numbers.
-  using ConnectionNumber = std::uint64_t;
+  /// A ROUTER socket does not report closed connections, so the least recently used state is dropped beyond
+  /// this many. Such a client must fetch the topology again. If it chose its own routing id, it then counts
+  /// as new.
+  static constexpr std::size_t kMaxClients = 32'768;
 
   /// Must see a topology before any page that was read under it.
   void learn(const Topology& topology);
-  /// Each returns the error to send instead, if there is one.
-  std::optional<Error> check(ConnectionNumber from, const rpc::Request& request);
-  std::optional<Error> check(ConnectionNumber to, const rpc::Reply& reply, TimePoint now);
-
-  /// Drops the state of closed connections, in amortized constant time.
-  template <class IsClosed>
-  void prune(const IsClosed& is_closed) {
-    if (clients_.size() <= prune_above_) return;
-    std::erase_if(clients_, [&](const auto& client) { return is_closed(client.first); });
-    prune_above_ = 2 * clients_.size();
-  }
+  /// Each returns the error to send instead, if there is one. `from` and `to` are routing ids.
+  std::optional<Error> check(std::string_view from, const rpc::Request& request);
+  std::optional<Error> check(std::string_view to, const rpc::Reply& reply, TimePoint now);
 
  private:
   /// Since slots last moved.
   struct ClientState {
     bool checks_coverage = false;
+    bool predates_move = false;
     bool has_topology = false;
     bool is_admitted = false;
     std::optional<TimePoint> first_refused{};
   };
 
+  using Clients = std::map<std::string, ClientState, std::less<>>;
+
+  ClientState& state_of(std::string_view routing_id);
+
   std::uint64_t moved_in_ = 0;  // the topology version in which slots last moved; 0: never
   ShardId replaced_below_{};    // a client that asks for a lower shard may know no shard that still exists
-  ConnectionNumber newest_ = 0;
-  ConnectionNumber newest_before_move_ = 0;
-  std::map<ConnectionNumber, ClientState> clients_;
-  std::size_t prune_above_ = 0;
+  std::optional<std::uint32_t> newest_;  // the serial number of a routing id that libzmq generated
+  std::optional<std::uint32_t> newest_before_move_;
+  Clients recent_;
+  Clients older_;  // replaced by recent_ when that is full
 };
 
 }  // namespace dkv::runtime

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 
+#include "actors/runtime/tcp.hpp"
 #include "actors/runtime/zmq/hand_over.hpp"
 
 #ifdef DKV_THREAD_SANITIZER
@@ -18,36 +19,81 @@ namespace dkv::runtime {
 
 namespace {
 
-/// Keeps a large message's bytes until libzmq, on a thread of its own, lets go of them.
-struct Held {
-  std::string bytes;
-  std::shared_ptr<Outstanding> level;
+constexpr int kIoThreads = 2;
+/// Each outgoing connection takes three sockets. libzmq's default is 1,023.
+constexpr int kMaxSockets = 16'384;
+constexpr int kListenBacklog = 1'024;
+constexpr int kHandshakeTimeoutMs = 3'000;
 
-  static void release(void*, void* hint) {
-    after_hand_over(hint);
-    auto* held = static_cast<Held*>(hint);
-    if (held->level != nullptr) held->level->remove(held->bytes.size());
-    delete held;
+/// A signal can interrupt even a libzmq call that does not wait.
+template <class Call>
+auto retry_interrupted(const Call& call) {
+  for (;;) {
+    try {
+      return call();
+    } catch (const zmq::error_t& error) {
+      if (error.num() != EINTR) throw;
+    }
   }
-};
+}
+
+/// Also enables IPv6 if the endpoint needs it.
+std::string prepare_address(zmq::socket_t& socket, const std::string& endpoint) {
+  socket.set(zmq::sockopt::ipv6, endpoint.starts_with('['));
+  return "tcp://" + endpoint;
+}
 
 }  // namespace
 
-bool send(zmq::socket_t& socket, zmq::message_t&& part, bool more) {
-  const int flags = ZMQ_DONTWAIT | (more ? ZMQ_SNDMORE : 0);
-  while (zmq_msg_send(part.handle(), socket.handle(), flags) < 0) {
-    if (zmq_errno() == EAGAIN) return false;
-    if (zmq_errno() != EINTR) throw zmq::error_t();
-  }
-  return true;
+zmq::context_t make_context() { return zmq::context_t(kIoThreads, kMaxSockets); }
+
+zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options) {
+  zmq::socket_t socket(context, options.type);
+  socket.set(zmq::sockopt::affinity, static_cast<std::uint64_t>(options.io_thread));
+  socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(options.max_part_bytes));
+  socket.set(zmq::sockopt::sndhwm, options.send_queue);
+  socket.set(zmq::sockopt::rcvhwm, options.receive_queue);
+  socket.set(zmq::sockopt::linger, static_cast<int>(options.linger.count()));
+  socket.set(zmq::sockopt::backlog, kListenBacklog);
+  socket.set(zmq::sockopt::handshake_ivl, kHandshakeTimeoutMs);
+  socket.set(zmq::sockopt::tcp_maxrt, static_cast<int>(options.stall_timeout.count()));
+  socket.set(zmq::sockopt::tcp_keepalive, 1);
+  socket.set(zmq::sockopt::tcp_keepalive_idle, static_cast<int>(options.keepalive.count()));
+  socket.set(zmq::sockopt::tcp_keepalive_intvl, static_cast<int>(options.keepalive.count()));
+  return socket;
 }
 
-zmq::message_t make_message(std::string bytes, std::shared_ptr<Outstanding> held) {
-  if (bytes.size() < kZeroCopyBytes) return {bytes.data(), bytes.size()};
-  if (held != nullptr) held->add(bytes.size());
-  auto* kept = new Held{std::move(bytes), std::move(held)};
-  before_hand_over(kept);
-  return {kept->bytes.data(), kept->bytes.size(), &Held::release, kept};
+Result<void> bind_socket(zmq::socket_t& socket, const std::string& endpoint, std::string_view port_name) {
+  try {
+    socket.bind(prepare_address(socket, endpoint));
+    return {};
+  } catch (const zmq::error_t& error) {
+    // libzmq takes a host that is not an address for the name of a network interface.
+    return cannot_listen(endpoint, port_name, error.num() == ENODEV ? EADDRNOTAVAIL : error.num());
+  }
+}
+
+void connect_socket(zmq::socket_t& socket, const std::string& endpoint) {
+  socket.connect(prepare_address(socket, endpoint));
+}
+
+SendResult send_part(zmq::socket_t& socket, zmq::message_t part, bool more) {
+  const auto flags = zmq::send_flags::dontwait | (more ? zmq::send_flags::sndmore : zmq::send_flags::none);
+  try {
+    return retry_interrupted([&] { return socket.send(part, flags); }) ? SendResult::queued
+                                                                       : SendResult::full;
+  } catch (const zmq::error_t& error) {
+    if (error.num() != EHOSTUNREACH) throw;
+    return SendResult::unreachable;
+  }
+}
+
+bool receive_part(zmq::socket_t& socket, zmq::message_t& part) {
+  return retry_interrupted([&] { return socket.recv(part, zmq::recv_flags::dontwait); }).has_value();
+}
+
+int poll_events(zmq::socket_t& socket) {
+  return retry_interrupted([&] { return socket.get(zmq::sockopt::events); });
 }
 
 }  // namespace dkv::runtime

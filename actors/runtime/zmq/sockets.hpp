@@ -1,39 +1,51 @@
-// Thin, exception-free wrappers around libzmq, for the port that has it.
+// Creates and operates the libzmq sockets of a node. Options that all ports share are set here.
 #pragma once
 
-#include <memory>
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <zmq.hpp>
 
-#include "actors/runtime/zmq/shared.hpp"
+#include "messages/result.hpp"
 
 namespace dkv::runtime {
 
-/// Sends one part without waiting. False: a queue is full.
-bool send(zmq::socket_t& socket, zmq::message_t&& part, bool more = false);
+/// The values are ZMQ_AFFINITY masks. Watchers have their own I/O thread, so they cannot delay a shard.
+enum class IoThread : std::uint8_t { shards = 1, watchers = 2 };
 
-/// Below this a copy is cheaper than an allocation and a callback (measured on tcp).
-inline constexpr std::size_t kZeroCopyBytes = 10'000;
+/// A context with one thread for each IoThread.
+zmq::context_t make_context();
 
-/// The bytes of uncopied messages that libzmq still holds, for one receiver or one socket. High-water marks
-/// count messages, whether of ten bytes or of 17 MiB, so whoever sends large ones asks here first.
-class Outstanding {
- public:
-  std::uint64_t bytes() const { return bytes_.load(); }
-  void add(std::size_t size) { bytes_.fetch_add(size); }
-  /// From any thread.
-  void remove(std::size_t size) { bytes_.fetch_sub(size); }
-
- private:
-  Counter bytes_{0};
+struct SocketOptions {
+  zmq::socket_type type;
+  /// A larger message part closes the connection.
+  std::size_t max_part_bytes;
+  /// High-water marks, in messages per connection.
+  int send_queue = 1'000;
+  int receive_queue = 64;
+  /// TCP_USER_TIMEOUT: closes a connection whose peer neither reads nor acknowledges for this long.
+  std::chrono::milliseconds stall_timeout{30'000};
+  /// TCP keepalive probes start after this much silence.
+  std::chrono::seconds keepalive{60};
+  /// How long queued messages may take to leave after the socket is closed.
+  std::chrono::milliseconds linger{0};
+  IoThread io_thread = IoThread::shards;
 };
 
-/// A message of `bytes`; large ones are not copied, and counted by `held`, if any, for as long as libzmq
-/// holds them: until the last of their receivers has them, or is gone.
-zmq::message_t make_message(std::string bytes, std::shared_ptr<Outstanding> held = nullptr);
-inline std::string_view view(const zmq::message_t& part) {
-  return {static_cast<const char*>(part.data()), part.size()};
-}
+/// Throws zmq::error_t if the process is out of file descriptors.
+zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options);
+
+/// `endpoint` is "address:port". Errors are those of cannot_listen(), and mention `port_name`.
+Result<void> bind_socket(zmq::socket_t& socket, const std::string& endpoint, std::string_view port_name);
+/// Does not wait. Throws zmq::error_t if `endpoint` is malformed.
+void connect_socket(zmq::socket_t& socket, const std::string& endpoint);
+
+enum class SendResult : std::uint8_t { queued, full, unreachable };
+/// Does not wait. If the first part of a message is queued, so are the others.
+SendResult send_part(zmq::socket_t& socket, zmq::message_t part, bool more = false);
+/// Does not wait. Returns false if no message has arrived.
+bool receive_part(zmq::socket_t& socket, zmq::message_t& part);
+/// Returns ZMQ_EVENTS. Also makes an otherwise unused socket free its closed connections.
+int poll_events(zmq::socket_t& socket);
 
 }  // namespace dkv::runtime

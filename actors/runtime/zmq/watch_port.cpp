@@ -1,6 +1,6 @@
 #include "actors/runtime/zmq/watch_port.hpp"
 
-#include "actors/runtime/tcp.hpp"
+#include "actors/runtime/zmq/sockets.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::runtime {
@@ -9,6 +9,7 @@ namespace {
 /// Events that wait for one subscriber, and bytes of those of 10 kB and more, for all together.
 constexpr int kEventQueue = 10'000;
 constexpr std::uint64_t kMaxUnreadEventBytes = std::uint64_t{64} << 20;
+constexpr std::size_t kLargeEventBytes = 10'000;
 constexpr int kMostPerTurn = 256;
 /// Who subscribes sends a topic, nothing larger.
 constexpr std::size_t kMaxPrefixBytes = 1'024;
@@ -17,30 +18,24 @@ constexpr Duration kCountsInterval = 1s;
 /// comes.
 constexpr int kWatcherTimeoutMs = 10'000;
 constexpr int kHeartbeatMs = 500;
-/// Enough for a slow network, short for one who only opens connections.
-constexpr int kHandshakeMs = 3'000;
-constexpr int kUnreadMs = 30'000;
+constexpr SocketOptions kWatchSocket{
+    .type = zmq::socket_type::xpub,
+    .max_part_bytes = kMaxPrefixBytes,
+    .send_queue = kEventQueue,
+    .receive_queue = 1'000,  // subscriptions are small, and come in bursts
+    .io_thread = IoThread::watchers,
+};
 }  // namespace
 
 WatchPort::WatchPort(zmq::context_t& context, Shared& shared)
-    : shared_(shared), socket_(context, zmq::socket_type::xpub) {
-  socket_.set(zmq::sockopt::linger, 0);
-  socket_.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(kMaxPrefixBytes));
-  socket_.set(zmq::sockopt::handshake_ivl, kHandshakeMs);
-  socket_.set(zmq::sockopt::tcp_maxrt, kUnreadMs);
+    : shared_(shared), socket_(make_socket(context, kWatchSocket)) {
   // Without a time after which subscribers end the connection: they decide by themselves how long a value may
   // take.
   socket_.set(zmq::sockopt::heartbeat_ivl, kHeartbeatMs);
   socket_.set(zmq::sockopt::heartbeat_timeout, kWatcherTimeoutMs);
-  socket_.set(zmq::sockopt::sndhwm, kEventQueue);
 }
 
-Result<void> WatchPort::bind() {
-  const std::string endpoint = shared_.self().watch;
-  if (endpoint.starts_with('[')) socket_.set(zmq::sockopt::ipv6, 1);
-  if (zmq_bind(socket_.handle(), ("tcp://" + endpoint).c_str()) == 0) return {};
-  return cannot_listen(endpoint, "watch", zmq_errno());
-}
+Result<void> WatchPort::bind() { return bind_socket(socket_, shared_.self().watch, "watch"); }
 
 /// libzmq tells of the first subscriber to a topic, and when its last one has gone.
 void WatchPort::drain(std::vector<Envelope>& arrived) {
@@ -48,7 +43,7 @@ void WatchPort::drain(std::vector<Envelope>& arrived) {
   const Address door{shared_.options.self, Role::client, {}};
   zmq::message_t part;
   for (int i = 0; i < kMostPerTurn && awaited_.receive(part); ++i) {
-    const std::string_view text = view(part);
+    const std::string_view text = part.to_string_view();
     // Anything else is another topic's, or none of ours.
     if (text.empty() || (text[0] != 0 && text[0] != 1) || (text.size() > 1 && text[1] != kWatchTopic))
       continue;
@@ -105,14 +100,15 @@ void WatchPort::tidy(TimePoint now) {
   }
 }
 
-void WatchPort::send(std::string topic, std::string body) {
-  if (body.size() >= kZeroCopyBytes && unread_->bytes() + body.size() > kMaxUnreadEventBytes) {
+void WatchPort::send(std::string_view topic, std::string body) {
+  const bool is_large = body.size() >= kLargeEventBytes;
+  if (is_large && unread_->bytes() + body.size() > kMaxUnreadEventBytes) {
     ++shared_.counters.frames_unsent;
     return;
   }
   // XPUB never reports a full queue: it drops for that subscriber.
-  if (runtime::send(socket_, make_message(std::move(topic)), true))
-    runtime::send(socket_, make_message(std::move(body), unread_));
+  if (send_part(socket_, copied_message(topic), true) == SendResult::queued)
+    send_part(socket_, is_large ? counted_message(std::move(body), unread_) : copied_message(body));
   awaited_.touched();
 }
 

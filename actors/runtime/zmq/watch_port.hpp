@@ -12,8 +12,8 @@
 #include <zmq.hpp>
 
 #include "actors/runtime/zmq/awaited.hpp"
+#include "actors/runtime/zmq/counted_message.hpp"
 #include "actors/runtime/zmq/shared.hpp"
-#include "actors/runtime/zmq/sockets.hpp"
 
 namespace dkv::runtime {
 
@@ -43,7 +43,7 @@ class WatchPort {
   bool subscribe(const std::string& prefix);
   bool unsubscribe(const std::string& prefix);
   void count(std::string_view key);
-  void send(std::string topic, std::string body);
+  void send(std::string_view topic, std::string body);
 
   Shared& shared_;
   zmq::socket_t socket_;
@@ -51,7 +51,7 @@ class WatchPort {
   std::map<std::string, Subscription, std::less<>> subscriptions_;  // by prefix
   std::map<std::size_t, std::size_t> lengths_;                      // of their prefixes: how many have it
   std::vector<std::pair<std::size_t, std::uint64_t>> counts_;       // of one event; kept for its memory
-  std::shared_ptr<Outstanding> unread_ = std::make_shared<Outstanding>();
+  std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
   TimePoint tidy_at_ = kNever;
 };
 

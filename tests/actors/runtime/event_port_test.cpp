@@ -4,6 +4,7 @@
 #include <malloc.h>
 
 #include "messages/frame.hpp"
+#include "messages/limits.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
 namespace dkv::test {
@@ -177,6 +178,19 @@ TEST_F(EventPortInput, GivesBytesOnUncheckedButOnlyOfOnePart) {
   EXPECT_EQ(test_.world.counters().frames_refused, 1U);
 }
 
+TEST_F(EventPortInput, ResubscribesAfterAProtocolError) {
+  const std::string topic = topic_of(kWorldShard);
+  const auto arrives = [&](const std::string& text) {
+    return eventually([&] {
+      publish({topic + text});
+      return !frames_->now().empty() && frames_->now().back() == topic + text;
+    });
+  };
+  ASSERT_TRUE(arrives("before"));
+  publish({topic + std::string(kMaxMessageBytes, 'x')});
+  EXPECT_TRUE(arrives("after"));
+}
+
 /// A subscription to a topic of a megabyte, as bytes on the wire: libzmq's own XSUB, whose topic tree
 /// recurses once per byte, overflows its stack on sending one.
 std::string deep_subscription() {
@@ -206,11 +220,17 @@ TEST(EventPort, SurvivesGarbageOnItsPorts) {
   EXPECT_GE(frames->wait_for(1).size(), 1U);
 }
 
-TEST(EventPort, EndsTheConnectionsOfSubscribersThatFellSilent) {
+TEST(EventPort, HasTheKernelDisconnectAStalledSubscriber) {
+  TestWorld test(make_topology(), kOne);
+  test.start();
+  const RawSocket subscriber(zmq::socket_type::sub, test.node().events);
+  EXPECT_TRUE(eventually([&] { return unread_limits_ms(test.node().events) == std::vector{4'000}; }));
+}
+
+TEST(EventPort, EndsTheConnectionsOfWatchersThatFellSilent) {
   TestWorld test(make_topology(), kOne);
   test.spawn("watch", {kOne, Role::watcher, {}}, {});
   test.start();
-  EXPECT_TRUE(is_closed_on(test.node().events, subscriber_hello()));
   EXPECT_TRUE(is_closed_on(test.node().watch, subscriber_hello()));
 }
 

@@ -166,6 +166,18 @@ TEST(PeerPort, GreetsAndAnswersAGreeting) {
   EXPECT_EQ(one.world.counters().peer_refused, 0U);
 }
 
+TEST(PeerPort, SendsAChangedTopologyFirstOnEachConnection) {
+  const auto topology = std::make_shared<Topology>(*make_topology(2));
+  topology->layout = 1;
+  TestWorld one(topology, kOne);
+  one.spawn(kMainThread, member_of(kOne), member(std::make_shared<Seen<Got>>(), member_of(kTwo), some_ack));
+  one.start();
+  for (int run = 0; run < 3; ++run) {
+    RawNode two(topology, kTwo, kOne);
+    EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive())) << "run " << run;
+  }
+}
+
 /// Heartbeats and their answers, and an answer to a pull that takes longer than anybody may be silent.
 TEST(PeerPort, LetsHeartbeatsPassALargeMessageOnASlowLink) {
   const auto topology = make_topology(2);

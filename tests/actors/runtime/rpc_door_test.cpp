@@ -1,19 +1,17 @@
 // The rpc door, as clients on the network see it.
 #include "actors/runtime/zmq/rpc_door.hpp"
 
-#include <arpa/inet.h>
 #include <atomic>
 #include <future>
 #include <gtest/gtest.h>
 #include <memory>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <optional>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/zmq/sockets.hpp"
 #include "messages/limits.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
@@ -50,49 +48,53 @@ class RpcDoor : public ::testing::Test {
   TestWorld test_{make_topology()};
 };
 
-/// A client without libzmq, which speaks ZMTP 1.0: it says only what a test wants, and when.
+/// A DEALER on a plain TCP socket, for tests that decide when each byte is sent or read.
 class BareClient {
  public:
-  BareClient(const std::string& endpoint, const std::string& bytes)
-      : socket_(connect_and_send(endpoint, std::string("\1\0", 2) + bytes)) {
+  explicit BareClient(const std::string& endpoint) : socket_(connect_and_send(endpoint, greeting())) {
     const timeval patience{kPatience.count(), 0};
     ::setsockopt(socket_.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
   }
+  BareClient(const std::string& endpoint, const std::string& bytes) : BareClient(endpoint) {
+    finish_handshake();
+    send(bytes);
+  }
+  static std::string greeting() { return subscriber_hello().substr(0, 64); }
   static std::string message(const std::string& body) {
-    std::string head("\xff\0\0\0\0\0\0\0\0\0", 10);
-    for (std::size_t i = 8, size = body.size() + 1; i > 0; --i, size >>= 8) head[i] = static_cast<char>(size);
+    std::string head(9, kLongFrame);
+    for (std::size_t i = 8, size = body.size(); i > 0; --i, size >>= 8) head[i] = static_cast<char>(size);
     return head + body;
+  }
+  void finish_handshake() {
+    send(std::string("\4\34\5READY\13Socket-Type\0\0\0\6DEALER", 30));
+    read(greeting().size());
+    EXPECT_TRUE(read_frame().starts_with("\5READY"));
   }
   void send(const std::string& bytes) {
     EXPECT_EQ(::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
               static_cast<ssize_t>(bytes.size()));
   }
-  /// The next message as a reply to a get; internal if the connection ends before.
-  Result<rpc::Reply> receive_reply() {
-    std::string body;
-    while (body.empty()) {  // as the node's greeting is, to this version
-      const std::string size = read(1) == "\xff" ? read(8) : std::string(1, last_);
-      std::size_t bytes = 0;
-      for (const char byte : size) bytes = bytes << 8 | static_cast<unsigned char>(byte);
-      if (read(1).empty()) return Error{Errc::internal, "the connection ended"};
-      body = read(bytes - 1);
-      if (body.size() < bytes - 1) return Error{Errc::internal, "the connection ended within a message"};
-    }
-    return rpc::decode_reply(body, {OpCode::get});
-  }
+  /// The next message as a reply to a get; an error if the connection ends before.
+  Result<rpc::Reply> receive_reply() { return rpc::decode_reply(read_frame(), {OpCode::get}); }
 
  private:
+  static constexpr char kLongFrame = 2;
+
+  std::string read_frame() {
+    const bool is_long = read(1).starts_with(kLongFrame);
+    std::size_t size = 0;
+    for (const char byte : read(is_long ? 8 : 1)) size = size << 8 | static_cast<unsigned char>(byte);
+    return read(size);
+  }
   /// Less if the connection ends.
   std::string read(std::size_t size) {
     std::string bytes(size, '\0');
     const auto count = size == 0 ? 0 : ::recv(socket_.get(), bytes.data(), size, MSG_WAITALL);
     bytes.resize(count < 0 ? 0 : static_cast<std::size_t>(count));
-    if (!bytes.empty()) last_ = bytes.back();
     return bytes;
   }
 
   Descriptor socket_;
-  char last_ = 0;
 };
 
 TEST_F(RpcDoor, AnswersPipelinedRequestsEachWithItsId) {
@@ -152,14 +154,55 @@ TEST_F(RpcDoor, RefusesWhatIsNoRequestAndGoesOn) {
   expect_it_still_serves();
 }
 
-TEST_F(RpcDoor, RefusesMessagesOfSeveralPartsOnce) {
+TEST_F(RpcDoor, EchoesTheLargestEnvelopeWithRepliesAndErrors) {
+  start();
+  RawSocket client = dealer();
+  std::vector<std::string> envelope;
+  for (char letter = 'a'; letter < 'i'; ++letter) envelope.emplace_back(255, letter);
+  for (const bool is_valid : {true, false}) {
+    auto parts = envelope;
+    parts.push_back(is_valid ? rpc::encode(get_request(5, "k")) : "garbage");
+    ASSERT_TRUE(client.send(parts));
+    parts = client.receive();
+    ASSERT_FALSE(parts.empty());
+    EXPECT_EQ(error_of(rpc::decode_reply(parts.back(), {OpCode::get})),
+              is_valid ? Errc::ok : Errc::bad_request);
+    parts.pop_back();
+    EXPECT_EQ(parts, envelope);
+  }
+}
+
+TEST_F(RpcDoor, ServesReqAndDealerSocketsDirectlyAndThroughAProxy) {
+  start();
+  const std::string proxy_endpoint = test_.node().http;  // a free port
+  zmq::context_t context;
+  zmq::socket_t front(context, zmq::socket_type::router);
+  zmq::socket_t back(context, zmq::socket_type::dealer);
+  back.set(zmq::sockopt::linger, 0);
+  front.bind("tcp://" + proxy_endpoint);
+  back.connect("tcp://" + test_.node().rpc);
+  const auto proxy =
+      std::async(std::launch::async, [&] { zmq_proxy(front.handle(), back.handle(), nullptr); });
+  for (const std::string& endpoint : {test_.node().rpc, proxy_endpoint}) {
+    for (const auto type : {zmq::socket_type::req, zmq::socket_type::dealer}) {
+      RawSocket client(type, endpoint);
+      EXPECT_TRUE(client.send({rpc::encode(get_request(1, "k"))}));
+      EXPECT_EQ(error_of(client.receive_reply()), Errc::ok);
+    }
+  }
+  context.shutdown();
+}
+
+TEST_F(RpcDoor, RefusesAnOversizedEnvelopeOnce) {
   start();
   RawSocket client = dealer();
   const std::string good = rpc::encode(get_request(5, "k"));
-  ASSERT_TRUE(client.send({good, good}));
+  ASSERT_TRUE(client.send({std::string(256, 'e'), good}));
   EXPECT_EQ(error_of(client.receive_reply()), Errc::bad_request);
-  ASSERT_TRUE(client.send(std::vector<std::string>(1'000, good)));
-  EXPECT_EQ(error_of(client.receive_reply()), Errc::bad_request);
+  for (const std::size_t parts : {10U, 5'000U}) {  // one too many; more than a burst
+    ASSERT_TRUE(client.send(std::vector<std::string>(parts, good)));
+    EXPECT_EQ(error_of(client.receive_reply()), Errc::bad_request);
+  }
   ASSERT_TRUE(client.send({good}));
   EXPECT_EQ(error_of(client.receive_reply()), Errc::ok);  // and not another refusal
 }
@@ -280,24 +323,6 @@ TEST_F(RpcDoor, LeavesRoomForThoseWhoReadWhenManyDoNot) {
   }
 }
 
-/// TCP_USER_TIMEOUT of this process's end of the connections that were accepted on `endpoint`.
-std::vector<int> unread_limits_ms(const std::string& endpoint) {
-  std::vector<int> limits;
-  for (int fd = 3; fd < 1'024; ++fd) {
-    sockaddr_in own{};
-    sockaddr_in peer{};
-    socklen_t own_size = sizeof(own);
-    socklen_t peer_size = sizeof(peer);
-    if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) continue;
-    if (own.sin_family != AF_INET || !endpoint.ends_with(":" + std::to_string(ntohs(own.sin_port)))) continue;
-    if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &peer_size) != 0) continue;
-    int limit = 0;
-    socklen_t size = sizeof(limit);
-    if (::getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit, &size) == 0) limits.push_back(limit);
-  }
-  return limits;
-}
-
 TEST_F(RpcDoor, EndsConnectionsThatTakeNothingForHalfAMinute) {
   // That the system does it is its own business; a test that waits for it would last as long.
   start();
@@ -311,7 +336,7 @@ TEST_F(RpcDoor, EndsConnectionsThatDoNotGreetAndKeepsThoseThatRest) {
   auto arrived = std::make_shared<std::atomic<int>>(0);
   start(waiting_router(arrived));
   const std::string request = rpc::encode(get_request(1, "k"));
-  BareClient old(test_.node().rpc, BareClient::message(request));
+  BareClient silent(test_.node().rpc, BareClient::message(request));
   RawSocket client = dealer();
   client.socket().set(zmq::sockopt::heartbeat_ivl, 100);
   client.socket().set(zmq::sockopt::heartbeat_timeout, 2'500);
@@ -325,24 +350,25 @@ TEST_F(RpcDoor, EndsConnectionsThatDoNotGreetAndKeepsThoseThatRest) {
   EXPECT_EQ(error_of(other.receive_reply()), Errc::ok);
   EXPECT_EQ(test_.world.counters().replies_dropped, 0U);
   EXPECT_EQ(error_of(client.receive_reply()), Errc::ok);
-  EXPECT_EQ(error_of(old.receive_reply()), Errc::ok);
+  EXPECT_EQ(error_of(silent.receive_reply()), Errc::ok);
 }
 
-TEST_F(RpcDoor, ServesClientsOfTheSameRoutingId) {
+TEST_F(RpcDoor, RunsNoWriteBeforeTheHandshakeHasFinished) {
+  auto handled = std::make_shared<std::atomic<std::size_t>>(0);
+  start(router_of_large_replies(handled));
+  const std::string put = BareClient::message(rpc::encode(put_request(1, "k", "v")));
+  EXPECT_TRUE(is_closed_on(test_.node().rpc, BareClient::greeting() + put));
+  expect_it_still_serves();
+  EXPECT_EQ(*handled, 1U);
+}
+
+TEST_F(RpcDoor, ServesAClientThatChoseItsRoutingId) {
   start();
-  std::vector<std::unique_ptr<RawSocket>> twins;
-  for (int i = 0; i < 2; ++i) {
-    twins.push_back(std::make_unique<RawSocket>(zmq::socket_type::dealer, test_.node().rpc));
-    twins.back()->socket().set(zmq::sockopt::routing_id, "twin");
-    reconnect(*twins.back());
-  }
-  for (std::uint64_t id = 1; id <= 4; ++id) {
-    RawSocket& one = *twins[id % 2];
-    ASSERT_TRUE(one.send({rpc::encode(get_request(id, "k"))}));
-    const auto reply = one.receive_reply();
-    ASSERT_TRUE(reply) << reply.error().message;
-    EXPECT_EQ(reply->request_id, id);
-  }
+  RawSocket client = dealer();
+  client.socket().set(zmq::sockopt::routing_id, std::string(255, 'r'));
+  reconnect(client);
+  ASSERT_TRUE(client.send({rpc::encode(get_request(1, "k"))}));
+  EXPECT_EQ(error_of(client.receive_reply()), Errc::ok);
 }
 
 TEST_F(RpcDoor, WaitsForTheRestOfARequestWhileItServesOthers) {
@@ -397,12 +423,14 @@ TEST_F(RpcDoor, ServesWhoIsConnectedWithoutDescriptorsAndOthersOnceThereAreSome)
     Descriptor last(::dup(0));
     const NoDescriptorLeft none;
     last.close();  // the client's end takes it
-    next.emplace(test_.node().rpc, BareClient::message(request));
+    next.emplace(test_.node().rpc);
     for (int i = 0; i < 3; ++i) {
       ASSERT_TRUE(client.send({request}));
       ASSERT_EQ(error_of(client.receive_reply()), Errc::ok);
     }
   }
+  next->finish_handshake();
+  next->send(BareClient::message(request));
   EXPECT_EQ(error_of(next->receive_reply()), Errc::ok);
 }
 
@@ -417,7 +445,8 @@ TEST_F(RpcDoor, SaysSoWhenARequestIsALittleTooLarge) {
 bool arrives_at_the_end(std::size_t bytes, std::launch reads) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
-  auto door = std::make_unique<runtime::RpcDoor>(shared);
+  auto context = runtime::make_context();
+  auto door = std::make_unique<runtime::RpcDoor>(context, shared);
   EXPECT_TRUE(door->bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   BareClient client(topology->nodes.front().rpc, request);
@@ -426,14 +455,22 @@ bool arrives_at_the_end(std::size_t bytes, std::launch reads) {
     door->drain(arrived);
     return !arrived.empty();
   }));
-  door->clients().refuse();
+  door->refuse_requests();
   client.send(request);
+  auto refusal = std::async(std::launch::async, [&] { return client.receive_reply(); });
+  while (refusal.wait_for(1ms) != std::future_status::ready) {
+    door->drain(arrived);
+    door->flush();
+  }
+  EXPECT_EQ(error_of(refusal.get()), Errc::unavailable);
+  EXPECT_EQ(arrived.size(), 1U);
   auto reply = std::async(reads, [&] { return client.receive_reply(); });
   std::vector<OperationResult> results(1);
   results.front().value.assign(bytes, 'x');
   door->reply({std::get<ClientRequest>(arrived.front().message).origin, rpc::Reply{1, std::move(results)}});
-  door->clients().end_turn();
+  door->flush();
   door.reset();
+  context.close();
   return error_of(reply.get()) == Errc::ok;
 }
 
@@ -449,7 +486,8 @@ TEST(RpcDoorAlone, SendsWhatIsOnItsWayWhenItGoes) {
 TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
-  runtime::RpcDoor door(shared);
+  auto context = runtime::make_context();
+  runtime::RpcDoor door(context, shared);
   ASSERT_TRUE(door.bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   std::vector<Envelope> arrived;
@@ -466,7 +504,7 @@ TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {
   }
   for (int i = 0; i < 2; ++i) {
     door.reply({std::get<ClientRequest>(arrived.front().message).origin, rpc::Reply{1, Error{}}});
-    door.clients().end_turn();
+    door.flush();
   }
   EXPECT_TRUE(takes(2));
 }

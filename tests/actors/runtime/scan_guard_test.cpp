@@ -22,13 +22,16 @@ class UncheckedScan : public testing::Test {
     rpc::Request request;
     request.type = rpc::Type::scan;
     request.scan = what;
-    auto refusal = guard_.check(1, request);
-    if (!refusal) refusal = guard_.check(1, {1, rpc::ScanReply{}}, now_);
+    auto refusal = guard_.check(client_, request);
+    if (!refusal) refusal = guard_.check(client_, {1, rpc::ScanReply{}}, now_);
     return refusal ? refusal->code : Errc::ok;
   }
-  void fetch_topology(std::uint64_t version) { guard_.check(1, {1, rpc::TopologyReply{version, ""}}, now_); }
+  void fetch_topology(std::uint64_t version) {
+    guard_.check(client_, {1, rpc::TopologyReply{version, ""}}, now_);
+  }
 
   ScanGuard guard_;
+  std::string client_{"\0\xff\xff\xff\xff", 5};  // the last routing id before libzmq's counter wraps
   TimePoint now_{};
 };
 
@@ -48,6 +51,25 @@ TEST_F(UncheckedScan, IsOnlyDelayedOnANewConnection) {
   now_ += std::chrono::seconds(2);
   EXPECT_EQ(scan(), Errc::unavailable);
   EXPECT_EQ(scan(), Errc::ok);
+}
+
+TEST_F(UncheckedScan, TellsOldConnectionsFromNewByAnyRoutingId) {
+  guard_.check(client_, rpc::Request{});
+  guard_.check("old", rpc::Request{});
+  move_slots_to(ShardId{1});
+  for (const std::string& routing_id : {std::string(5, '\0'), std::string("new"), std::string("old")}) {
+    client_ = routing_id;
+    fetch_topology(9);
+    EXPECT_EQ(scan(), client_ == "old" ? Errc::wrong_version : Errc::ok);
+  }
+}
+
+TEST_F(UncheckedScan, NeedsTheTopologyAgainOnceItsStateIsEvicted) {
+  move_slots_to(ShardId{1});
+  fetch_topology(9);
+  EXPECT_EQ(scan(), Errc::ok);
+  for (std::size_t i = 0; i < ScanGuard::kMaxClients; ++i) guard_.check(std::to_string(i), rpc::Request{});
+  EXPECT_EQ(scan(), Errc::unavailable);
 }
 
 TEST_F(UncheckedScan, FailsIfAllShardsOfTheClientMayBeGone) {

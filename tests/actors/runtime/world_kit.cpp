@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <cerrno>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdexcept>
 #include <sys/socket.h>
 #include <thread>
@@ -232,6 +233,23 @@ void throw_at(const std::string& endpoint, const std::string& bytes) {
 
 bool is_closed_on(const std::string& endpoint, const std::string& bytes) {
   return wait_for_close(connect_and_send(endpoint, bytes));
+}
+
+std::vector<int> unread_limits_ms(const std::string& endpoint) {
+  std::vector<int> limits;
+  for (int fd = 3; fd < 1'024; ++fd) {
+    sockaddr_in own{};
+    sockaddr_in peer{};
+    socklen_t own_size = sizeof(own);
+    socklen_t peer_size = sizeof(peer);
+    if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &own_size) != 0) continue;
+    if (own.sin_family != AF_INET || !endpoint.ends_with(":" + std::to_string(ntohs(own.sin_port)))) continue;
+    if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &peer_size) != 0) continue;
+    int limit = 0;
+    socklen_t size = sizeof(limit);
+    if (::getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit, &size) == 0) limits.push_back(limit);
+  }
+  return limits;
 }
 
 std::string subscriber_hello() {

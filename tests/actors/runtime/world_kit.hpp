@@ -128,6 +128,8 @@ int connect_and_send(const std::string& endpoint, const std::string& bytes);
 void throw_at(const std::string& endpoint, const std::string& bytes);
 /// This one says nothing more, and reads nothing but what comes: whether the other side closes.
 bool is_closed_on(const std::string& endpoint, const std::string& bytes);
+/// TCP_USER_TIMEOUT of this process's end of the connections that were accepted on `endpoint`.
+std::vector<int> unread_limits_ms(const std::string& endpoint);
 /// How a subscriber's connection begins, to the end of its handshake.
 std::string subscriber_hello();
 /// A subscriber's connection from the end of its handshake to its end.

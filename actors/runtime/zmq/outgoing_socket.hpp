@@ -1,0 +1,50 @@
+// A libzmq socket for one outgoing connection, with a monitor that reports the connection's state.
+//
+// The owner replaces a socket that is closed. libzmq's own reconnection is not enough: it cannot send a given
+// message first on each connection, and it stops for good after a protocol error.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <zmq.hpp>
+
+#include "actors/runtime/time.hpp"
+#include "actors/runtime/zmq/awaited.hpp"
+#include "actors/runtime/zmq/sockets.hpp"
+
+namespace dkv::runtime {
+
+class OutgoingSocket {
+ public:
+  enum class State : std::uint8_t { connecting, connected, closed };
+
+  /// Starts to connect. Messages can be queued at once. Returns null if the process is out of file
+  /// descriptors or `endpoint` is malformed.
+  static std::unique_ptr<OutgoingSocket> open(zmq::context_t& context, const SocketOptions& options,
+                                              const std::string& endpoint, TimePoint now);
+  /// Lingers only if connected.
+  ~OutgoingSocket();
+  OutgoingSocket(const OutgoingSocket&) = delete;
+  OutgoingSocket& operator=(const OutgoingSocket&) = delete;
+
+  zmq::socket_t& socket() { return socket_; }
+  /// As of the last refresh(). `connected` means that the handshake has finished.
+  State state() const { return state_; }
+  /// Reads the monitor, which takes system calls.
+  State refresh(TimePoint now);
+  /// Ready when refresh() has something to read.
+  Awaited& state_changes() { return state_changes_; }
+
+ private:
+  OutgoingSocket(zmq::context_t& context, const SocketOptions& options, TimePoint now);
+  void start_monitor();
+
+  zmq::socket_t socket_;
+  zmq::socket_t monitor_;
+  Awaited state_changes_{monitor_};
+  TimePoint deadline_;  // for the handshake
+  State state_ = State::connecting;
+};
+
+}  // namespace dkv::runtime
