@@ -87,7 +87,7 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
     case rpc::Type::error:
       break;
   }
-  reply(std::move(message.origin), {id, Error{Errc::bad_request, "not a request"}}, out);
+  reply(std::move(message.origin), {id, Error{Errc::bad_request, "the message type is not a request"}}, out);
 }
 
 /// Whole to one member when that serves every operation; otherwise in parts.
@@ -124,7 +124,8 @@ void RouterActor::route_scan(ClientRequest message, Effects& out) {
   const rpc::Request& request = message.request;
   const auto found = places_.find(request.scan->shard);
   if (found == places_.end()) {
-    const Error unknown{Errc::unavailable, "there is no such shard: it was removed, or it is new"};
+    const Error unknown{Errc::unavailable,
+                        "this node does not know the shard; refresh the topology and retry"};
     return reply(std::move(message.origin), {request.request_id, unknown}, out);
   }
   const Place& place = found->second;
@@ -263,7 +264,7 @@ void RouterActor::control(ClientRequest message, Effects& out) {
 
 std::optional<Error> RouterActor::why_not(const rpc::Control& control) const {
   if (controls_.size() >= kMaxControls)
-    return Error{Errc::overloaded, "too many of an operator's requests wait for their outcome"};
+    return Error{Errc::overloaded, "too many administrative requests are pending; retry later"};
   if (rpc::concerns_layout(control.action)) return std::nullopt;
   const ShardInfo* shard = topology_->find_shard(control.shard);
   if (shard == nullptr) return Error{Errc::bad_request, "there is no shard \"" + control.shard + '"'};
@@ -273,8 +274,8 @@ std::optional<Error> RouterActor::why_not(const rpc::Control& control) const {
   const bool is_promotion = control.action != rpc::ControlAction::hand_over;
   const NodeInfo* right = is_promotion ? named : topology_->find_node(shard->primary);
   if (right->id != self_.node) {
-    return Error{Errc::unavailable, (is_promotion ? "that copy" : "the primary of shard " + shard->name) +
-                                        std::string(" is on node ") + right->name + ": ask it at " +
+    return Error{Errc::unavailable, (is_promotion ? "the replica" : "the primary of shard " + shard->name) +
+                                        std::string(" is on node ") + right->name + "; send the request to " +
                                         right->rpc};
   }
   return std::nullopt;

@@ -137,8 +137,7 @@ Result<std::vector<std::string>> PosixDisk::list() const {
 }
 
 Result<void> PosixDisk::check_writable(const std::string& path) const {
-  return access_ == Access::read_write ? Result<void>{}
-                                       : system_error(EROFS, "opened to be read only:", path);
+  return access_ == Access::read_write ? Result<void>{} : system_error(EROFS, "cannot modify", path);
 }
 
 Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, bool create) {

@@ -160,8 +160,7 @@ void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
     thread.run();
   } catch (const std::exception& error) {
     // Out of descriptors or memory; no socket call of ours fails otherwise.
-    const std::string text =
-        "the thread " + thread.name() + " failed: " + error.what() + "; ending the process";
+    const std::string text = "thread " + thread.name() + " failed: " + error.what() + "; aborting";
     shared_.log(LogLevel::error, text);
     std::fprintf(stderr, "%s\n", text.c_str());
     std::abort();

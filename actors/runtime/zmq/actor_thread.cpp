@@ -20,7 +20,7 @@ constexpr Duration kTogether = 10ms;
 
 /// An actor that threw is in no known state, and a node without one of its actors is half alive.
 [[noreturn]] void give_up_loudly(const Shared& shared, const std::string& who, const char* why) {
-  const std::string text = who + " threw: " + why + "; ending the process";
+  const std::string text = who + " threw: " + why + "; aborting";
   shared.log(LogLevel::error, text);
   std::fprintf(stderr, "%s\n", text.c_str());
   std::abort();
@@ -189,7 +189,7 @@ void ActorThread::handle(Resident& resident, Handler&& handler) {
   } catch (const std::exception& error) {
     give_up_loudly(shared_, to_string(resident.address), error.what());
   } catch (...) {
-    give_up_loudly(shared_, to_string(resident.address), "something that is no std::exception");
+    give_up_loudly(shared_, to_string(resident.address), "unknown exception");
   }
   carry_out(resident);
 }

@@ -56,7 +56,7 @@ void EventPort::publish(const FrameBytes& frame) {
     send_part(publisher_, counted_message(frame, unread_));
   } else {
     ++shared_.counters.frames_unsent;
-    unsent_.say(shared_, "did not publish a frame: subscribers leave too much unread; they will pull it");
+    unsent_.say(shared_, "replication queue is full; replicas will fetch the skipped frames from the log");
   }
 }
 
@@ -118,8 +118,8 @@ void EventPort::take(const Subscription& subscription, MessageParts parts, std::
                        EventFrame{std::make_shared<const std::string>(parts[0].to_string_view())}});
   } else {
     ++shared_.counters.frames_refused;
-    refused_.say(shared_,
-                 "ignored an event of several parts from node " + std::to_string(subscription.node.value));
+    refused_.say(shared_, "ignored a multipart replication message from node " +
+                              std::to_string(subscription.node.value));
   }
 }
 

@@ -21,7 +21,7 @@ std::uint64_t to_number(const std::string& connection) {
   return number;
 }
 
-Error not_running() { return {Errc::unavailable, "this node is not running; ask another"}; }
+Error not_running() { return {Errc::unavailable, "this node is not running; retry on another node"}; }
 
 }  // namespace
 

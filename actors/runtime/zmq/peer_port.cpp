@@ -201,7 +201,7 @@ void PeerPort::report_introduction(const std::string& bytes) const {
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
   reader_.read_burst([&](MessageParts parts) {
-    if (parts.size() != 2 || parts[1].empty()) return refuse("it was empty or had several parts");
+    if (parts.size() != 2 || parts[1].empty()) return refuse("empty or multipart message");
     take(std::hash<std::string_view>{}(parts[0].to_string_view()), parts[1].to_string_view(), arrived);
   });
 }
@@ -251,7 +251,7 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
   if (!message) {
     refuse(message.error().message);
   } else if (message->topology_id != shared_.options.topology->id) {
-    refuse("it came from another cluster");
+    refuse("the sender belongs to another cluster");
   } else if (!outgoing_.contains(message->from) &&
              !std::holds_alternative<peer::RegisterChosen>(message->body)) {
     refuse("its sender, node " + std::to_string(message->from.value) + ", is not in the topology");
@@ -264,7 +264,7 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
 void PeerPort::deliver(peer::Message message, std::vector<Envelope>& arrived) {
   const Route route = route_of(message.body);
   auto body = to_message(std::move(message.body));
-  if (!body) return refuse("a large message has something in it that is for no actor");
+  if (!body) return refuse("unexpected type in a reassembled message");
   arrived.push_back({address(message.from, route.from, route.shard),
                      address(shared_.options.self, route.to, route.shard), std::move(*body)});
 }

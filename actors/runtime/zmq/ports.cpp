@@ -53,8 +53,8 @@ void Ports::send(const Address& to, Message message) {
     if (const auto* news = std::get_if<TopologyChanged>(&message)) learn(news->topology);
   } else {
     ++shared_.counters.undeliverable;
-    undeliverable_.say(shared_,
-                       std::string("nobody here takes ") + name_of(message) + " for " + to_string(to));
+    undeliverable_.say(
+        shared_, std::string("dropped undeliverable message ") + name_of(message) + " for " + to_string(to));
   }
 }
 

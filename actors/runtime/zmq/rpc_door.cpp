@@ -23,8 +23,8 @@ constexpr SocketOptions kRpcSocket{
 /// A smaller message shares libzmq's receive buffer, and would keep all of it allocated.
 constexpr std::size_t kReceiveBufferBytes = 8'192;
 
-constexpr const char* kClientStalled = "dropped a reply to a client that does not read its replies";
-constexpr const char* kClientGone = "dropped a reply to a client that has gone";
+constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
+constexpr const char* kClientGone = "dropped an rpc reply: the client disconnected";
 
 /// The bytes of `body`, and their new owner.
 std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& body) {
@@ -112,7 +112,7 @@ void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
   auto body = budget_.admit(address, rpc::encode(reply));
   if (!body) {
     const Error unread{Errc::unknown_outcome,
-                       "too many large replies wait to be read; read them, then retry"};
+                       "reply discarded: too many unread replies; read them, then retry"};
     body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}));
   }
   if (!body) return drop(kClientStalled);

@@ -52,7 +52,8 @@ class Complaint {
       ++held_back_;
       return;
     }
-    const std::string more = held_back_ == 0 ? "" : " (and " + std::to_string(held_back_) + " more like it)";
+    const std::string more =
+        held_back_ == 0 ? "" : " (" + std::to_string(held_back_) + " similar messages suppressed)";
     shared.log(LogLevel::warning, text + more);
     quiet_until_ = now + 10s;
     held_back_ = 0;

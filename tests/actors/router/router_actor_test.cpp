@@ -232,7 +232,8 @@ TEST_F(Router, GivesAllOfTheTopologyToWhoAsksForIt) {
   rpc::Request request;
   request.type = rpc::Type::topology;
   ask(request);
-  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).encoded, encode_for_clients(*changed));
+  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).encoded,
+            encode_for_clients(*changed));
   request.whole = true;
   ask(request);
   EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).encoded, encode(*changed));
@@ -319,7 +320,7 @@ TEST_F(Router, SaysWhichNodeMustBeAskedInstead) {
   ask(control(rpc::ControlAction::hand_over, "replicated", "alpha"));
   const auto hand_over = world_.said<ClientReply>();
   EXPECT_EQ(error_of(hand_over), Errc::unavailable);
-  EXPECT_NE(std::get<Error>(hand_over.reply.body).message.find("node beta: ask it at 127.0.0.2:2"),
+  EXPECT_NE(std::get<Error>(hand_over.reply.body).message.find("node beta; send the request to 127.0.0.2:2"),
             std::string::npos);
   ask(control(rpc::ControlAction::promote, "city", "beta"));
   EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::unavailable);
