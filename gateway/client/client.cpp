@@ -83,16 +83,12 @@ Result<IncrementResult> Client::increment(std::string_view key, std::int64_t amo
 }
 
 std::vector<OperationResult> Client::execute(std::span<const Operation> operations, CallOptions options) {
-  auto completion = wait(submit(operations, std::move(options)));
-  DKV_ASSERT(completion.has_value());
-  return std::move(completion->results);
+  return dispatcher_->execute(operations, std::move(options), false);
 }
 
 std::vector<OperationResult> Client::execute_atomically(std::span<const Operation> operations,
                                                         CallOptions options) {
-  auto completion = wait(submit_atomically(operations, std::move(options)));
-  DKV_ASSERT(completion.has_value());
-  return std::move(completion->results);
+  return dispatcher_->execute(operations, std::move(options), true);
 }
 
 std::vector<OperationResult> Client::execute_request(const rpc::Request& request,
@@ -148,9 +144,7 @@ Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& com
 }
 
 Result<Completion> Client::wait(Ticket ticket) {
-  dispatcher_->flush();
-  while (dispatcher_->is_pending(ticket)) dispatcher_->turn(Time::max());
-  if (auto completion = dispatcher_->take(ticket)) return std::move(*completion);
+  if (auto completion = dispatcher_->wait(ticket)) return std::move(*completion);
   return Error{Errc::bad_request, "no such ticket, or it was waited for already"};
 }
 

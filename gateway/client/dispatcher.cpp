@@ -58,6 +58,28 @@ bool is_refused(std::span<OperationResult> results, Repeatable repeatable) {
   return true;
 }
 
+/// Makes the operations that will be sent independent of the caller's buffers.
+void copy_into_storage(Batch& batch) {
+  std::size_t bytes = 0;
+  for (const std::uint32_t place : batch.order) {
+    const Operation& operation = batch.operations[place];
+    bytes += operation.key.size() + operation.value.size() + operation.content_type.size();
+  }
+  batch.storage.clear();
+  batch.storage.reserve(bytes);
+  const auto keep = [&](std::string_view& text) {
+    const std::size_t start = batch.storage.size();
+    batch.storage.append(text);
+    text = std::string_view(batch.storage.data() + start, text.size());
+  };
+  for (const std::uint32_t place : batch.order) {
+    Operation& operation = batch.operations[place];
+    keep(operation.key);
+    keep(operation.value);
+    keep(operation.content_type);
+  }
+}
+
 /// Of no other client: twice by chance in 2^63.
 OnceId first_once() {
   std::random_device random;
@@ -84,14 +106,23 @@ Dispatcher::Dispatcher(ClientOptions options)
       rotation_(random_ % 997) {}
 
 Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how, bool atomic) {
+  return start(operations, std::move(how), atomic, Storage::copied);
+}
+
+std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> operations, CallOptions how,
+                                                 bool atomic) {
+  auto completion = wait(start(operations, std::move(how), atomic, Storage::borrowed));
+  DKV_ASSERT(completion.has_value());
+  return std::move(completion->results);
+}
+
+Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how, bool atomic,
+                         Storage storage) {
   while (flights_.size() + overdue_.size() + unrouted_.size() >= options_.max_in_flight ||
          batches_.is_full()) {
     turn(Clock::now() + 1h);
   }
-  std::size_t bytes = 0;
-  for (const Operation& operation : operations)
-    bytes += operation.key.size() + operation.value.size() + operation.content_type.size();
-  Batch& batch = new_batch(operations.size(), bytes);
+  Batch& batch = new_batch(operations.size());
   const Ticket ticket = batch.ticket;
   batch.read = how.read;
   batch.ack = how.ack.value_or(options_.ack);
@@ -109,11 +140,6 @@ Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how
     for (std::uint32_t place = 0; place < refused.size(); ++place)
       finish(batch, place, std::move(refused[place]));
   }
-  const auto keep = [&](std::string_view text) {
-    const std::size_t start = batch.storage.size();
-    batch.storage.append(text);
-    return std::string_view(batch.storage.data() + start, text.size());
-  };
   for (std::uint32_t place = 0; place < operations.size(); ++place) {
     if (batch.finished[place]) continue;
     Operation& operation = batch.operations[place];
@@ -122,11 +148,9 @@ Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how
       finish(batch, place, OperationResult::failed(legal.error().code, legal.error().message));
       continue;
     }
-    operation.key = keep(operation.key);
-    operation.value = keep(operation.value);
-    operation.content_type = keep(operation.content_type);
     batch.order.push_back(place);
   }
+  if (storage == Storage::copied) copy_into_storage(batch);
   if (batch.order.empty()) {
     complete_if_done(batch);
   } else {
@@ -150,14 +174,12 @@ void Dispatcher::name(Batch& batch, OnceId once) {
 }
 
 /// An empty batch with room for so much.
-Batch& Dispatcher::new_batch(std::size_t operations, std::size_t bytes) {
+Batch& Dispatcher::new_batch(std::size_t operations) {
   Batch& batch = batches_.begin();
   if (!spare_results_.empty()) {
     batch.results = std::move(spare_results_.back());
     spare_results_.pop_back();
   }
-  batch.storage.clear();
-  batch.storage.reserve(bytes);
   batch.results.resize(operations);
   batch.finished.assign(operations, false);
   batch.unfinished = operations;
@@ -276,8 +298,11 @@ void Dispatcher::turn(Time until) {
   send_due(now);
   // Somebody may be waiting for just what a deadline has ended.
   const bool news = completed_.size() != completed;
-  transport_.receive(news ? now : next_wake(until),
-                     [this](Peer peer, std::string_view bytes) { on_message(peer, bytes); });
+  std::optional<Peer> only;
+  if (flights_.size() == 1 && overdue_.empty()) only = flights_.begin()->second.peer;
+  transport_.receive(
+      news ? now : next_wake(until), [this](Peer peer, std::string_view bytes) { on_message(peer, bytes); },
+      only);
   for (const Peer peer : transport_.take_unreachable()) avoid(peer);
 }
 
@@ -700,7 +725,9 @@ bool Dispatcher::take_any(Completion& completion) {
   return true;
 }
 
-std::optional<Completion> Dispatcher::take(Ticket ticket) {
+std::optional<Completion> Dispatcher::wait(Ticket ticket) {
+  flush();
+  while (batches_.contains(ticket)) turn(Time::max());
   const auto found = std::find_if(completed_.begin(), completed_.end(),
                                   [&](const auto& one) { return one.ticket == ticket; });
   if (found == completed_.end()) return std::nullopt;

@@ -41,14 +41,15 @@ class Dispatcher {
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way.
   Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false);
+  /// Starts a batch and waits for its results. Encodes directly from the caller's keys and values.
+  std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions how, bool atomic);
   /// Sends what has gathered.
   void flush();
   /// Does what is due, then waits for something to happen, at most until `until`.
   void turn(Time until);
-  /// Whether the ticket's batch is neither finished nor unknown.
-  bool is_pending(Ticket ticket) const { return batches_.contains(ticket); }
   bool has_pending() const { return !batches_.empty(); }
-  std::optional<Completion> take(Ticket ticket);
+  /// Waits until the batch is finished. Returns nothing for an unknown ticket.
+  std::optional<Completion> wait(Ticket ticket);
   /// The next one into `completion`, whose memory another batch will use. False when there is none.
   bool take_any(Completion& completion);
 
@@ -114,7 +115,9 @@ class Dispatcher {
   };
   using Flights = std::map<std::uint64_t, Flight>;
 
-  Batch& new_batch(std::size_t operations, std::size_t bytes);
+  enum class Storage : std::uint8_t { copied, borrowed };
+  Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic, Storage storage);
+  Batch& new_batch(std::size_t operations);
   void name(Batch& batch, OnceId once);
 
   // Sending: sending.cpp.

@@ -164,11 +164,8 @@ Result<void> ScanRound::fetch_types(rpc::ScanReply& page) {
   for (const rpc::ScanItem& item : page.items) {
     if (!item.is_group()) gets.emplace_back(Operation{OpCode::get, item.key, {}}).tells_type = true;
   }
-  const Ticket ticket = dispatcher_.submit(gets, options_.read);
-  dispatcher_.flush();
-  while (dispatcher_.is_pending(ticket)) dispatcher_.turn(Time::max());
-  const auto done = dispatcher_.take(ticket);
-  auto result = done->results.begin();
+  const auto results = dispatcher_.execute(gets, options_.read, false);
+  auto result = results.begin();
   for (rpc::ScanItem& item : page.items) {
     if (item.is_group()) continue;
     if (!is_answer(result->code)) return Error{result->code, result->message};

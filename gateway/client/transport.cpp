@@ -40,6 +40,22 @@ constexpr auto kReconnectPause = 100ms;
 // Some failures cause no event, such as a host name that cannot be resolved.
 constexpr auto kAttemptTimeout = 3s;
 constexpr auto kUnreachableFor = 1s;
+// Below this size a copy is cheaper than sharing the buffer with libzmq's I/O thread.
+constexpr std::size_t kZeroCopyBytes = std::size_t{16} << 10;
+
+zmq::message_t to_zmq_message(std::string bytes) {
+  if (bytes.size() < kZeroCopyBytes) return {bytes.data(), bytes.size()};
+  auto owner = std::make_unique<std::string>(std::move(bytes));
+  const auto free_owner = [](void*, void* hint) { delete static_cast<std::string*>(hint); };
+  zmq::message_t message(owner->data(), owner->size(), free_owner, owner.get());
+  static_cast<void>(owner.release());
+  return message;
+}
+
+std::chrono::milliseconds wait_time(Time now, Time until) {
+  return std::chrono::ceil<std::chrono::milliseconds>(
+      std::clamp<Clock::duration>(until - now, 0ms, kLongestWait));
+}
 
 /// All clients of a process share one context, and so one I/O thread; the last of them ends it.
 std::shared_ptr<zmq::context_t> shared_context() {
@@ -76,11 +92,11 @@ zmq::socket_t make_socket(zmq::context_t& context, const std::string& endpoint, 
   return socket;
 }
 
-std::string identify_request() {
+zmq::message_t identify_request() {
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.request_id = Transport::kIdentifyRequest;
-  return rpc::encode(request);
+  return to_zmq_message(rpc::encode(request));
 }
 
 /// By the port alone where the endpoint has a host's name.
@@ -145,7 +161,7 @@ class ConnectMonitor {
 struct Transport::Connection {
   struct Unsent {
     std::uint64_t id = 0;
-    std::string bytes;
+    zmq::message_t bytes;
     Membership required = Membership::confirmed;
   };
 
@@ -200,22 +216,27 @@ struct Transport::Connection {
     monitor.reset();
     // Once a send has failed, all do: so messages with the same requirement keep their order.
     bool is_open = true;
-    std::erase_if(unsent, [&](const Unsent& message) {
-      if (!permits(message.required)) return false;
-      is_open = is_open && try_send(message.bytes);
-      return is_open;
-    });
+    for (auto at = unsent.begin(); is_open && at != unsent.end();) {
+      if (!permits(at->required)) {
+        ++at;
+      } else if (try_send(at->bytes)) {
+        at = unsent.erase(at);
+      } else {
+        is_open = false;
+      }
+    }
     if (!is_open) {
       next_step = now;
-    } else if (!unsent.empty() && now >= next_step && try_send(identify_request())) {
-      next_step = now + kAttemptTimeout;
+    } else if (!unsent.empty() && now >= next_step) {
+      zmq::message_t request = identify_request();
+      if (try_send(request)) next_step = now + kAttemptTimeout;
     }
     return true;
   }
 
-  /// False when there is no connection just now, or a signal came.
-  bool try_send(const std::string& bytes) {
-    return zmq_send(socket->handle(), bytes.data(), bytes.size(), ZMQ_DONTWAIT) >= 0;
+  /// Returns false and keeps the message if there is no connection, or a signal arrived.
+  bool try_send(zmq::message_t& message) {
+    return zmq_msg_send(message.handle(), socket->handle(), ZMQ_DONTWAIT) >= 0;
   }
 
   /// Two looks tell.
@@ -232,8 +253,8 @@ struct Transport::Connection {
   }
 
   /// The next message, if one is there. A message of several parts is none of ours: it comes out empty.
-  bool next(zmq::message_t& message) {
-    if (!socket->recv(message, zmq::recv_flags::dontwait)) return false;
+  bool next(zmq::message_t& message, zmq::recv_flags flags = zmq::recv_flags::dontwait) {
+    if (!socket->recv(message, flags)) return false;
     if (!message.more()) return true;
     while (message.more() && socket->recv(message, zmq::recv_flags::dontwait)) {
     }
@@ -268,6 +289,13 @@ struct Transport::State {
     if (connection.socket && !connection.advance(now)) note_unreachable(peer);
     // The loss of a connection wakes nobody.
     return connection.unsent.empty() ? Time::max() : std::min(connection.next_step, now + kReconnectPause);
+  }
+
+  /// Whether nothing but a message from this peer needs attention.
+  bool can_block_on(Peer peer) const {
+    return connections[peer.value].permits(Membership::confirmed) && unreachable.empty() &&
+           std::all_of(connections.begin(), connections.end(),
+                       [](const Connection& one) { return one.unsent.empty(); });
   }
 
   /// Returns the time by which the poll must end.
@@ -313,9 +341,10 @@ Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Mem
   if (!connection.socket && Clock::now() >= connection.next_step) {
     if (auto opened = connection.open(*state_->context, state_->max_replies); !opened) return opened;
   }
+  zmq::message_t message = to_zmq_message(std::move(bytes));
   // In the order of sending: nothing overtakes what still waits.
-  if (connection.unsent.empty() && connection.permits(required) && connection.try_send(bytes)) return {};
-  connection.unsent.push_back({id, std::move(bytes), required});
+  if (connection.unsent.empty() && connection.permits(required) && connection.try_send(message)) return {};
+  connection.unsent.push_back({id, std::move(message), required});
   return {};
 }
 
@@ -356,12 +385,20 @@ bool Transport::withdraw(Peer peer, std::uint64_t id) {
   return removed != 0;
 }
 
-void Transport::receive(Time until, const std::function<void(Peer, std::string_view)>& handler) {
+void Transport::receive(Time until, const std::function<void(Peer, std::string_view)>& handler,
+                        std::optional<Peer> only) {
   try {
     const Time now = Clock::now();
-    const auto wait = std::clamp<Clock::duration>(state_->prepare_items(now, until) - now, 0ms, kLongestWait);
-    zmq::poll(state_->items, std::chrono::ceil<std::chrono::milliseconds>(wait));
     zmq::message_t message;
+    if (only && until > now && state_->can_block_on(*only)) {
+      Connection& connection = state_->connections[only->value];
+      connection.socket->set(zmq::sockopt::rcvtimeo, static_cast<int>(wait_time(now, until).count()));
+      if (connection.next(message, zmq::recv_flags::none))
+        handler(*only, {message.data<char>(), message.size()});
+      return;
+    }
+    const auto wait = wait_time(now, state_->prepare_items(now, until));
+    zmq::poll(state_->items, wait);
     for (std::size_t i = 0; i < state_->items.size(); ++i) {
       Connection& connection = state_->connections[state_->polled[i]];
       if ((state_->items[i].revents & ZMQ_POLLIN) == 0) continue;

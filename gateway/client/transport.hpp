@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -75,7 +76,10 @@ class Transport {
 
   /// Waits until something arrived or until `until`, and passes on what is there. The bytes live during
   /// the call only; the handler may send(). Also returns early for no reason, as when a signal came.
-  void receive(Time until, const std::function<void(Peer, std::string_view)>& handler);
+  /// `only` names the sender if exactly one reply is expected. The call may then block in that socket, which
+  /// saves the system calls that a poll makes for every connection.
+  void receive(Time until, const std::function<void(Peer, std::string_view)>& handler,
+               std::optional<Peer> only = std::nullopt);
 
  private:
   struct Connection;

@@ -267,10 +267,10 @@ TEST(ClientFailure, AWriteOnAConnectionThatIsLostIsUnknownAtOnceAndAReadIsAskedE
   while (cluster.a.requests() < 2) ASSERT_EQ(client.wait_any(1ms).error().code, Errc::unavailable);
   cluster.b.set_topology(after_take_over(cluster));
   cluster.a.stop();
-  const auto began = std::chrono::steady_clock::now();
-  EXPECT_EQ(client.wait(write)->results[0].code, Errc::unknown_outcome);
+  const OperationResult lost = client.wait(write)->results[0];
+  EXPECT_EQ(lost.code, Errc::unknown_outcome);
+  EXPECT_NE(lost.message.find("lost"), std::string::npos) << "not ended by the deadline: " << lost.message;
   EXPECT_EQ(client.wait(read)->results[0].code, Errc::not_found);
-  EXPECT_LT(std::chrono::steady_clock::now() - began, kPatient / 2) << "not only at the deadline";
 }
 
 TEST(ClientFailure, WhileAWriteIsUnansweredOthersFindTheNewPrimary) {
