@@ -75,12 +75,6 @@ class Forward(Http, doors.Forward):
     name = "forward"
 
 
-class Python(doors.Python):
-    def __init__(self, hosts: Hosts) -> None:
-        self.client = distrikv.Client([f"{hosts()[0]}:7001"], timeout=TIMEOUT_S)
-        self.session = distrikv.Session()
-
-
 class Cpp(doors.Cpp):
     def _ask(self, line: str) -> str:
         answer = super()._ask(line)

@@ -10,6 +10,7 @@ import clients
 import distrikv
 import doors
 import watchers
+from async_bridge import AsyncBridge
 from history import History
 from journal import Journal
 from nodes import PROGRAMS, eventually, request
@@ -26,12 +27,14 @@ class Load:
         self._stop = threading.Event()
         fixed_at = self._store_fixed()
         self.watchers = [watchers.Watcher(name, events, journal) for name, events in (
-            ("python", watchers.python_events(hosts)), ("cli", watchers.cli_events(hosts, PROGRAMS)),
+            ("python", watchers.python_events(hosts, distrikv.Client)), ("asyncio", watchers.python_events(hosts, AsyncBridge)),
+            ("cli", watchers.cli_events(hosts, PROGRAMS)),
             ("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop)))]
         eventually(lambda: all(watcher.is_open for watcher in self.watchers), "all watches are open")
-        kinds = [clients.Python(hosts), clients.Cpp(f"{hosts()[0]}:7001", str(tools / "conformance_driver")),
+        first = f"{hosts()[0]}:7001"
+        kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
-                 clients.CommandLine(hosts, PROGRAMS)]
+                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S)]
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, fixed_at)
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:

@@ -10,7 +10,6 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-import distrikv
 from clients import Hosts
 from doors import Version, version_of
 from history import History
@@ -29,8 +28,8 @@ class Event(NamedTuple):
     message: str
 
 
-def python_events(hosts: Hosts) -> Iterator[Event]:
-    for event in distrikv.Client([f"{hosts()[-1]}:7001"]).watch(PREFIX):
+def python_events(hosts: Hosts, client_type: type) -> Iterator[Event]:
+    for event in client_type([f"{hosts()[-1]}:7001"]).watch(PREFIX):
         yield Event(event.kind, event.key, event.value, event.version, event.message)
 
 

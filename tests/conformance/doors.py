@@ -17,6 +17,7 @@ from typing import Any, Dict, List, NamedTuple, Optional, Tuple, Union
 import zmq
 
 import distrikv
+from async_bridge import AsyncBridge
 from distrikv import protocol
 from distrikv.client import _once_id
 
@@ -265,9 +266,10 @@ def python_answer(operation: Dict[str, Any], result: distrikv.Result) -> Answer:
 
 class Python(Door):
     name = "python"
+    client_type: Any = distrikv.Client
 
-    def __init__(self, endpoint: str) -> None:
-        self.client = distrikv.Client([endpoint], timeout=20.0)
+    def __init__(self, endpoint: str, timeout: float = 20.0) -> None:
+        self.client = self.client_type([endpoint], timeout)
         self.session = distrikv.Session()
 
     def close(self) -> None:
@@ -301,6 +303,11 @@ class Python(Door):
             return self.client.delete_all(**options)
         except ValueError:
             return "bad_request"
+
+
+class Asyncio(Python):
+    name = "asyncio"
+    client_type = AsyncBridge
 
 
 class Rpc(Door):

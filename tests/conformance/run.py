@@ -14,7 +14,7 @@ import traceback
 import uuid
 from typing import Any, Callable, Dict, List, Optional
 
-from doors import Answer, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
+from doors import Answer, Asyncio, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
 
 BINARY = bytes(range(256))
 
@@ -386,6 +386,19 @@ def a_reserved_key_is_refused(keys: Keys) -> None:
     expect(keys.delete(b""), "ok")
 
 
+def many_keys_are_written_and_read(keys: Keys) -> None:
+    if not isinstance(keys.door, Python):
+        raise Unfit("only the Python clients have get_many and put_many")
+    client = keys.door.client
+    items = {keys.prefix + b"%d" % i: b"%d" % i for i in range(1100)}
+    versions = client.put_many(items, ttl=600)
+    assert client.get_many([*items, keys.prefix + b"missing"]) == [*items.values(), None]
+    assert (client.get(keys.prefix + b"7"), client.get(keys.prefix + b"missing")) == (b"7", None)
+    answer = keys.get(b"7")
+    assert answer.version == versions[keys.prefix + b"7"] and answer.ttl_ms, answer
+    assert client.delete_all(keys.prefix) == len(items)
+
+
 CASES: List[Callable[[Keys], None]] = [
     a_value_comes_back, an_empty_value_is_one, any_bytes_are_a_value, any_bytes_but_nul_are_a_key,
     nul_is_a_byte_of_a_key, a_key_has_1_to_480_bytes, a_condition_is_a_version,
@@ -396,7 +409,7 @@ CASES: List[Callable[[Keys], None]] = [
     a_batch_is_of_any_keys, a_scan_is_in_order, a_prefix_has_direct_children,
     all_keys_of_a_range_are_counted_and_deleted, a_write_with_a_name_is_done_once,
     a_write_that_was_not_done_stays_so_by_its_name, a_batch_with_a_name_is_done_once,
-    a_session_sees_what_it_wrote_at_any_copy, a_reserved_key_is_refused]
+    a_session_sees_what_it_wrote_at_any_copy, a_reserved_key_is_refused, many_keys_are_written_and_read]
 
 
 def run(case: Callable[[Keys], None], door: Door) -> str:
@@ -420,7 +433,7 @@ def main() -> int:
     arguments = parser.parse_args()
     doors = [Http(arguments.http), Forward(arguments.http), Rpc(arguments.rpc),
              Cpp(arguments.rpc, os.path.join(arguments.programs, "conformance_driver")), Python(arguments.rpc),
-             CommandLine(arguments.rpc, os.path.join(arguments.programs, "distrikv"))]
+             Asyncio(arguments.rpc), CommandLine(arguments.rpc, os.path.join(arguments.programs, "distrikv"))]
     failed = 0
     print(f"{'case':46}" + "".join(f"{door.name:>8}" for door in doors))
     for case in CASES:

@@ -2,7 +2,7 @@
 
 import itertools
 import time
-from typing import Optional, cast
+from typing import Any, Optional
 
 import zmq
 
@@ -11,13 +11,22 @@ from .errors import Unavailable
 
 # Some failures cause no event, such as a host name that cannot be resolved.
 _ATTEMPT_TIMEOUT = 3.0
+# Arithmetic on pyzmq's enums takes microseconds.
+POLLIN, POLLOUT, DONTWAIT = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.DONTWAIT)
 _monitor_numbers = itertools.count()
+
+
+def _has_event(socket: Any, event: int) -> bool:
+    # Not getsockopt(): reading the events resets the socket's descriptor, and zmq.asyncio notices that only in get().
+    return not socket.closed and bool(socket.get(zmq.EVENTS) & event)
 
 
 class Connection:
     """Begins to connect. Raises Unavailable for a malformed endpoint."""
 
-    def __init__(self, context: "zmq.Context[zmq.Socket[bytes]]", endpoint: str) -> None:
+    def __init__(self, context: "zmq.Context[Any]", endpoint: str) -> None:
+        self.endpoint = endpoint
+        self.identity: Optional[bytes] = None  # a topology that the node has sent and that awaits checking
         self.is_confirmed = False  # the node belongs to the client's cluster
         self.rejection: Optional[str] = None  # why its last answer did not confirm that
         self.identify_at = 0.0  # when it may be asked again
@@ -37,7 +46,7 @@ class Connection:
         socket.setsockopt(zmq.IPV6, endpoint.startswith("["))
         socket.setsockopt(zmq.RECONNECT_IVL, -1)
         self._give_up_at = time.monotonic() + _ATTEMPT_TIMEOUT
-        self._monitor: Optional[zmq.Socket[bytes]] = socket.get_monitor_socket(  # until it is connected
+        self.monitor: Any = socket.get_monitor_socket(  # until it is connected
             zmq.EVENT_CLOSED | zmq.EVENT_DISCONNECTED, f"inproc://connect-monitor-{next(_monitor_numbers)}")
         try:
             socket.connect(f"tcp://{endpoint}")
@@ -50,7 +59,7 @@ class Connection:
         self.socket.close(linger=0)
 
     def is_connected(self) -> bool:
-        if not cast(int, self.socket.getsockopt(zmq.EVENTS)) & zmq.POLLOUT:
+        if not _has_event(self.socket, POLLOUT):
             return False
         self._stop_monitor()
         return True
@@ -59,27 +68,31 @@ class Connection:
         """Whether it was refused or lost."""
         if self.is_connected():
             return False
-        return self._monitor is None or bool(self._monitor.poll(0)) or time.monotonic() >= self._give_up_at
+        return self.monitor is None or _has_event(self.monitor, POLLIN) or time.monotonic() >= self._give_up_at
 
-    def wait(self, until: float) -> bool:
-        """Waits for the outcome of connecting, and returns whether there is a connection."""
-        if self._monitor is not None:
-            poller = zmq.Poller()
-            poller.register(self.socket, zmq.POLLOUT)
-            poller.register(self._monitor, zmq.POLLIN)
-            poller.poll(max(0, int((min(until, self._give_up_at) - time.monotonic()) * 1000) + 1))
-        return self.is_connected()
+    def has_message(self) -> bool:
+        return _has_event(self.socket, POLLIN)
+
+    def receive(self) -> bytes:
+        """Requires has_message()."""
+        data: bytes = self.socket.recv(DONTWAIT)
+        return data
 
     def try_send(self, data: bytes) -> bool:
         """False if there is no connection."""
+        if self.socket.closed:
+            return False
         try:
-            self.socket.send(data, zmq.DONTWAIT)
+            self._send(data)
         except zmq.Again:
             return False
         return True
 
+    def _send(self, data: bytes) -> None:
+        self.socket.send(data, DONTWAIT)
+
     def _stop_monitor(self) -> None:
-        if self._monitor is not None:
+        if self.monitor is not None:
             self.socket.disable_monitor()  # first: libzmq would block on a monitor without a reader
-            self._monitor.close(linger=0)
-            self._monitor = None
+            self.monitor.close(linger=0)
+            self.monitor = None

@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import re
+import signal
 import socket
 import threading
 import time
@@ -213,7 +214,7 @@ def two_shards(nodes, version=1):
                           [[0, 8191, 1], [8192, 16383, 2]]])
 
 
-class ClientTest(unittest.TestCase):
+class FakeNodeTest(unittest.TestCase):
     def node(self, script=None):
         node = FakeNode(script)
         self.addCleanup(node.close)
@@ -235,6 +236,8 @@ class ClientTest(unittest.TestCase):
             return (first if left[0] >= 0 else then)(operations, request_id)
         return script
 
+
+class ClientTest(FakeNodeTest):
     def test_puts_gets_and_deletes(self):
         client = self.client(self.node())
         self.assertIsNone(client.get("city"))
@@ -284,8 +287,8 @@ class ClientTest(unittest.TestCase):
                 self.assertEqual(client.get("k"), b"v")
 
     def test_reaches_a_node_by_ipv6(self):
-        self.assertTrue(self.client("[::1]:1")._cluster._connection("[::1]:1").socket.ipv6)
-        self.assertFalse(self.client("127.0.0.1:1")._cluster._connection("127.0.0.1:1").socket.ipv6)
+        self.assertTrue(self.client("[::1]:1")._cluster.network.connect("[::1]:1").socket.ipv6)
+        self.assertFalse(self.client("127.0.0.1:1")._cluster.network.connect("127.0.0.1:1").socket.ipv6)
         try:
             node = FakeNode(host="[::1]")
         except zmq.ZMQError:
@@ -838,19 +841,19 @@ class ClientTest(unittest.TestCase):
         self.assertEqual([item.key for item in client.scan(limit=1)], [b"k0"])
         self.assertEqual(first.result()[0].value, b"1")
         self.assertEqual(first.result()[0].value, b"1")
-        self.assertEqual((client._open, client._cluster.askers), ({}, {}))
+        self.assertEqual((client._calls.submitted, client._cluster.network.askers), ({}, {}))
 
     def test_a_submitted_write_without_an_answer_is_unknown(self):
         client = self.client(self.node(lambda operations, request_id: []), timeout=0.4)
         pending = client.submit([distrikv.put("k", "v"), distrikv.get("k")])
         self.assertFalse(pending.done())
         self.assertEqual([result.code for result in pending.result()], [8, 7])
-        self.assertEqual((client._open, client._cluster.askers), ({}, {}))
+        self.assertEqual((client._calls.submitted, client._cluster.network.askers), ({}, {}))
 
     def test_past_its_limit_the_oldest_is_waited_for(self):
         client = self.client(self.node())
         pending = [client.submit([distrikv.increment("n")]) for _ in range(1100)]
-        self.assertLessEqual(len(client._open), 1000)
+        self.assertLessEqual(len(client._calls.submitted), 1000)
         self.assertEqual([int(one.result()[0].value) for one in pending], list(range(1, 1101)))
 
     def test_the_package_is_of_the_version_of_the_program(self):
@@ -908,10 +911,8 @@ class ClientTest(unittest.TestCase):
         client = self.client(other)
         client.topology()
         threading.Thread(target=lambda: (came.wait(), old.close())).start()
-        began = time.monotonic()
-        with self.assertRaisesRegex(distrikv.UnknownOutcome, "connection"):
+        with self.assertRaisesRegex(distrikv.UnknownOutcome, "connection .* was lost"):  # not ended by the deadline
             client.put("k", "v")
-        self.assertLess(time.monotonic() - began, 15)  # of 20: and not at the deadline
 
     def test_a_read_that_was_given_up_together_with_a_write_is_asked_again(self):
         node = self.node()
@@ -919,6 +920,59 @@ class ClientTest(unittest.TestCase):
             msgpack.packb([1, 0, request_id, [8, "stepping down"]])], node.serve)
         read, write = self.client(node).execute([distrikv.get("k"), distrikv.put("k", "v")])
         self.assertEqual((read.code, write.code), (1, 8))
+        self.assertEqual(node.requests, 2)
+
+    def test_a_get_on_an_open_connection_follows_the_retry_rules(self):
+        node = self.node()
+        client = self.client(node, timeout=4.0)
+        client.put("k", "v")
+        late = lambda operations, request_id: time.sleep(0.03) or node.serve(operations, request_id)
+        stale = lambda operations, request_id: [msgpack.packb([1, 1, request_id - 1, [[0, 1, 1, False, b"stale"]]]),
+                                                *node.serve(operations, request_id)]
+        for first, requests in (late, 1), (stale, 1), (refuse(7), 2), (move_to(node, 1), 2), (lambda *_: [], 2):
+            node.requests, node.script = 0, self.after(1, first, node.serve)
+            self.assertEqual((client.get("k"), node.requests), (b"v", requests))
+        node.script = refuse(10)
+        self.assertRaises(distrikv.IoError, client.get, "k")
+        self.assertRaises(distrikv.BadRequest, client.get, protocol.RESERVED_PREFIX)
+        client.close()
+        self.assertRaises(distrikv.ClientClosed, client.get, "k")
+
+    def test_an_interval_timer_does_not_keep_a_get_from_ending(self):
+        node = self.node()
+        node.script = self.after(1, node.serve, self.after(1, lambda *_: [], node.serve))
+
+        def work():
+            client = self.client(node, timeout=4.0)
+            client.put("k", "v")
+            signal.signal(signal.SIGALRM, lambda *_: None)
+            signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
+            return client.get("k")
+        self.assertEqual(in_child(work), "b'v'")
+
+    def test_reads_and_writes_any_number_of_keys(self):
+        node = self.node()
+        client = self.client(node)
+        items = {f"k{i}": b"%d" % i for i in range(2001)}
+        self.assertEqual(client.put_many(items), node.versions)
+        self.assertEqual(client.get_many(iter([*items, "missing", "k0"])), [*items.values(), None, b"0"])
+        self.assertEqual(client.put_many([("k", "1"), (b"k", "2")]), {b"k": (1, 2002)})
+        self.assertEqual((client.get("k"), client.get_many([]), client.put_many({})), (b"2", [], {}))
+        self.assertRaises(TypeError, client.get_many, "key")
+        node.script = refuse(10)
+        self.assertRaises(distrikv.IoError, client.get_many, ["k"])
+
+    def test_put_many_reports_the_outcome_of_every_key(self):
+        node = self.node()
+        client = self.client(node)
+        items = {b"%d" % i: "v" for i in range(2001)}
+        self.assertRaisesRegex(distrikv.BadRequest, "operation 2001", client.put_many, {**items, "": "v"})
+        self.assertEqual(node.requests, 0)
+        node.script = self.after(1, node.serve, refuse(8))
+        with self.assertRaisesRegex(distrikv.PartialFailure, "1001 of 2001") as failed:
+            client.put_many(items)
+        self.assertEqual(failed.exception.written, node.versions)
+        self.assertEqual([error.code for error in failed.exception.errors.values()], [8] * 1000 + [7])
         self.assertEqual(node.requests, 2)
 
     def test_one_living_node_is_enough(self):

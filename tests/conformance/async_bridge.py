@@ -1,0 +1,39 @@
+"""Lets synchronous tests drive an AsyncClient, whose event loop runs on a thread of its own."""
+
+import asyncio
+import threading
+from collections.abc import AsyncIterator, Awaitable, Iterator
+from typing import Any
+
+import distrikv
+
+
+class AsyncBridge:
+    """Has the methods of distrikv.Client."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        self._client = distrikv.AsyncClient(*arguments, **options)
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        self._wait(self._client.close())
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+    def __getattr__(self, name: str) -> Any:
+        def method(*arguments: Any, **options: Any) -> Any:
+            result = getattr(self._client, name)(*arguments, **options)
+            return self._iterate(result) if isinstance(result, AsyncIterator) else self._wait(result)
+        return method
+
+    def _iterate(self, items: AsyncIterator[Any]) -> Iterator[Any]:
+        while (item := self._wait(anext(items, None))) is not None:
+            yield item
+
+    def _wait(self, awaitable: Awaitable[Any]) -> Any:
+        async def result() -> Any:
+            return await awaitable
+        return asyncio.run_coroutine_threadsafe(result(), self._loop).result()
