@@ -8,8 +8,9 @@ from collections.abc import Callable
 from typing import Any
 
 import clients
+import distrikv
 from clients import TRANSIENT, Failed, call
-from doors import Answer, Door
+from doors import Answer, Door, Python
 from history import LINEAR, Call, History
 from journal import Journal
 
@@ -51,6 +52,8 @@ class Worker:
             self.delete_prefix: 1, self.send_bad_input: 1}
         if isinstance(client, clients.CommandLine):
             self.steps.update({self.export: 2, self.copy: 1})
+        if isinstance(client, Python):
+            self.steps[self.put_and_get_many] = 1
 
     def step(self) -> None:
         self.attempt(self.choice.choices(list(self.steps), list(self.steps.values()))[0])
@@ -177,6 +180,21 @@ class Worker:
         call(self.client.delete_all, prefix=prefix)
         left = sum(answer.code == "ok" for answer in self.send(*map(get, keys)))
         self.expect(left == 0, "scan", f"a delete by prefix left {left} of {len(keys)} keys")
+
+    def put_and_get_many(self) -> None:
+        """Confirmed writes are readable, and refused ones have no effect."""
+        library, value = self.client.client, self.unique()
+        expected = {b"many/%s/%d" % (value, number): value for number in range(12)}
+        try:
+            library.put_many(expected)
+        except distrikv.PartialFailure as failure:
+            for key, error in failure.errors.items():
+                self.expect(clients.CODES[error.code] in TRANSIENT, "error", f"put_many: {error}")
+                expected[key] = None
+                if isinstance(error, distrikv.UnknownOutcome):
+                    del expected[key]
+        found = call(library.get_many, expected)
+        self.expect(found == list(expected.values()), "put_many", f"expected {expected}, read {found}")
 
     def send_bad_input(self) -> None:
         """Keys of different slots, or a key that is too long, fail an atomic batch before its first write."""

@@ -51,7 +51,7 @@ class FastGet:
             data = socket.recv(DONTWAIT if getitimer(ITIMER_REAL)[1] else 0)
             version, type_, reply_id, (result,) = msgpack.unpackb(data, raw=True)
             if reply_id == request_id and type_ == TYPE_OPERATIONS and version == VERSION and type(result) is list:
-                if result[0] == OK and type(value := result[4]) is bytes:
+                if result[0] == OK and isinstance(value := result[4], bytes):
                     return value
                 if result[0] == NOT_FOUND:
                     return None
