@@ -1,4 +1,4 @@
-// Watches a cluster's keys over HTTP (GET /v1/watch, gateway/http/README.md), through any of its nodes: when
+// Watches a cluster's keys over HTTP (GET /v1/watch, gateway/docs/http.md), through any of its nodes: when
 // that one ends, or says nothing any more, it goes on at another one from where it is. Nothing is lost or
 // repeated, or a gap is told. It learns of new nodes and addresses from the cluster, and refuses nodes of
 // another cluster.

@@ -1,4 +1,4 @@
-// The example of gateway/client: it is built, it works, and the README shows it as it is.
+// The example of gateway/client: it is built, it works, and the manual shows it as it is.
 #include <cstdio>
 #include <fstream>
 #include <gtest/gtest.h>
@@ -26,10 +26,11 @@ TEST(ClientExample, StoresAValueAndReadsItBack) {
   EXPECT_EQ(node.requests(), 2);
 }
 
-TEST(ClientExample, StandsInTheReadmeAsItIs) {
+TEST(ClientExample, StandsInTheManualAsItIs) {
   const std::string example = read(CLIENT_FOLDER "/example.cpp");
   ASSERT_FALSE(example.empty());
-  EXPECT_NE(read(CLIENT_FOLDER "/README.md").find("```cpp\n" + example + "```\n"), std::string::npos);
+  EXPECT_NE(read(CLIENT_FOLDER "/../docs/clients.md").find("```cpp\n" + example + "```\n"),
+            std::string::npos);
 }
 
 }  // namespace

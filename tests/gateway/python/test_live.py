@@ -21,7 +21,7 @@ from forked import in_child
 NODES = [node for node in os.environ.get("DISTRIKV_NODES", "").split(",") if node]
 
 
-README = pathlib.Path(__file__).parents[3] / "gateway" / "python" / "README.md"
+MANUAL = pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "clients.md"
 
 
 class Ended(Exception):
@@ -117,7 +117,7 @@ class Live(unittest.TestCase):
 
     @unittest.mock.patch.object(protocol, "MAX_SCAN_ITEMS", 20)
     def test_the_manuals_recipe_keeps_a_copy(self):
-        recipe = next(block for block in re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
+        recipe = next(block for block in re.findall(r"```python\n(.*?)```", MANUAL.read_text(), re.DOTALL)
                       if ".place" in block)
         keys = [self.key(b"copied-%d" % i) for i in range(600)]
         self.client.execute([distrikv.put(key, "0") for key in keys])
@@ -153,6 +153,14 @@ class Live(unittest.TestCase):
         self.assertEqual(copy, store)
         self.assertGreater(names["client"].watches, 1)
         self.assertNotIn(gone, names["client"].told)
+
+    def test_the_manuals_examples_run(self):
+        self.addCleanup(self.client.delete_all, self.prefix)
+        for page in MANUAL, MANUAL.parents[1] / "python" / "README.md":
+            examples = re.findall(r"```python\n(import .*?)```", page.read_text(), re.DOTALL)
+            self.assertTrue(examples)
+            for code in examples:
+                exec(code.replace("127.0.0.2:7001", NODES[0]).replace("demo/", self.prefix.decode()), {})
 
     def together(self, count, work):
         """What work(client) returned in so many threads at once, each with a client of its own."""

@@ -1,4 +1,4 @@
-"""gateway/recipes.md against a running cluster, as test_live.py: the page's own code and curl lines keep what it promises."""
+"""gateway/docs/recipes.md against a running cluster, as test_live.py: the page's own code and curl lines keep what it promises."""
 
 import contextlib
 import os
@@ -20,7 +20,7 @@ import distrikv
 from distrikv import protocol
 
 NODES = os.environ.get("DISTRIKV_NODES", "")
-PAGE = (pathlib.Path(__file__).parents[3] / "gateway" / "recipes.md").read_text(encoding="utf-8")
+PAGE = (pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "recipes.md").read_text(encoding="utf-8")
 
 
 def recipe(title: str) -> Any:
