@@ -24,7 +24,7 @@ template <class Body>
 Result<Body> body_of(Result<rpc::Reply> answer) {
   if (!answer) return answer.error();
   if (auto* body = std::get_if<Body>(&answer->body)) return std::move(*body);
-  return Error{Errc::internal, "the node answered something else than was asked"};
+  return Error{Errc::internal, "the node sent an unexpected reply"};
 }
 }  // namespace
 
@@ -78,7 +78,7 @@ Result<IncrementResult> Client::increment(std::string_view key, std::int64_t amo
   OperationResult result = run({OpCode::increment, key, {}, false, condition, amount}, std::move(options));
   if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
   const auto number = parse_counter(result.value);
-  if (!number) return Error{Errc::unknown_outcome, "the node answered an increment with no number"};
+  if (!number) return Error{Errc::unknown_outcome, "the reply to an increment is not a number"};
   return IncrementResult{*number, result.version};
 }
 
@@ -135,9 +135,10 @@ Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& com
   const Time until = Clock::now() + std::min(timeout, kLongestWait);
   for (bool is_first = true;; is_first = false) {
     if (dispatcher_->take_any(completion)) return {};
-    if (!dispatcher_->has_pending()) return Error{Errc::bad_request, "nothing was submitted"};
+    if (!dispatcher_->has_pending())
+      return Error{Errc::bad_request, "no batch is pending; call submit() first"};
     if (!is_first && Clock::now() >= until) {
-      return Error{Errc::unavailable, "nothing was finished in this time"};
+      return Error{Errc::unavailable, "no batch finished within the timeout"};
     }
     dispatcher_->turn(until);
   }
@@ -145,7 +146,7 @@ Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& com
 
 Result<Completion> Client::wait(Ticket ticket) {
   if (auto completion = dispatcher_->wait(ticket)) return std::move(*completion);
-  return Error{Errc::bad_request, "no such ticket, or it was waited for already"};
+  return Error{Errc::bad_request, "the ticket is unknown, or its result was already taken"};
 }
 
 Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
@@ -160,7 +161,7 @@ Result<TopologyPtr> Client::topology() {
   const Time until = Clock::now() + deadline_;
   while (!dispatcher_->topology()) {
     if (Clock::now() >= until)
-      return Error{Errc::unavailable, "no node told us the topology: " + dispatcher_->last_problem()};
+      return Error{Errc::unavailable, "cannot fetch the topology: " + dispatcher_->last_problem()};
     if (!dispatcher_->topology_wanted()) dispatcher_->want_topology();
     dispatcher_->turn(until);
   }

@@ -30,8 +30,8 @@ constexpr std::size_t kMaxSpareResults = 64;
 OperationResult unknown_outcome(const Batch& batch, const std::string& why) {
   return OperationResult::failed(
       Errc::unknown_outcome,
-      why + ": the write may have happened, or may yet; " +
-          (batch.once ? "it may be sent again by the same name" : "read the key before deciding"));
+      why + ": the write may have been applied, or may still be; " +
+          (batch.once ? "retry with the same idempotency key" : "read the key before retrying"));
 }
 
 /// Whether an atomic batch does: then what it reads has no outcome of its own.
@@ -101,7 +101,7 @@ Dispatcher::Dispatcher(ClientOptions options)
               reinterpret_cast<std::uintptr_t>(this)),
       transport_(static_cast<int>(options_.max_in_flight) + 1024),
       topology_(options_.seeds, transport_, random_ % 997),
-      last_problem_("no node was named"),
+      last_problem_("no seed node is configured, or none has answered"),
       next_once_(options_.exactly_once ? first_once() : OnceId{}),
       rotation_(random_ % 997) {}
 
@@ -133,8 +133,9 @@ Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how,
   name(batch, how.once);
   if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
     for (std::uint32_t place = 0; place < operations.size(); ++place)
-      finish(batch, place,
-             OperationResult::failed(Errc::bad_request, "the number leaves none for the operations"));
+      finish(
+          batch, place,
+          OperationResult::failed(Errc::bad_request, "the idempotency number is too large for this batch"));
   } else if (atomic) {
     auto refused = refuse_batch(operations, kMaxValueBytes, static_cast<bool>(batch.once));
     for (std::uint32_t place = 0; place < refused.size(); ++place)
@@ -366,8 +367,7 @@ void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
   } else if (const auto* topology = std::get_if<rpc::TopologyReply>(&reply.body)) {
     if (flight.kind == Kind::topology) return transport_.identify(flight.peer, on_topology(*topology));
   }
-  on_refusal(flight,
-             {Errc::internal, transport_.endpoint(flight.peer) + " answered something else than was asked"});
+  on_refusal(flight, {Errc::internal, transport_.endpoint(flight.peer) + " sent an unexpected reply"});
 }
 
 void Dispatcher::on_refusal(const Flight& flight, const Error& error) {
@@ -533,7 +533,7 @@ void Dispatcher::give_up_lost(Flights& flights, Time now) {
     const bool unsent = transport_.withdraw(peer, here->first);
     const Flight lost = std::move(flights.extract(here).mapped());
     last_problem_ =
-        unsent ? transport_.obstacle(peer) : "the connection was lost to " + transport_.endpoint(peer);
+        unsent ? transport_.obstacle(peer) : "lost the connection to " + transport_.endpoint(peer);
     if (unsent || !lost.writes || lost.once) {
       retry_unanswered(lost, unsent);
       continue;
@@ -604,11 +604,12 @@ void Dispatcher::fail_unfinished(Ticket ticket, Batch& batch) {
     if (batch.finished[place]) continue;
     // Its last try failed without having done anything, or it had none for want of a topology.
     OperationResult& last = batch.results[place];
-    std::string why =
-        last.code == Errc::ok      ? (topology_.routes() ? "it was not sent in time"
-                                                         : "no node told us the topology: " + last_problem_)
-        : last.code == Errc::moved ? "the key kept being moved, last to " + last.moved->node_name
-                                   : std::move(last.message);
+    std::string why = last.code == Errc::ok
+                          ? (topology_.routes() ? "timed out before the request was sent"
+                                                : "cannot fetch the topology: " + last_problem_)
+                      : last.code == Errc::moved
+                          ? "too many redirects for the key, the last to node " + last.moved->node_name
+                          : std::move(last.message);
     if (batch.once && batch.unanswered[place]) {
       finish(batch, place, unknown_outcome(batch, why));
       continue;

@@ -106,7 +106,7 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
         outcome = answer.error();
         if (!is_worth_another_try(answer.error().code)) return outcome;
       } else if (page != nullptr && page->moved) {
-        outcome = Error{Errc::unavailable, "the shard kept being moved"};
+        outcome = Error{Errc::unavailable, "too many redirects for the shard; retry later"};
       } else if (page != nullptr && answer->session) {
         pages_.emplace(scan.shard, Page{std::move(*page), answer->session, endpoint});
       } else {

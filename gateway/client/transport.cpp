@@ -326,7 +326,7 @@ Transport::~Transport() = default;
 Result<Peer> Transport::peer(const std::string& endpoint) {
   if (const auto found = state_->numbers.find(endpoint); found != state_->numbers.end()) return found->second;
   if (state_->connections.size() >= kMaxPeers) {
-    return Error{Errc::overloaded, "this client knows 2048 endpoints already: make a new one"};
+    return Error{Errc::overloaded, "the limit of 2048 endpoints was reached; create a new client"};
   }
   const Peer number{state_->connections.size()};
   state_->connections.emplace_back().endpoint = endpoint;

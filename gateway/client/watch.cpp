@@ -131,7 +131,7 @@ class Watch::Impl {
 
   Result<WatchEvent> next(std::chrono::milliseconds timeout) {
     const Time until = Clock::now() + timeout;
-    if (options_.nodes.empty()) return Error{Errc::bad_request, "no node to ask was given"};
+    if (options_.nodes.empty()) return Error{Errc::bad_request, "a watch requires at least one node"};
     for (;;) {
       if (auto event = take_event()) return std::move(*event);
       if (fd_ < 0) {
@@ -152,7 +152,7 @@ class Watch::Impl {
       const Time silent = heard_ + kSilenceLimit;
       if (!wait_for(fd_, POLLIN, std::min(until, silent))) {
         if (Clock::now() < silent) return none();
-        problem_ = node() + " has fallen silent";
+        problem_ = node() + " stopped responding";
         set_back();
       } else if (!receive()) {
         problem_ = node() + " has closed the connection";
@@ -169,7 +169,8 @@ class Watch::Impl {
 
  private:
   Error none() const {
-    return {Errc::unavailable, fd_ >= 0 ? "nothing has happened" : "no node can be asked: " + problem_};
+    return {Errc::unavailable,
+            fd_ >= 0 ? "no event within the timeout" : "no node is reachable: " + problem_};
   }
   const std::string& node() const { return node_; }
 
@@ -221,7 +222,7 @@ class Watch::Impl {
     if (unread_.empty() && wait_for(fd_, POLLIN, until)) static_cast<void>(receive());
     const bool is_ours = status.find(" 400 ") != std::string::npos;
     return Error{is_ours ? Errc::bad_request : Errc::unavailable,
-                 node() + " answers " + status + ": " + unread_};
+                 node() + " returned " + status + ": " + unread_};
   }
 
   /// After the stream has begun, because that reports only later changes.

@@ -80,7 +80,7 @@ class ScanRound:
         if isinstance(reply.body, Page) and reply.body.moved is not None:
             if self._from_replica:
                 self._redirects[shard] = reply.body.moved.rpc
-            raise Unavailable("the shard kept being moved")
+            raise Unavailable("too many redirects for the shard; retry later")
         if not isinstance(reply.body, Page) or reply.session is None:
             raise InternalError(f"{endpoint} did not answer with a page and its topology version")
         version = reply.session.topology_version
