@@ -63,6 +63,9 @@ inline void set_allows_fewer_copies(rpc::Control& command, bool allows) { comman
 inline std::uint64_t move_rate_kib(const rpc::Control& command) { return command.amount; }
 inline void set_move_rate_kib(rpc::Control& command, std::uint64_t rate) { command.amount = rate; }
 
+/// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
+inline constexpr std::uint64_t kRevokedLease = 0;
+
 // The two meanings of MemberStatus::lag_events.
 
 /// How many events a replica is behind its primary. 0 for a primary.

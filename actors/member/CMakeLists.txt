@@ -1,1 +1,4 @@
-dkv_library(dkv_member SOURCES member_actor.cpp member_leases.cpp member_operators.cpp member_survey.cpp member_moves.cpp member_stop.cpp copy_survey.cpp lease.cpp LINKS dkv_primary dkv_replica dkv_keeper)
+dkv_library(dkv_member
+  SOURCES member_actor.cpp election.cpp handover.cpp in_sync_set.cpp lease_grantor.cpp planned_stop.cpp survey_responder.cpp term.cpp
+    copy_survey.cpp election_timer.cpp lease.cpp proposer.cpp surveyor.cpp
+  LINKS dkv_primary dkv_replica dkv_keeper)

@@ -1,6 +1,6 @@
 // What the other copies of a shard have, as their members say: asked by a member that is to lead and cannot
 // know by itself that its folder has everything (R22). A value that judges; sending and waiting are
-// MemberActor's.
+// Surveyor's.
 #pragma once
 
 #include <map>

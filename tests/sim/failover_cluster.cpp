@@ -420,7 +420,7 @@ void FailoverCluster::read_at_replica(std::size_t client, const std::string& key
     return "replica " + std::to_string(node.value) + ", process " + std::to_string(world_.generation(node)) +
            ", folder " + std::to_string(one == nullptr ? 0 : one->incarnation()) + ", part " +
            std::to_string(
-               one == nullptr ? 0 : one->changes_of_part() + (one->primary() == nullptr ? 0 : 1'000'000));
+               one == nullptr ? 0 : one->demotions() + (one->primary() == nullptr ? 0 : 1'000'000));
   };
   rpc::Request request = request_for(++requests_, Operation{OpCode::get, key, {}});
   request.read = ReadMode::replica;

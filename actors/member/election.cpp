@@ -1,0 +1,197 @@
+#include "actors/member/election.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/replica/replica_actor.hpp"
+#include "messages/compat.hpp"
+
+namespace dkv {
+
+namespace {
+// A register that restarts from the topology file has forgotten epochs, and the last ones may be in no log.
+// Skipping avoids their reuse. The registrar skips more, so that any topology that a node remembers stays
+// newer.
+constexpr std::uint64_t kForgottenEpochs = 1'000;
+}  // namespace
+
+std::optional<Election::Mandate> Election::tick(const ReplicaActor& replica, TimePoint now, Effects& out) {
+  if (!proposer_.pending() && replica.can_lead()) {
+    // R4: a heartbeat may reveal a newer epoch before its topology arrives.
+    const bool is_newest = won_.epoch == view_.shard->epoch && won_.epoch >= grantor_.highest_epoch();
+    if (view_.is_registered_primary() && is_newest && won_.epoch != Epoch{}) return mandate(now);
+    if (replica.is_contradicted() && view_.has_registered_folder()) {
+      contest("its primary lacks writes that this copy has and that were acknowledged", replica.head(), out);
+      return std::nullopt;
+    }
+    if (now >= due_at(replica)) return campaign(replica, now, out);
+  }
+  surveyor_.cancel();
+  return std::nullopt;
+}
+
+TimePoint Election::wake_at(const ReplicaActor& replica) const {
+  return surveyor_.is_active() ? surveyor_.wake_at() : due_at(replica);
+}
+
+TimePoint Election::due_at(const ReplicaActor& replica) const {
+  if (proposer_.pending() || !is_member(*view_.shard, view_.self.node)) return kNever;
+  if (!replica.can_lead()) return stop_.is_active() ? kNever : timer_.begin_empty_at();
+  const TimePoint begin_at = timer_.begin_at(replica.head(), is_successor());
+  if (stop_.is_active()) {
+    // An epoch that nobody begins needs all copies to restart (R22). So a stopping successor still begins it,
+    // and a stopping primary takes its shard back from a successor that has died.
+    if (is_successor()) return begin_at;
+    return stop_.awaits_successor() ? timer_.take_over_at() : kNever;
+  }
+  return std::min(
+      {begin_at, timer_.begin_empty_at(), timer_.take_over_at(), timer_.recover_at(replica.head())});
+}
+
+std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica, TimePoint now,
+                                                    Effects& out) {
+  const Position head = replica.head();
+  if (!surveyor_.verify(head, now, out)) {
+    const bool is_last_eligible = view_.is_eligible() && now >= timer_.takeovers_end_at();
+    if (is_last_eligible && surveyor_.is_surpassed())
+      contest("no copy that the register names can lead, and another one has more", head, out);
+  } else if (!view_.is_registered_primary()) {
+    view_.log(
+        LogLevel::warning,
+        "nothing heard from its primary, node " + view_.node_name(view_.shard->primary) + ": taking over",
+        out);
+    propose_to_lead(Proposal::Kind::take_over, head, now, out);
+  } else if (view_.rules.fresh_epoch) {
+    propose_to_lead(Proposal::Kind::begin, head, now, out);
+  } else {
+    won_.epoch = std::max(view_.shard->epoch, Epoch{1});
+    return mandate(now);
+  }
+  return std::nullopt;
+}
+
+void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now, Effects& out) {
+  const NodeId self = view_.self.node;
+  ShardInfo next = *view_.shard;
+  if (next.primary != self) {
+    std::erase(next.replicas, self);
+    std::erase(next.in_sync, self);
+    next.replicas.push_back(next.primary);
+    next.primary = self;
+  }
+  proposed_.is_first = next.epoch == Epoch{};
+  proposed_.is_forced = kind == Proposal::Kind::force;
+  proposed_.restarts_empty =
+      kind == Proposal::Kind::begin && !proposed_.is_first && now >= timer_.begin_empty_at();
+  if (proposed_.restarts_empty)
+    view_.log(LogLevel::warning,
+              "volatile, and all processes that had its data have ended: it begins again, empty", out);
+  if (proposed_.restarts_empty || proposed_.is_forced) {  // the other copies' histories no longer count
+    next.in_sync.clear();
+    next.folders.clear();
+  }
+  set_folder(next, self, view_.incarnation);
+  propose_epoch(kind, std::move(next), head, out);
+  if (proposer_.is_taking_over()) last_takeover_ = proposer_.pending()->id;
+}
+
+/// R23: an eligible copy lacks events that another one has. With no copy eligible, the members compare their
+/// logs.
+void Election::contest(const std::string& reason, Position head, Effects& out) {
+  view_.log(LogLevel::error, reason + ": the members compare what they have", out);
+  ShardInfo next = *view_.shard;
+  next.in_sync.clear();
+  next.folders.clear();
+  propose_epoch(Proposal::Kind::contest, std::move(next), head, out);
+}
+
+/// The new epoch must exceed those in all logs, even if the register has lost its state.
+void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, Effects& out) {
+  const Epoch newest = std::max(head.epoch, surveyor_.newest_epoch());
+  const bool is_forgotten = newest != Epoch{} && view_.shard->epoch == Epoch{};
+  TopologyChange change;
+  change.least_version = newest.value + (is_forgotten ? kForgottenEpochs : 1);
+  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change));
+}
+
+void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
+  timer_.restart(now);  // R9: heartbeats were ignored meanwhile
+  if (settled.outcome != ChangeOutcome::chosen) return;
+  const ShardInfo* shard = settled.topology->find_shard(view_.self.shard);
+  if (shard == nullptr || shard->change != settled.change) return;  // R12: another change has followed
+  won_ = proposed_;
+  won_.epoch = shard->epoch;
+}
+
+void Election::on_topology(const ShardInfo* before, TimePoint now) {
+  const ShardInfo& shard = *view_.shard;
+  if (shard.epoch != (before == nullptr ? Epoch{} : before->epoch)) timer_.restart(now);
+  if (before == nullptr) return;
+  if (shard.change != before->change) surveyor_.cancel();  // its answers may be out of date
+  // Only a takeover or a handover makes this member primary, and the takeovers of earlier processes have
+  // settled (R11).
+  if (!view_.is_registered_primary()) {
+    handed_over_at_.reset();
+  } else if (before->primary != view_.self.node && shard.change != last_takeover_) {
+    handed_over_at_ = now;
+  }
+}
+
+/// R10: waits until the last lease that this member granted has expired. A primary that hands over has
+/// already given up its lease (R16).
+TimePoint Election::may_serve_at(TimePoint now) const {
+  if (won_.is_first || view_.shard->replicas.empty()) return now;
+  // The old primary may not depend on this member's grants. It and its replicas get time to learn the new
+  // epoch.
+  if (won_.is_forced) return now + view_.timing.grace;
+  if (!view_.rules.silence) return now;
+  const TimePoint granted = grantor_.last_grant_at();
+  return handed_over_at_ && granted <= *handed_over_at_ ? now : granted + view_.timing.grace;
+}
+
+void Election::force(const Requester& requester, const ReplicaActor& replica, TimePoint now, Effects& out) {
+  view_.log(LogLevel::warning,
+            "an operator forces this copy, up to " + to_string(replica.head()) +
+                ", to be primary: acknowledged writes that it does not have will be lost",
+            out);
+  forced_by_ = requester;
+  propose_to_lead(Proposal::Kind::force, replica.head(), now, out);
+}
+
+void Election::report_forced(ChangeOutcome outcome, const ReplicaActor& replica, Effects& out) const {
+  if (outcome != ChangeOutcome::chosen) {
+    return forced_by_.reply(Errc::unavailable,
+                            "the register did not take it, because something else has changed the shard: "
+                            "look at its status before you try again",
+                            out);
+  }
+  const Position head = replica.head();
+  std::string text = head == Position{}
+                         ? "primary, with an empty copy: all that the shard held is lost"
+                         : "primary, with everything up to " + to_string(head) +
+                               ": what was acknowledged after that and is not in this copy is lost";
+  text +=
+      ". If the old primary still runs, it may answer until it hears of this: what it reads is old, and what "
+      "it writes is lost. The other copies will be replaced by copies of this one";
+  forced_by_.reply(Errc::ok, std::move(text), out);
+}
+
+void Election::explain(const ReplicaActor& replica, MemberStatus& status) const {
+  if (!replica.can_lead() || view_.is_volatile() || proposer_.pending() || view_.isolated) return;
+  const ShardInfo& shard = *view_.shard;
+  const bool is_listed = view_.is_registered_primary() || view_.is_in_sync(view_.self.node);
+  if (shard.folders.empty() && shard.epoch != Epoch{} && replica.head() == Position{}) {
+    compat::set_state(status, compat::State::empty);
+    status.problem = "this copy is empty, and the register knows of none that is whole";
+  } else if (is_listed && !shard.folders.empty() && !view_.has_registered_folder()) {
+    compat::set_state(status, compat::State::replaced);
+    status.problem = "the register names another data folder of this node, which was lost or replaced";
+  } else if (surveyor_.is_active()) {
+    surveyor_.explain(status);
+  } else {
+    return;
+  }
+  status.ready = false;
+}
+
+}  // namespace dkv

@@ -1,0 +1,95 @@
+#include "actors/member/handover.hpp"
+
+#include <utility>
+
+namespace dkv {
+
+namespace {
+// All clients of the shard wait while the successor catches up.
+constexpr Duration kDrainTimeout = 5s;
+}  // namespace
+
+void Handover::request(const Requester& requester, NodeId to, const InSyncSet& in_sync, TimePoint now,
+                       Effects& out) {
+  if (to == view_.self.node)
+    return requester.reply(Errc::ok, "this node is the shard's primary already", out);
+  const auto refuse = [&](const char* reason) { requester.reply(Errc::unavailable, reason, out); };
+  if (attempt_) return refuse("a hand-over is under way already");
+  if (to == NodeId{}) {
+    const auto best = in_sync.best_successor(now);
+    if (!best) return refuse("the shard has no in-sync replica that answers, so none can take over");
+    to = *best;
+  }
+  if (!in_sync.can_succeed(to, now))
+    return refuse("that node has no in-sync replica of the shard that answers");
+  attempt_ = Attempt{requester, to, now + kDrainTimeout};
+}
+
+void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
+  if (!attempt_) stop_.is_active() ? start_for_stop(in_sync, now) : start_for_removal(in_sync, now);
+  if (!is_draining()) return;
+  const NodeId to = attempt_->to;
+  const auto abandon = [&](const char* reason) {
+    finish(Errc::unavailable, view_.node_name(to) + reason, out);
+  };
+  if (!view_.is_in_sync(to)) return abandon(" is no longer in sync: this node serves on");
+  if (in_sync.is_stopping(to)) return abandon(" is stopping; the primary is unchanged");
+  if (now >= attempt_->deadline)
+    return abandon(" did not get everything on its disk within 5 s: this node serves on");
+  if (proposer_.pending() || now >= in_sync.lease_ends_at(now)) return;
+  if (in_sync.is_drained_to(to) || !view_.rules.stop_first) propose(out);
+}
+
+void Handover::start_for_stop(const InSyncSet& in_sync, TimePoint now) {
+  const TimePoint deadline = stop_.handover_deadline();
+  if (view_.isolated || now >= deadline || !in_sync.is_serving(now)) return;
+  if (const auto to = stop_.live_successor(in_sync, now)) attempt_ = Attempt{std::nullopt, *to, deadline};
+}
+
+/// Waits until every replica that stays in the cluster is in sync.
+void Handover::start_for_removal(const InSyncSet& in_sync, TimePoint now) {
+  const auto& leaving = view_.topology->leaving;
+  if (!contains(leaving, view_.self.node) || proposer_.pending() || now < removal_retry_at_) return;
+  std::optional<NodeId> to;
+  for (const NodeId node : view_.shard->replicas) {
+    if (contains(leaving, node)) continue;
+    if (!view_.is_in_sync(node)) return;
+    if (!to && in_sync.can_succeed(node, now)) to = node;
+  }
+  if (!to || !in_sync.is_serving(now)) return;
+  removal_retry_at_ = now + 2 * kDrainTimeout;
+  attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
+}
+
+void Handover::propose(Effects& out) {
+  ShardInfo next = *view_.shard;
+  next.primary = attempt_->to;
+  for (auto* nodes : {&next.replicas, &next.in_sync}) {
+    std::erase(*nodes, attempt_->to);
+    nodes->push_back(view_.self.node);
+  }
+  stop_.on_handover_proposed();
+  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out);
+}
+
+/// The topology decides, not the proposal's outcome: the successor may already have begun another epoch.
+void Handover::on_settled(Effects& out) {
+  const std::string& name = view_.node_name(view_.shard->primary);
+  if (view_.shard->primary == attempt_->to) return finish(Errc::ok, "handed over to " + name, out);
+  finish(Errc::unavailable,
+         view_.is_registered_primary() ? "the register did not take it: this node serves on"
+                                       : name + " has become primary meanwhile",
+         out);
+}
+
+void Handover::cancel(const std::string& reason, Effects& out) {
+  if (is_draining()) finish(Errc::unavailable, "not handed over: " + reason, out);
+}
+
+void Handover::finish(Errc code, std::string text, Effects& out) {
+  view_.log(LogLevel::info, "hand-over: " + text, out);
+  if (attempt_->requester) attempt_->requester->reply(code, std::move(text), out);
+  attempt_.reset();
+}
+
+}  // namespace dkv

@@ -1,0 +1,54 @@
+// A primary's voluntary transfer of its shard to an in-sync replica: on an operator's request, before a
+// planned stop, or because the node is being removed. It drains all requests before it asks the register
+// (R16).
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "actors/member/in_sync_set.hpp"
+#include "actors/member/planned_stop.hpp"
+#include "actors/member/proposer.hpp"
+#include "actors/member/requester.hpp"
+
+namespace dkv {
+
+class Handover {
+ public:
+  Handover(const ShardView& view, Proposer& proposer, PlannedStop& stop)
+      : view_(view), proposer_(proposer), stop_(stop) {}
+
+  /// While this holds, the member must refuse all requests.
+  bool is_active() const { return attempt_.has_value(); }
+
+  /// Starts a handover to `to`, or to the best replica if `to` is 0. Replies once, now or when the handover
+  /// ends. Requires a serving primary.
+  void request(const Requester& requester, NodeId to, const InSyncSet& in_sync, TimePoint now, Effects& out);
+  /// Call at the end of each turn of a primary. Starts, proposes or abandons a handover.
+  void tick(const InSyncSet& in_sync, TimePoint now, Effects& out);
+  /// The proposal has settled, and the view shows the result. The term may have ended before.
+  void on_settled(Effects& out);
+  /// Abandons a handover that has not been proposed yet.
+  void cancel(const std::string& reason, Effects& out);
+
+ private:
+  struct Attempt {
+    std::optional<Requester> requester;
+    NodeId to;
+    TimePoint deadline;  // for proposing
+  };
+
+  bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }
+  void start_for_stop(const InSyncSet& in_sync, TimePoint now);
+  void start_for_removal(const InSyncSet& in_sync, TimePoint now);
+  void propose(Effects& out);
+  void finish(Errc code, std::string text, Effects& out);
+
+  const ShardView& view_;
+  Proposer& proposer_;
+  PlannedStop& stop_;
+  std::optional<Attempt> attempt_;
+  TimePoint removal_retry_at_{};
+};
+
+}  // namespace dkv

@@ -1,0 +1,162 @@
+#include "actors/member/in_sync_set.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/primary/primary_actor.hpp"
+#include "messages/compat.hpp"
+
+namespace dkv {
+
+namespace {
+// A counted replica delays every commit until it has caught up.
+constexpr std::uint64_t kMaxCandidateLagEvents = 10'000;
+// A stopping replica is dropped after this delay. When the whole cluster is stopped, the primary is stopping
+// by then too, so all copies stay in sync and any of them can restart the shard.
+constexpr Duration kRevocationDelay = 200ms;
+}  // namespace
+
+InSyncSet::InSyncSet(const ShardView& view, const Term& term, Proposer& proposer, PrimaryActor& primary)
+    : view_(view),
+      term_(term),
+      proposer_(proposer),
+      primary_(primary),
+      lease_(view.timing.lease),
+      counted_(view.shard->in_sync) {}
+
+void InSyncSet::on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now) {
+  const auto sent = term_.sent_at(grant, now);
+  if (!sent) return;
+  Replica& replica = replicas_[node];
+  if (replica.incarnation != grant.incarnation) {
+    // What the previous folder acknowledged does not count for this one.
+    if (replica.incarnation != 0) primary_.forget(node);
+    if (candidate_ == node && !proposer_.pending()) candidate_.reset();
+    replica = Replica{grant.incarnation};
+    update_counted();
+  }
+  replica.is_stopping = grant.sent_ns == compat::kRevokedLease;
+  if (replica.is_stopping) return lease_.ends(node, now + kRevocationDelay);
+  // An in-sync replica that has lost its folder must be dropped and admitted again.
+  if (view_.is_in_sync(node) && !knows_folder(*view_.shard, node, grant.incarnation)) return;
+  lease_.granted(node, view_.rules.lease_from_sending ? *sent : now);
+}
+
+bool InSyncSet::on_ack(NodeId node, const peer::ReplicaAck& ack) {
+  Replica& replica = replicas_[node];
+  if (replica.incarnation == 0) replica.incarnation = ack.incarnation;
+  if (replica.incarnation != ack.incarnation) return false;
+  replica.acked_epoch = ack.epoch;
+  return true;
+}
+
+void InSyncSet::on_settled(NodeId node) {
+  if (candidate_ == node) candidate_.reset();
+}
+
+void InSyncSet::update_counted() {
+  counted_ = view_.shard->in_sync;
+  if (proposer_.is_pending(Proposal::Kind::drop) && !view_.rules.unknown_is_both)
+    std::erase(counted_, proposer_.pending()->node);
+  if (candidate_ && view_.rules.count_first && !contains(counted_, *candidate_))
+    counted_.push_back(*candidate_);
+  primary_.count(view_.rules.all_ack ? counted_ : std::vector<NodeId>{});
+}
+
+void InSyncSet::review(TimePoint now, Effects& out) {
+  if (proposer_.pending()) return;
+  // R18: a primary whose own disk has stalled must not drop the replicas that could take over.
+  if (!primary_.moves(now) && primary_.waits_for_own_log() && view_.rules.quiet) return;
+  for (const NodeId node : view_.shard->in_sync) {
+    if (const char* reason = reason_to_drop(node, now)) return drop(node, reason, out);
+  }
+  review_candidate(now, out);
+}
+
+const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
+  if (now >= lease_.until(node)) {
+    if (is_stopping(node)) return " was stopped";
+    if (now >= term_.grants_due_at()) return " is silent";
+  }
+  if (primary_.went_back(node)) return " has less than it had acknowledged: its folder is an older copy";
+  if (blocks_commits(node, now)) return " holds up all writes: its disk or the link to it is too slow";
+  return nullptr;
+}
+
+void InSyncSet::drop(NodeId node, const char* reason, Effects& out) {
+  view_.log(LogLevel::warning,
+            "replica " + view_.node_name(node) + reason + ": dropping it from the in-sync set", out);
+  ShardInfo next = *view_.shard;
+  std::erase(next.in_sync, node);
+  proposer_.propose(Proposal::Kind::drop, node, std::move(next), out);
+  replicas_[node].readmit_from = primary_.published().seq;
+  primary_.forget(node);  // R24: it must report its position again when it returns
+  update_counted();
+}
+
+/// R15: a replica is counted first, and proposed once it has every event that was published before.
+void InSyncSet::review_candidate(TimePoint now, Effects& out) {
+  if (candidate_ && (now >= lease_.until(*candidate_) || blocks_commits(*candidate_, now))) {
+    replicas_[*candidate_].readmit_from = primary_.published().seq;
+    candidate_.reset();  // safe, because it has not been proposed
+    update_counted();
+  }
+  for (const NodeId node : view_.shard->replicas) {
+    if (candidate_ || !is_admissible(node, now)) continue;
+    candidate_ = node;
+    admit_from_ = primary_.published().seq;
+    update_counted();
+  }
+  if (!candidate_ || primary_.durable_on(*candidate_) < admit_from_) return;
+  ShardInfo next = *view_.shard;
+  next.in_sync.push_back(*candidate_);
+  set_folder(next, *candidate_, replicas_[*candidate_].incarnation);
+  proposer_.propose(Proposal::Kind::admit, *candidate_, std::move(next), out);
+}
+
+bool InSyncSet::blocks_commits(NodeId node, TimePoint now) const {
+  return term_.is_nearly_stuck(now) && primary_.waits_for(node);
+}
+
+bool InSyncSet::is_admissible(NodeId node, TimePoint now) const {
+  if (view_.is_in_sync(node) || now >= lease_.until(node)) return false;
+  const auto found = replicas_.find(node);
+  if (found == replicas_.end()) return false;
+  const Replica& replica = found->second;
+  if (replica.is_stopping || replica.incarnation == 0 || replica.acked_epoch != term_.epoch()) return false;
+  const Seq durable = primary_.durable_on(node);
+  return durable >= replica.readmit_from &&
+         durable.value + kMaxCandidateLagEvents >= primary_.published().seq.value;
+}
+
+TimePoint InSyncSet::lease_ends_at(TimePoint now) const {
+  if (!term_.may_serve(now)) return {};
+  if (proposer_.is_pending(Proposal::Kind::hand_over) && view_.rules.stop_first) return {};  // R16
+  return view_.rules.lease_all ? lease_.until(counted_) : kNever;
+}
+
+bool InSyncSet::is_serving(TimePoint now) const { return now < lease_ends_at(now) && primary_.moves(now); }
+
+bool InSyncSet::is_stopping(NodeId node) const {
+  const auto found = replicas_.find(node);
+  return found != replicas_.end() && found->second.is_stopping;
+}
+
+bool InSyncSet::can_succeed(NodeId node, TimePoint now) const {
+  return view_.is_in_sync(node) && now < lease_.until(node) && !is_stopping(node);
+}
+
+std::optional<NodeId> InSyncSet::best_successor(TimePoint now) const {
+  std::optional<NodeId> best;
+  for (const NodeId node : view_.shard->in_sync) {
+    if (can_succeed(node, now) && (!best || primary_.durable_on(node) > primary_.durable_on(*best)))
+      best = node;
+  }
+  return best;
+}
+
+bool InSyncSet::is_drained_to(NodeId node) const {
+  return primary_.is_idle() && primary_.durable_on(node) == primary_.published().seq;
+}
+
+}  // namespace dkv

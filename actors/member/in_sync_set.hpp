@@ -1,0 +1,74 @@
+// The primary's record of its replicas: their leases, which of them count, and when to drop or admit one.
+//
+// A counted replica is needed for every commit (R1) and for the lease (R7). The counted set includes every
+// replica that the register lists as in sync, or could list once a pending proposal settles (R13, R15).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "actors/member/lease.hpp"
+#include "actors/member/proposer.hpp"
+#include "actors/member/term.hpp"
+
+namespace dkv {
+
+class PrimaryActor;
+
+class InSyncSet {
+ public:
+  /// Lives for one term. `primary` must start out counting the in-sync replicas of the view.
+  InSyncSet(const ShardView& view, const Term& term, Proposer& proposer, PrimaryActor& primary);
+
+  void on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now);
+  /// Returns false if the acknowledgement comes from a replaced folder and must be discarded.
+  bool on_ack(NodeId node, const peer::ReplicaAck& ack);
+  /// A proposal to drop or admit `node` has settled. From now on the topology says whether it counts.
+  void on_settled(NodeId node);
+  /// Recomputes the counted set and gives it to the primary. Call after each change of the topology.
+  void update_counted();
+  /// Proposes to drop one failed replica or to admit one that has caught up, unless a proposal is pending.
+  void review(TimePoint now, Effects& out);
+
+  /// The primary may reply to clients until then. In the past if it has no lease.
+  TimePoint lease_ends_at(TimePoint now) const;
+  /// The primary has a lease, and its writes are committing.
+  bool is_serving(TimePoint now) const;
+  TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
+  bool is_stopping(NodeId node) const;
+  /// `node` is in sync, is not stopping, and its grant is valid.
+  bool can_succeed(NodeId node, TimePoint now) const;
+  /// Of the replicas that can_succeed(), the one with the longest log.
+  std::optional<NodeId> best_successor(TimePoint now) const;
+  /// Every request has been answered, and every event is on the disk of `node`.
+  bool is_drained_to(NodeId node) const;
+
+ private:
+  struct Replica {
+    std::uint64_t incarnation = 0;
+    Epoch acked_epoch{};
+    Seq readmit_from{};  // the head of the log when it last stopped counting
+    bool is_stopping = false;
+  };
+
+  /// For the log. Null if the replica is healthy.
+  const char* reason_to_drop(NodeId node, TimePoint now) const;
+  void drop(NodeId node, const char* reason, Effects& out);
+  void review_candidate(TimePoint now, Effects& out);
+  bool blocks_commits(NodeId node, TimePoint now) const;
+  bool is_admissible(NodeId node, TimePoint now) const;
+
+  const ShardView& view_;
+  const Term& term_;
+  Proposer& proposer_;
+  PrimaryActor& primary_;
+  Lease lease_;
+  std::map<NodeId, Replica> replicas_;
+  std::vector<NodeId> counted_;
+  std::optional<NodeId> candidate_;  // counted, but not yet in sync
+  Seq admit_from_;                   // what the candidate must have on disk first
+};
+
+}  // namespace dkv

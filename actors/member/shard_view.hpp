@@ -1,0 +1,54 @@
+// A member's identity, and what it last heard from the register. MemberActor updates it; its components only
+// read it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "actors/member/lease_timing.hpp"
+#include "actors/member/rules.hpp"
+#include "actors/runtime/actor.hpp"
+#include "topology/members.hpp"
+
+namespace dkv {
+
+struct ShardView {
+  Address self;
+  std::uint64_t process = 0;
+  std::uint64_t incarnation = 0;  // of this member's folder
+  LeaseTiming timing;
+  MemberRules rules;
+
+  TimePoint started_at{};
+  bool isolated = true;         // from a majority of the keepers
+  TimePoint connected_since{};  // to that majority
+  TopologyPtr topology{};
+  /// Points into `topology`. Null until the first topology arrives; all functions below require it.
+  const ShardInfo* shard = nullptr;
+
+  bool is_registered_primary() const { return shard->primary == self.node; }
+  bool is_in_sync(NodeId node) const { return contains(shard->in_sync, node); }
+  bool is_volatile() const { return shard->store == StoreKind::memory; }
+  /// False if the register names another folder for this node, or none.
+  bool has_registered_folder() const { return knows_folder(*shard, self.node, incarnation); }
+  /// The register says that this folder holds every committed event.
+  bool is_eligible() const {
+    return has_registered_folder() && (is_registered_primary() || is_in_sync(self.node));
+  }
+
+  std::vector<NodeId> other_members() const {
+    std::vector<NodeId> nodes = shard->replicas;
+    nodes.push_back(shard->primary);
+    std::erase(nodes, self.node);
+    return nodes;
+  }
+  const std::string& node_name(NodeId node) const { return topology->find_node(node)->name; }
+
+  /// Logs `text` after the shard's name.
+  void log(LogLevel level, const std::string& text, Effects& out) const {
+    out.log(level, "shard " + shard->name + ": " + text);
+  }
+};
+
+}  // namespace dkv

@@ -1,0 +1,54 @@
+#include "actors/member/survey_responder.hpp"
+
+#include <cstddef>
+#include <utility>
+
+#include "actors/member/surveyor.hpp"
+#include "actors/replica/replica_actor.hpp"
+
+namespace dkv {
+
+namespace {
+// Candidates wait for a member that is opening its log, but not for one whose disk hangs.
+constexpr Duration kOpenTimeout = 30s;
+// Several times the number of members, which send one query at a time.
+constexpr std::size_t kMaxWaitingQueries = 64;
+}  // namespace
+
+peer::CopyState SurveyResponder::answer_to(const Query& query, peer::CopyPart part) const {
+  return {view_.self.shard, query.message.process, query.message.request, part, {}, {}};
+}
+
+void SurveyResponder::answer_as_primary(const Query& query, Effects& out) const {
+  out.send(query.from, answer_to(query, peer::CopyPart::leads));
+}
+
+void SurveyResponder::answer_as_replica(const Query& query, const ReplicaActor& replica, TimePoint now,
+                                        Effects& out) {
+  if (replica.is_foreign()) {  // it has discarded its history
+    out.send(query.from, answer_to(query, peer::CopyPart::follows));
+  } else if (replica.is_opening() && now - view_.started_at < kOpenTimeout) {
+    out.send(query.from, answer_to(query, peer::CopyPart::opening));
+  } else if (replica.is_partial()) {
+    const Position upto = replica.copied_upto();
+    peer::CopyState state = answer_to(query, peer::CopyPart::partial);
+    state.commit = upto.seq;
+    state.epochs = {{upto.epoch, upto.seq, upto.seq}};
+    out.send(query.from, std::move(state));
+  } else if (replica.can_lead() && waiting_.size() < kMaxWaitingQueries) {
+    const std::uint64_t token = kSurveyToken + ++reads_;
+    waiting_.emplace(token, query);
+    out.send({view_.self.node, Role::log, view_.self.shard}, ReadEpochs{token});
+  }
+}
+
+void SurveyResponder::on_epochs(LogEpochs read, Seq commit, Effects& out) {
+  const auto query = waiting_.extract(read.token);
+  if (query.empty()) return;
+  peer::CopyState state = answer_to(query.mapped(), peer::CopyPart::follows);
+  state.commit = commit;
+  state.epochs = std::move(read.epochs);
+  out.send(query.mapped().from, std::move(state));
+}
+
+}  // namespace dkv

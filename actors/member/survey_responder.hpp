@@ -1,0 +1,40 @@
+// Tells other members (R22) and stewards (C1) what this copy holds. A query may go unanswered; its sender
+// repeats it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "actors/member/shard_view.hpp"
+
+namespace dkv {
+
+class ReplicaActor;
+
+class SurveyResponder {
+ public:
+  struct Query {
+    Address from;
+    peer::CopyQuery message;
+  };
+
+  explicit SurveyResponder(const ShardView& view) : view_(view) {}
+
+  void answer_as_primary(const Query& query, Effects& out) const;
+  /// Answers at once, or reads the log's epochs first, with a token above kSurveyToken.
+  void answer_as_replica(const Query& query, const ReplicaActor& replica, TimePoint now, Effects& out);
+  /// Answers the query that waits for this read. `commit` is the replica's.
+  void on_epochs(LogEpochs read, Seq commit, Effects& out);
+  void on_read_failed(std::uint64_t token) { waiting_.erase(token); }
+  /// Call when the member becomes primary.
+  void clear() { waiting_.clear(); }
+
+ private:
+  peer::CopyState answer_to(const Query& query, peer::CopyPart part) const;
+
+  const ShardView& view_;
+  std::map<std::uint64_t, Query> waiting_;  // by token
+  std::uint64_t reads_ = 0;
+};
+
+}  // namespace dkv

@@ -1,0 +1,63 @@
+#include "actors/member/surveyor.hpp"
+
+#include <string>
+#include <utility>
+
+#include "messages/compat.hpp"
+
+namespace dkv {
+
+namespace {
+constexpr Duration kSurveyRetryInterval = 200ms;
+}  // namespace
+
+bool Surveyor::verify(Position head, TimePoint now, Effects& out) {
+  if (view_.is_volatile() || !view_.rules.vouched_first || (view_.is_eligible() && is_complete_)) return true;
+  if (!survey_) {
+    survey_.emplace(++surveys_, now);
+    ask_at_ = now;
+  }
+  if (now >= ask_at_) ask(now, out);
+  Standing standing = head.epoch >= view_.shard->epoch ? Standing::reaching : Standing::named;
+  if (!view_.is_eligible()) standing = Standing::unnamed;
+  if (!view_.rules.contains_all) standing = Standing::reaching;
+  // The only in-sync copy had every committed event, whether or not it began its epoch.
+  const bool was_alone = standing == Standing::named && view_.shard->in_sync.empty();
+  const bool timed_out = now - survey_->begun() >= 2 * view_.timing.grace;
+  const bool ignores_silent = (standing == Standing::reaching || was_alone) && timed_out;
+  return survey_->allows(view_.other_members(), standing, view_.shard->epoch, ignores_silent);
+}
+
+void Surveyor::ask(TimePoint now, Effects& out) {
+  ask_at_ = now + kSurveyRetryInterval;
+  const ShardId shard = view_.self.shard;
+  out.send({view_.self.node, Role::log, shard}, ReadEpochs{kSurveyToken});
+  for (const NodeId node : view_.other_members())
+    out.send({node, Role::member, shard}, peer::CopyQuery{shard, view_.process, survey_->request()});
+}
+
+void Surveyor::on_answer(NodeId node, peer::CopyState state) {
+  if (survey_ && state.process == view_.process) survey_->take(node, std::move(state));
+}
+
+void Surveyor::on_local_epochs(std::vector<EpochRange> epochs) {
+  if (survey_) survey_->take_own(std::move(epochs));
+}
+
+bool Surveyor::is_surpassed() const {
+  std::vector<NodeId> eligible = view_.shard->in_sync;
+  eligible.push_back(view_.shard->primary);
+  return survey_->is_surpassed(view_.other_members(), eligible);
+}
+
+void Surveyor::explain(MemberStatus& status) const {
+  std::string silent;
+  for (const NodeId node : view_.other_members()) {
+    if (!survey_->has_told(node)) silent += (silent.empty() ? "" : ", ") + view_.node_name(node);
+  }
+  compat::set_state(status, silent.empty() ? compat::State::contradicted : compat::State::comparing);
+  status.problem = silent.empty() ? "another copy has writes that this one lacks"
+                                  : "it leads only once it knows what the copies on " + silent + " have";
+}
+
+}  // namespace dkv
