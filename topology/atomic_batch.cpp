@@ -23,9 +23,7 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
                    "the keys of an atomic batch must share a slot: give them one {hash tag}"};
     }
     if (once && !writes(operation)) {
-      return Error{
-          Errc::bad_request,
-          "a batch that is to be done once has no gets: its outcome, which is kept, would hold their values"};
+      return Error{Errc::bad_request, "an idempotent batch cannot contain gets; send them separately"};
     }
     bytes += operation.key.size() + operation.value.size() + kOperationOverhead + bytes_of_type(operation);
     if (is_typed(operation)) ++typed;
@@ -35,7 +33,7 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
                                         " operations, and one more for each Content-Type"};
   }
   if (bytes > kMaxRequestBytes) {
-    return Error{Errc::too_large, "the batch is too large: keys and values of at most 17 MiB together"};
+    return Error{Errc::too_large, "the batch is too large: keys and values may total at most 17 MiB"};
   }
   return std::nullopt;
 }

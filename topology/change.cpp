@@ -18,7 +18,7 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   ShardInfo* shard = find_shard(next, edit.next.id);
   if (shard == nullptr) return impossible("there is no such shard");
   if (edit.next.name != shard->name || edit.next.store != shard->store)
-    return impossible("a shard keeps its name and store");
+    return impossible("a shard's name and store cannot change");
   const ShardInfo before = std::exchange(*shard, edit.next);
   const bool begins_epoch = edit.begins_epoch || edit.next.primary != before.primary;
   shard->epoch = begins_epoch ? Epoch{next.version} : before.epoch;
@@ -42,7 +42,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
     }
     const auto at = std::find_if(next.keepers.begin(), next.keepers.end(),
                                  [&](const Keeper& one) { return one.node == *seat.from; });
-    if (at == next.keepers.end()) return impossible("the seat is no keeper's");
+    if (at == next.keepers.end()) return impossible("the node to replace is not a keeper");
     *at = keeper;
   }
   next.layout = change;
@@ -62,7 +62,7 @@ Result<void> make_edit(Topology& next, const PlacementEdit& edit, std::uint64_t 
     std::erase_if(next.shards, [&](const ShardInfo& shard) { return shard.id == id; });
   for (const auto& [id, weight] : edit.weights) {
     ShardInfo* shard = find_shard(next, id);
-    if (shard == nullptr) return impossible("there is no shard of that weight");
+    if (shard == nullptr) return impossible("a weight is set for an unknown shard");
     shard->weight = weight;
   }
   next.goal = edit.goal;
@@ -73,7 +73,7 @@ Result<void> make_edit(Topology& next, const PlacementEdit& edit, std::uint64_t 
 
 Result<void> make_edit(Topology& next, const OwnerEdit& edit) {
   ShardInfo* to = find_shard(next, edit.to);
-  if (to == nullptr) return impossible("slots are given to no shard");
+  if (to == nullptr) return impossible("slots are assigned to an unknown shard");
   to->gained = Epoch{next.version};
   to->gained_from = edit.from;
   to->gained_upto = edit.last;

@@ -23,7 +23,7 @@ bool add(Set& seen, const Item& item) {
 
 Result<void> check_name(const std::string& what, const std::string& name, Names& seen) {
   if (!is_name(name)) return broken(what + " has no valid name");
-  if (!add(seen, name)) return broken(what + " '" + name + "' is there twice");
+  if (!add(seen, name)) return broken(what + " '" + name + "' appears twice");
   return {};
 }
 
@@ -33,13 +33,13 @@ Result<void> check_nodes(const std::vector<NodeInfo>& nodes) {
   Names endpoints;
   NodeId before;
   for (const NodeInfo& node : nodes) {
-    if (node.id <= before) return broken("node ids are not ordered from 1 on");
+    if (node.id <= before) return broken("node ids must be positive and ascending");
     before = node.id;
     if (auto named = check_name("node", node.name, names); !named) return named;
     for (const std::string* endpoint : {&node.http, &node.rpc, &node.events, &node.peer, &node.watch}) {
       if (!parse_endpoint(*endpoint))
         return broken("node '" + node.name + "' has an endpoint that is not host:port");
-      if (!add(endpoints, *endpoint)) return broken("endpoint " + *endpoint + " is there twice");
+      if (!add(endpoints, *endpoint)) return broken("endpoint " + *endpoint + " appears twice");
     }
   }
   return {};
@@ -59,7 +59,7 @@ Result<void> check_members(const Topology& topology, const ShardInfo& shard) {
   for (const NodeId replica : shard.in_sync) {
     const bool known = replica != shard.primary && members.count(replica) == 1;
     if (!known || !add(in_sync, replica))
-      return broken(who + " has an in-sync set that is no set of its replicas");
+      return broken(who + " has an unknown or duplicate replica in its in-sync set");
   }
   return {};
 }
@@ -71,7 +71,7 @@ Result<void> check_register_part(const Topology& topology, const ShardInfo& shar
   NodeId before;
   for (const MemberFolder& folder : shard.folders) {
     if (!is_member(shard, folder.node) || folder.node <= before || folder.incarnation == 0)
-      return broken(who + " has folders that are not its members' in order");
+      return broken(who + " has an invalid or unsorted folder list");
     before = folder.node;
   }
   return {};
@@ -82,7 +82,7 @@ Result<void> check_shards(const Topology& topology) {
   Names names;
   ShardId before;
   for (const ShardInfo& shard : topology.shards) {
-    if (shard.id <= before) return broken("shard ids are not ordered from 1 on");
+    if (shard.id <= before) return broken("shard ids must be positive and ascending");
     before = shard.id;
     if (auto named = check_name("shard", shard.name, names); !named) return named;
     const bool may_be_emptied = topology.placement != 0;
@@ -95,27 +95,27 @@ Result<void> check_shards(const Topology& topology) {
 }
 
 Result<void> check_keepers(const Topology& topology) {
-  if (!is_keeper_count(topology.keepers.size())) return broken("keepers are not 1, 3 or 5");
+  if (!is_keeper_count(topology.keepers.size())) return broken("the number of keepers must be 1, 3 or 5");
   std::set<NodeId> seen;
   const bool of_the_register = topology.change != 0;
-  if (!of_the_register && topology.version != 1) return broken("a version above 1 was made by no change");
+  if (!of_the_register && topology.version != 1) return broken("a version above 1 requires a change id");
   for (const Keeper& keeper : topology.keepers) {
     if (topology.find_node(keeper.node) == nullptr) return broken("a keeper is an unknown node");
-    if (!add(seen, keeper.node)) return broken("a keeper is there twice");
+    if (!add(seen, keeper.node)) return broken("a keeper appears twice");
     if (of_the_register != (keeper.incarnation != 0)) return broken("a keeper's folder is not known");
     if (keeper.since < 1 || keeper.since > topology.version)
-      return broken("a keeper is one since no version of this topology");
+      return broken("a keeper's admission version is out of range");
   }
   return {};
 }
 
 Result<void> check_layout(const Topology& topology) {
-  if (topology.change == 0 && topology.layout != 0) return broken("no change made its layout");
-  if (topology.layout == 0 && !topology.leaving.empty()) return broken("nodes leave by no command");
+  if (topology.change == 0 && topology.layout != 0) return broken("a layout id requires a change id");
+  if (topology.layout == 0 && !topology.leaving.empty()) return broken("leaving nodes require a layout id");
   NodeId before;
   for (const NodeId node : topology.leaving) {
     if (node <= before || topology.find_node(node) == nullptr)
-      return broken("the nodes that leave are not nodes in order");
+      return broken("the leaving nodes are unknown or unsorted");
     before = node;
   }
   return {};
@@ -139,22 +139,25 @@ Result<void> check_placement(const Topology& topology) {
         topology.move_rate != kAnyMoveRate ||
         std::any_of(topology.shards.begin(), topology.shards.end(),
                     [](const ShardInfo& shard) { return shard.gained != Epoch{} || shard.since != 0; });
-    if (has_any) return broken("no change has ever moved slots");
+    if (has_any) return broken("migration state requires a placement id");
     return {};
   }
-  if (topology.change == 0) return broken("no change made its placement");
-  if (topology.move_rate > kAnyMoveRate) return broken("slots cannot move that fast");
-  if (topology.last_shard < topology.shards.back().id) return broken("it has forgotten a shard's id");
+  if (topology.change == 0) return broken("a placement id requires a change id");
+  if (topology.move_rate > kAnyMoveRate) return broken("the migration limit is out of range");
+  if (topology.last_shard < topology.shards.back().id)
+    return broken("a shard id exceeds the last assigned id");
   for (const ShardInfo& shard : topology.shards) {
-    if (shard.gained > shard.epoch) return broken("shard '" + shard.name + "' gained slots in no epoch");
-    if (shard.since > topology.version) return broken("shard '" + shard.name + "' was added by no change");
+    if (shard.gained > shard.epoch)
+      return broken("shard '" + shard.name + "' gained slots in a future epoch");
+    if (shard.since > topology.version)
+      return broken("shard '" + shard.name + "' was added in a future version");
   }
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
     if (topology.goal[slot] == topology.slots[slot]) continue;
     const ShardInfo* to = topology.find_shard(topology.goal[slot]);
-    if (to == nullptr) return broken("a slot is to go to an unknown shard");
+    if (to == nullptr) return broken("a slot is assigned to an unknown shard");
     if (to->store != topology.find_shard(topology.slots[slot])->store)
-      return broken("a slot is to go to another kind of store");
+      return broken("a slot is assigned to another kind of store");
   }
   return {};
 }

@@ -188,7 +188,7 @@ void unpack_placement(Unpacker& in, Topology& topology) {
   }
 }
 
-Error malformed() { return Error{Errc::bad_request, "topology: not the encoding of a topology"}; }
+Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"}; }
 
 }  // namespace
 
@@ -259,8 +259,8 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
   if (format != kFormatVersion && format != kChangedFormat) {
-    return Error{Errc::wrong_version,
-                 "topology format " + std::to_string(format) + " is not known here, only 2 and 3"};
+    return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
+                                          " is not supported; this release reads formats 2 and 3"};
   }
   const bool is_changed = format == kChangedFormat;
   if (is_changed ? fields != 13 : fields != 9 && fields != 10) return malformed();

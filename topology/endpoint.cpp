@@ -31,9 +31,7 @@ bool is_hostname(std::string_view text) {
   }
 }
 
-Error unreachable() {
-  return Error{Errc::bad_request, "is not an address that other nodes can reach this one at"};
-}
+Error unreachable() { return Error{Errc::bad_request, "is not an address that other nodes can reach"}; }
 
 Error not_an_endpoint() { return Error{Errc::bad_request, "is not host:port"}; }
 

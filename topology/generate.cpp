@@ -25,7 +25,7 @@ Result<std::uint32_t> first_address(const std::string& base, std::uint64_t nodes
   const std::uint64_t last_host = (first & kHostBits) + nodes - 1;
   if ((first & kHostBits) == 0 || last_host >= kHostBits) {
     return refused("base: " + std::to_string(nodes) + " nodes from " + base +
-                   " on do not fit into its /8 network; begin lower, and above its first address");
+                   " do not fit into its /8 network; choose a lower base above the network's first address");
   }
   return first;
 }
@@ -97,7 +97,8 @@ Result<std::string> generate_toml(const GenerateOptions& options) {
     }
   }
   std::string toml = "# " + std::to_string(options.shards) + " shards, each a primary and " +
-                     std::to_string(options.replicas) + " replicas. The format: topology/README.md\n\n" +
+                     std::to_string(options.replicas) +
+                     " replicas. Format: gateway/docs/configuration.md\n\n" +
                      cluster_table(nodes, options.failover);
   std::uint32_t address = *first;
   for (const std::string& node : nodes) {

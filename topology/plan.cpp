@@ -36,7 +36,7 @@ constexpr std::uint64_t kFirstAddedId = kMaxNodes + 1;
 Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
   std::string* const addresses[] = {&node.http, &node.rpc, &node.events, &node.peer, &node.watch};
-  if (command.names.size() != std::size(addresses)) return refusal("a node has five addresses");
+  if (command.names.size() != std::size(addresses)) return refusal("a node requires five addresses");
   for (std::size_t i = 0; i < std::size(addresses); ++i) {
     const auto endpoint = read_endpoint(command.names[i]);
     if (!endpoint) return endpoint.error();
@@ -56,14 +56,14 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
   if (!node) return node.error();
   if (const NodeInfo* known = topology.find_node(command.node)) {
     if (!has_addresses_of(*known, *node))
-      return refusal("there is a node \"" + command.node + "\" already, at other addresses: " + known->rpc);
+      return refusal("node \"" + command.node + "\" already exists at other addresses: " + known->rpc);
     if (!contains(topology.leaving, known->id)) return Step{};
     TopologyChange stays = layout_of(topology);
     std::erase(stays.layout->leaving, known->id);
     return checked(topology, std::move(stays));
   }
   const std::uint64_t id = kFirstAddedId + topology.version;
-  if (id > UINT32_MAX) return refusal("no node's id is left");
+  if (id > UINT32_MAX) return refusal("node ids are exhausted");
   node->id = NodeId{static_cast<std::uint32_t>(id)};
   TopologyChange change = layout_of(topology);
   change.layout->nodes.push_back(std::move(*node));
@@ -113,8 +113,8 @@ Planned with_copy(const Topology& topology, const ShardInfo& shard, NodeId node)
 }
 
 Error no_room_for(const ShardInfo& shard, bool fewer_would_do) {
-  return refusal("no other node that answers has room for a copy of shard " + shard.name + ": add one" +
-                 (fewer_would_do ? ", or say that fewer copies will do" : ""));
+  return refusal("no other reachable node can take a copy of shard " + shard.name + ": add one" +
+                 (fewer_would_do ? ", or use --fewer-copies" : ""));
 }
 
 /// Of the nodes that answer and stay, one that has no copy of the shard: where there are fewest copies.
@@ -153,7 +153,7 @@ std::vector<NodeId> seat_takers(const Topology& topology, const KeeperFolders& f
 }
 
 Error no_seat_taker(const NodeInfo& leaving) {
-  return refusal(leaving.name + " is a keeper, and no node that answers can have its seat: add one");
+  return refusal(leaving.name + " is a keeper, and no reachable node can replace it: add one");
 }
 
 /// Each keeper that is being removed needs a successor of its own.
@@ -222,7 +222,7 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
       return checked(topology, std::move(change));
     }
     awaits += (awaits.empty() ? "" : "; ") + std::string("shard ") + shard.name +
-              (copying.empty() ? " is to be led by another node" : " is to be in sync on " + copying);
+              (copying.empty() ? " is waiting for a new primary" : " is catching up on " + copying);
   }
   return Step{std::nullopt, std::move(awaits)};
 }
@@ -254,7 +254,7 @@ Planned add_copy(const Topology& topology, const rpc::Control& command) {
   const ShardInfo* shard = topology.find_shard(command.shard);
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
   if (is_member(*shard, (*node)->id)) return Step{};
-  if (contains(topology.leaving, (*node)->id)) return refusal("node " + command.node + " is to be removed");
+  if (contains(topology.leaving, (*node)->id)) return refusal("node " + command.node + " is being removed");
   return with_copy(topology, *shard, (*node)->id);
 }
 
@@ -266,19 +266,20 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
   if (!is_member(*shard, id)) return Step{};
   if (shard->primary == id)
-    return refusal(command.node + " leads shard " + shard->name + ": another copy must lead first");
+    return refusal(command.node + " is the primary of shard " + shard->name +
+                   ": run distrikv failover first");
   TopologyChange change = layout_of(topology);
   change.shards.push_back(without_copy(*shard, id));
   if (shard->replicas.size() < compat::min_copies(command)) {
     return refusal("shard " + shard->name + " has " + std::to_string(shard->replicas.size()) +
                    " other copies, and " + std::to_string(compat::min_copies(command)) +
-                   " are wanted: add one first");
+                   " are required: add one first");
   }
   const std::size_t left = change.shards.back().next.in_sync.size() + 1;
   if (left >= compat::min_copies(command)) return checked(topology, std::move(change));
   return Step{std::nullopt, "shard " + shard->name + " would have " + std::to_string(left) +
-                                " copies in sync without that on " + command.node + ", and " +
-                                std::to_string(compat::min_copies(command)) + " are wanted"};
+                                " copies in sync without " + command.node + ", and " +
+                                std::to_string(compat::min_copies(command)) + " are required"};
 }
 
 /// Nodes that are to be keepers, and keepers that are not: as the names say.
@@ -306,17 +307,17 @@ Result<SeatChanges> seat_changes(const Topology& topology, const std::vector<std
 /// More seats at once, since there are 1, 3 or 5; but one after the other is given to another node, so that a
 /// majority always knows what was chosen last.
 Planned give_keepers(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
-  if (!is_keeper_count(command.names.size())) return refusal("there are 1, 3 or 5 keepers");
+  if (!is_keeper_count(command.names.size())) return refusal("a cluster must have 1, 3 or 5 keepers");
   if (command.names.size() < topology.keepers.size()) {
     return refusal("the cluster has " + std::to_string(topology.keepers.size()) +
-                   " keepers, and a cluster never gets fewer: name as many, or more");
+                   " keepers, and that number cannot be reduced");
   }
   auto seats = seat_changes(topology, command.names, folders);
   if (!seats) return seats.error();
   if (seats->come.empty()) return Step{};
   for (const NodeId node : seats->come) {
     const std::string& name = topology.find_node(node)->name;
-    if (contains(topology.leaving, node)) return refusal("node " + name + " is to be removed");
+    if (contains(topology.leaving, node)) return refusal("node " + name + " is being removed");
     if (!folders.contains(node)) return refusal("node " + name + " does not answer");
   }
   TopologyChange change = layout_of(topology);
@@ -415,7 +416,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   };
   const LayoutEdit& layout = *change.layout;
   for (const NodeId node : layout.leaving) {
-    if (!contains(topology.leaving, node)) say("node " + name_of(node) + " is to be removed");
+    if (!contains(topology.leaving, node)) say("node " + name_of(node) + " is marked for removal");
   }
   for (const NodeInfo& node : layout.nodes) {
     const NodeInfo* before = topology.find_node(node.id);
@@ -429,12 +430,12 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
       if (!is_member(before, node)) say("shard " + before.name + " gets a copy on " + name_of(node));
     }
     for (const NodeId node : before.replicas) {
-      if (!is_member(edit.next, node)) say("shard " + before.name + " gives up its copy on " + name_of(node));
+      if (!is_member(edit.next, node)) say("shard " + before.name + " drops its copy on " + name_of(node));
     }
   }
   for (const SeatEdit& seat : layout.seats)
     say(name_of(seat.to) + " becomes a keeper" + (seat.from ? " in place of " + name_of(*seat.from) : ""));
-  return text.empty() ? "the node stays" : text;
+  return text.empty() ? "the node's removal is cancelled" : text;
 }
 
 Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {

@@ -62,6 +62,12 @@ std::string moves(const Topology& topology, const SlotMap& goal, ShardId only_to
   return text;
 }
 
+std::string describe_limit(std::uint64_t rate_kib) {
+  if (rate_kib == kAnyMoveRate) return "migration limit: none";
+  return "migration limit: " + (rate_kib % 1024 == 0 ? std::to_string(rate_kib / 1024) + " MiB/s"
+                                                     : std::to_string(rate_kib) + " KiB/s");
+}
+
 /// Until all slots are where they are to be.
 Step arrival(const Topology& topology) {
   const std::string left = moves(topology, goal_of(topology));
@@ -87,12 +93,12 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
   if (store == name_of(StoreKind::memory)) {
     shard.store = StoreKind::memory;
   } else if (!store.empty() && store != name_of(StoreKind::lmdb)) {
-    return refusal("a shard's store is \"lmdb\" or \"memory\"");
+    return refusal("a shard's store must be \"lmdb\" or \"memory\"");
   }
   for (const std::string& name : command.names) {
     const auto node = node_of(topology, name);
     if (!node) return node.error();
-    if (contains(topology.leaving, (*node)->id)) return refusal("node \"" + name + "\" is to be removed");
+    if (contains(topology.leaving, (*node)->id)) return refusal("node \"" + name + "\" is being removed");
     if (shard.primary == NodeId{}) {
       shard.primary = (*node)->id;
     } else {
@@ -104,7 +110,7 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
 
 Planned add_shard(const Topology& topology, const rpc::Control& command) {
   if (compat::weight(command) > kMaxWeight)
-    return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
+    return refusal("a shard's weight must be 1 to " + std::to_string(kMaxWeight));
   const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command), 1));
   const ShardInfo* known = topology.find_shard(command.shard);
   PlacementEdit edit = placement_of(topology);
@@ -117,17 +123,17 @@ Planned add_shard(const Topology& topology, const rpc::Control& command) {
   for (const std::string& name : command.names) {
     const NodeInfo* node = topology.find_node(name);
     if (node == nullptr || !is_member(*known, node->id))
-      return refusal("there is a shard \"" + command.shard + "\" already, with no copy on " + name);
+      return refusal("shard \"" + command.shard + "\" already exists with no copy on " + name);
   }
   const std::string& store = compat::store_name(command);
   if (!store.empty() && store != name_of(known->store))
-    return refusal("there is a shard \"" + command.shard + "\" already, with store " + name_of(known->store));
+    return refusal("shard \"" + command.shard + "\" already exists with store " + name_of(known->store));
   if (known->weight > 0 && compat::weight(command) != 0 && weight != known->weight)
-    return refusal("there is a shard \"" + command.shard + "\" already, with weight " +
+    return refusal("shard \"" + command.shard + "\" already exists with weight " +
                    std::to_string(known->weight));
   if (known->weight > 0) return arrival_of_share(topology, *known);
   if (known->epoch == Epoch{} || known->in_sync.size() < known->replicas.size())
-    return Step{std::nullopt, "all copies of shard " + known->name + " are to be in sync"};
+    return Step{std::nullopt, "waiting for the replicas of shard " + known->name + " to catch up"};
   edit.weights.emplace_back(known->id, weight);
   edit.goal = balanced(topology, known->id, weight);
   return place(topology, std::move(edit));
@@ -164,7 +170,7 @@ Planned weigh_shard(const Topology& topology, const rpc::Control& command) {
   const ShardInfo* shard = topology.find_shard(command.shard);
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
   if (compat::weight(command) == 0 || compat::weight(command) > kMaxWeight)
-    return refusal("a shard's weight is 1 to " + std::to_string(kMaxWeight));
+    return refusal("a shard's weight must be 1 to " + std::to_string(kMaxWeight));
   if (shard->weight == 0) return refusal("shard " + shard->name + " is being added or removed");
   const auto weight = static_cast<std::uint32_t>(compat::weight(command));
   if (shard->weight == weight) return arrival_of_share(topology, *shard);
@@ -197,7 +203,7 @@ std::string describe(const Topology& topology, const PlacementEdit& edit, std::u
   for (const ShardInfo& shard : edit.added) {
     Topology with = topology;
     with.shards.push_back(shard);
-    say("shard " + shard.name + " is added, and gets, by a weight of " + std::to_string(weight) + ", " +
+    say("shard " + shard.name + " is added with weight " + std::to_string(weight) + " and receives " +
         moves(with, balanced(with, shard.id, weight), shard.id));
   }
   for (const ShardId id : edit.removed) say(name_of_shard(id) + " is removed");
@@ -205,7 +211,7 @@ std::string describe(const Topology& topology, const PlacementEdit& edit, std::u
   const std::string moving = moves(topology, edit.goal);
   if (edit.added.empty() && !moving.empty()) say(moving);
   if (edit.move_rate != topology.move_rate)
-    say(edit.move_rate == 0 ? "moves are paused" : "slots move as fast as that");
+    say(edit.move_rate == 0 ? "moves are paused" : describe_limit(edit.move_rate));
   return text.empty() ? "slots stay where they are" : text;
 }
 
@@ -245,7 +251,7 @@ Planned next_slots_step(const Topology& topology, const rpc::Control& command) {
     case rpc::ControlAction::stop_moves:
       return aim(topology, topology.slots);
     default:
-      return refusal("it does not concern slots");
+      return refusal("not a shard or rebalance command");
   }
 }
 

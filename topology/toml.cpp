@@ -49,7 +49,7 @@ constexpr std::array<FileService, 5> kServices{{{"http", 8080, &NodeInfo::http, 
                                                 {"peer", 7003, &NodeInfo::peer, false},
                                                 {"watch", 7004, &NodeInfo::watch, true}}};
 
-constexpr const char* kNoHost = "is no address or hostname that clients can reach";
+constexpr const char* kNoHost = "is not an address or hostname that clients can reach";
 
 struct FileNode {
   At<std::string> name;
@@ -87,8 +87,8 @@ std::string quoted(std::string_view text) {
 /// What is wrong with a text that is no address; `error` says so of any text.
 std::string problem_of(std::string_view text, const Error& error) {
   if (!parse_host(text)) return error.message;
-  return "is a hostname; write the IPv4 or IPv6 address that it stands for, such as 127.0.0.2: "
-         "a node listens on it, and no name is looked up";
+  return "is a hostname; use an IPv4 or IPv6 address such as 127.0.0.2, because listen addresses are not "
+         "resolved";
 }
 
 std::string list(Keys keys) {
@@ -265,10 +265,9 @@ class TableReader {
 
   void check_name(std::string_view key, const At<std::string>& text) {
     if (is_name(text.value)) return;
-    mistakes_.add(
-        text.place,
-        std::string(key) + ": " + quoted(text.value) +
-            " is no name; a name has 1 to 63 of a-z, 0-9 and '-', and begins with a letter or a digit");
+    mistakes_.add(text.place, std::string(key) + ": " + quoted(text.value) +
+                                  " is not a valid name; a name has 1 to 63 characters from a-z, 0-9 and "
+                                  "'-', and begins with a letter or a digit");
   }
 
   const toml::table& table_;
@@ -375,7 +374,7 @@ using Seen = std::map<std::string, Place>;
 void once(Seen& seen, const std::string& item, Place place, const std::string& what, Mistakes& mistakes) {
   const auto [found, is_new] = seen.emplace(item, place);
   if (is_new) return;
-  mistakes.add(place, what + " " + quoted(item) + " is here twice; first on line " +
+  mistakes.add(place, what + " " + quoted(item) + " appears twice; first on line " +
                           std::to_string(found->second.line));
 }
 
@@ -500,7 +499,7 @@ Topology make_topology(File file) {
 
 Error too_large(const std::string& file_name) {
   return Error{Errc::too_large, file_name + ": is larger than " + std::to_string(kMaxTopologyFileBytes) +
-                                    " bytes; that is no topology"};
+                                    " bytes, the limit for a topology file"};
 }
 
 Result<Topology> understand(const toml::table& root, const std::string& file_name) {
@@ -524,7 +523,7 @@ Result<Topology> parse_topology(std::string_view text, const std::string& file_n
   if (std::count(text.begin(), text.end(), '.') > kMaxDots) {
     Mistakes mistakes(file_name);
     mistakes.add({1, 1}, "the file has more than " + std::to_string(kMaxDots) +
-                             " dots, so its keys may nest too deep; that is no topology");
+                             " dots, so its keys may nest too deeply");
     return mistakes.error();
   }
   try {

@@ -29,9 +29,7 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   phase_ = Phase::open;
   retry_at_ = kNever;
   if (file_.was_repaired()) {
-    out.log(
-        LogLevel::info,
-        "keeper: one of its two files was damaged, or its last write was cut short; the other one is whole");
+    out.log(LogLevel::info, "keeper: one state file was damaged or incomplete; recovered from the other");
   }
 }
 
@@ -67,7 +65,7 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
     const auto topology = decode_topology(bytes);
     if (!topology) {
       return out.log(LogLevel::error, "keeper: node " + std::to_string(from.node.value) +
-                                          " proposed no topology: " + topology.error().message);
+                                          " proposed an invalid topology: " + topology.error().message);
     }
     // Registrars treat a topology as chosen if a node holds it without being one of its keepers. So a keeper
     // that is being replaced may vote only if its vote decides (C3).
@@ -161,7 +159,7 @@ bool KeeperActor::save(TimePoint now, Effects& out) {
     saved.error().code == Errc::disk_full ? say_full(saved.error(), now, out) : fail(saved.error(), out);
     return false;
   }
-  if (retry_at_ != kNever) out.log(LogLevel::info, "keeper: the disk has room again");
+  if (retry_at_ != kNever) out.log(LogLevel::info, "keeper: disk space is available again");
   retry_at_ = kNever;
   unsaved_ = false;
   return true;
@@ -169,14 +167,14 @@ bool KeeperActor::save(TimePoint now, Effects& out) {
 
 void KeeperActor::say_full(const Error& error, TimePoint now, Effects& out) {
   if (retry_at_ == kNever)
-    out.log(LogLevel::warning, "keeper: the disk is full, it answers nothing: " + error.message);
+    out.log(LogLevel::warning, "keeper: the disk is full; not voting until space is freed: " + error.message);
   retry_at_ = now + kRetryInterval;
 }
 
 void KeeperActor::fail(const Error& error, Effects& out) {
   phase_ = Phase::failed;
   retry_at_ = kNever;
-  out.log(LogLevel::error, "keeper: it answers nothing any more: " + error.message);
+  out.log(LogLevel::error, "keeper: stopped voting; fix the cause and restart the node: " + error.message);
 }
 
 }  // namespace dkv

@@ -57,7 +57,7 @@ Result<KeeperFile::Found> KeeperFile::read(const File& file) {
   if (in.ok() && version != kFormatVersion) {
     return Error{Errc::wrong_version,
                  "keeper: its files have format " + std::to_string(version) +
-                     ", and this program knows 1 only; start the version that wrote them"};
+                     ", but this release supports only format 1; run the release that wrote them"};
   }
   found.generation = in.uint();
   found.cluster = in.uint();
@@ -68,7 +68,8 @@ Result<KeeperFile::Found> KeeperFile::read(const File& file) {
   found.state.accepted = read_ballot(in);
   found.state.topology = std::string(in.bytes(kMaxTopologyBytes));
   // Its checksum is right: whoever wrote this was not us.
-  if (!in.done()) return Error{Errc::corrupt, "keeper: a file with a right checksum makes no sense"};
+  if (!in.done())
+    return Error{Errc::corrupt, "keeper: a state file has a valid checksum but invalid contents"};
   found.whole = true;
   return found;
 }
@@ -108,10 +109,9 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
     return fresh;
   }
   if (!a.whole && !b.whole) {
-    return Error{
-        Errc::corrupt,
-        "keeper: neither keeper-a nor keeper-b can be read, so nobody knows what was promised; stop this "
-        "node and remove both: it becomes a new keeper, which the others admit"};
+    return Error{Errc::corrupt,
+                 "keeper: neither keeper-a nor keeper-b can be read; stop this node, remove both files and "
+                 "restart it to rejoin as a new keeper"};
   }
   const Found& newest = !b.whole || (a.whole && a.generation > b.generation) ? a : b;
   generation_ = newest.generation;

@@ -7,10 +7,10 @@
 namespace dkv {
 
 Result<void> PendingChanges::add(const Address& asker, TopologyChange change, TimePoint expires) {
-  if (pending_.size() >= kMaxPending) return Error{Errc::overloaded, "too many topology changes wait"};
+  if (pending_.size() >= kMaxPending) return Error{Errc::overloaded, "too many topology changes are pending"};
   const bool known = std::any_of(pending_.begin(), pending_.end(),
                                  [&](const Pending& one) { return one.change.id == change.id; });
-  if (known) return Error{Errc::bad_request, "a topology change of this id waits already"};
+  if (known) return Error{Errc::bad_request, "a topology change with this id is already pending"};
   pending_.push_back({asker, std::move(change), expires});
   return {};
 }

@@ -70,7 +70,7 @@ void RegisterActor::handle(ProposeChange& message, const Address& from, TimePoin
 
 void RegisterActor::handle(ReadRegister& message, const Address& from, TimePoint, Effects& out) {
   if (reads_.size() >= kMaxReads) {
-    return out.log(LogLevel::error, "register: more reads wait than there can be actors; one was dropped");
+    return out.log(LogLevel::error, "register: too many pending reads; one was dropped");
   }
   reads_.push_back({from, message.token, rounds_begun_});
 }
@@ -137,7 +137,7 @@ void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, 
   if (!round_) return;
   if (auto taken = round_->take(from.node, message); !taken) {
     return out.log(LogLevel::error, "register: the keeper of node " + std::to_string(from.node.value) +
-                                        " promised with what is no topology: " + taken.error().message);
+                                        " sent a promise with an invalid topology: " + taken.error().message);
   }
   if (round_->may_propose() || round_->may_finish() || may_begin_anew()) propose(now, out);
 }
@@ -200,8 +200,9 @@ Topology RegisterActor::begun_anew(Effects& out) const {
       shard.epoch = Epoch{first.version};
       shard.change = change;
     }
-    out.log(LogLevel::warning, "register: the keepers have lost their folders; it begins anew from version " +
-                                   std::to_string(newest->version) + ", the newest that any node remembers");
+    out.log(LogLevel::warning,
+            "register: the keepers have lost their folders; rebuilding from topology version " +
+                std::to_string(newest->version) + ", the newest saved on any node");
   }
   // Those of the newest state may yet be told of their seats, and decide by it. An operator's choice goes first.
   first.keepers = round_->newest() && given_up_.empty() ? round_->newest()->keepers : seats_->keepers;
@@ -260,8 +261,7 @@ void RegisterActor::finish_round(Effects& out) {
 void RegisterActor::give_up_round(TimePoint now, Effects& out) {
   if (round_->may_begin_anew(true) || !round_->newest()) seeks_all_ = true;
   if (seeks_all_ && !round_->accepting() && failures_ > 2 && !std::exchange(said_waiting_, true)) {
-    out.log(LogLevel::info,
-            "register: it begins once every node has said what it remembers; not yet: " + awaited());
+    out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + awaited());
   }
   round_.reset();
   ++failures_;
@@ -281,8 +281,7 @@ void RegisterActor::tend_round(TimePoint now, Effects& out) {
 void RegisterActor::handle(BeginRegisterAnew&, const Address&, TimePoint now, Effects& out) {
   if (!isolated_) return;  // nothing is lost
   out.log(LogLevel::warning,
-          "register: an operator gives up the nodes that do not answer: it begins anew "
-          "from what the others remember");
+          "register: rebuilding without the unreachable nodes, as requested by an operator");
   answered_.clear();
   gives_up_at_ = now + kAnswersWithin;
   for (const NodeInfo& node : seats_->nodes)
@@ -304,7 +303,9 @@ void RegisterActor::give_up_silent(Effects& out) {
     if (answered_.contains(node.id) && !is_there && keepers.size() < seats_->keepers.size())
       keepers.push_back({node.id, 0, 1});
   }
-  if (keepers.empty()) return out.log(LogLevel::error, "register: not even this node's own memory answers");
+  if (keepers.empty())
+    return out.log(LogLevel::error,
+                   "register: cannot rebuild: no node reported its saved topology, including this one");
   if (keepers.size() % 2 == 0) keepers.pop_back();
   auto seats = std::make_shared<Topology>(*seats_);
   seats->keepers = std::move(keepers);
@@ -364,7 +365,7 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
                    "register: the keepers have lost their newest state, and went back from version " +
                        std::to_string(known_.topology->version) + " to " +
                        std::to_string(chosen.topology->version) +
-                       ": folders were put back from older copies");
+                       ": data folders were restored from older backups");
   }
   const bool is_newer = !known_.topology || chosen.topology->version > known_.topology->version;
   known_ = chosen;
@@ -422,7 +423,7 @@ void RegisterActor::handle(peer::RegisterChosen& message, const Address& from, T
   const auto topology = read(message.ballot, message.topology);
   if (!topology) {
     return out.log(LogLevel::error, "register: node " + std::to_string(from.node.value) +
-                                        " says that no topology was chosen: " + topology.error().message);
+                                        " announced an invalid topology: " + topology.error().message);
   }
   learn({message.ballot, *topology}, out);
 }
@@ -461,7 +462,7 @@ void RegisterActor::handle(peer::RegisterState& message, const Address& from, Ti
   heard(from.node, message.keeper, now);
   if (auto taken = take_vote(message, from.node); !taken) {
     return out.log(LogLevel::error, "register: the keeper of node " + std::to_string(from.node.value) +
-                                        " has accepted what is no topology: " + taken.error().message);
+                                        " has accepted an invalid topology: " + taken.error().message);
   }
   if (const auto chosen = poll_.chosen(options_.rules)) learn(*chosen, out);
   // It was told when this was chosen; but that may be lost, or a full disk may have kept it from taking it
@@ -500,7 +501,7 @@ bool RegisterActor::take_in(const peer::RegisterState& message, const Address& f
   const auto topology = read(message.accepted, message.topology);
   if (!topology) {
     out.log(LogLevel::error, "register: node " + std::to_string(from.node.value) +
-                                 " remembers what is no topology: " + topology.error().message);
+                                 " has saved an invalid topology: " + topology.error().message);
     return false;
   }
   if (find_keeper(**topology, from.node) == nullptr) {
@@ -529,11 +530,10 @@ void RegisterActor::judge_poll(TimePoint now, Effects& out) {
   if (unclear_polls_ >= kMostUnclearPolls) want_repair(now);
   const bool has_majority = seats_->keepers.size() - strangers >= majority();
   if (unclear_polls_ >= kHopelessPolls && !has_majority && !std::exchange(said_no_majority_, true)) {
-    out.log(
-        LogLevel::error,
-        "register: so many keepers have lost their folders that no majority is left to admit them: nothing "
-        "can change in the topology until every node has said what it remembers; not yet: " +
-            awaited());
+    out.log(LogLevel::error,
+            "register: a majority of the keepers have lost their folders; failover and topology changes are "
+            "blocked until these nodes respond: " +
+                awaited());
   }
 }
 

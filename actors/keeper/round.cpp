@@ -23,7 +23,7 @@ Result<TopologyPtr> topology_of(const Ballot& ballot, const std::string& bytes, 
   if (bytes.empty() && ballot == known.ballot) return known.topology;
   auto topology = decode_topology(bytes);
   if (!topology) return topology.error();
-  if (topology->id != cluster) return Error{Errc::bad_request, "a topology of another cluster"};
+  if (topology->id != cluster) return Error{Errc::bad_request, "the topology belongs to another cluster"};
   return std::make_shared<const Topology>(std::move(*topology));
 }
 

@@ -21,7 +21,7 @@ std::optional<Election::Mandate> Election::tick(const ReplicaActor& replica, Tim
     const bool is_newest = won_.epoch == view_.shard->epoch && won_.epoch >= grantor_.highest_epoch();
     if (view_.is_registered_primary() && is_newest && won_.epoch != Epoch{}) return mandate(now);
     if (replica.is_contradicted() && view_.has_registered_folder()) {
-      contest("its primary lacks writes that this copy has and that were acknowledged", replica.head(), out);
+      contest("the primary lacks acknowledged writes that this replica has", replica.head(), out);
       return std::nullopt;
     }
     if (now >= due_at(replica)) return campaign(replica, now, out);
@@ -54,12 +54,10 @@ std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica,
   if (!surveyor_.verify(head, now, out)) {
     const bool is_last_eligible = view_.is_eligible() && now >= timer_.takeovers_end_at();
     if (is_last_eligible && surveyor_.is_surpassed())
-      contest("no copy that the register names can lead, and another one has more", head, out);
+      contest("no in-sync replica can become primary, and another replica has a longer log", head, out);
   } else if (!view_.is_registered_primary()) {
-    view_.log(
-        LogLevel::warning,
-        "nothing heard from its primary, node " + view_.node_name(view_.shard->primary) + ": taking over",
-        out);
+    view_.log(LogLevel::warning,
+              "no heartbeat from primary " + view_.node_name(view_.shard->primary) + ": taking over", out);
     propose_to_lead(Proposal::Kind::take_over, head, now, out);
   } else if (view_.rules.fresh_epoch) {
     propose_to_lead(Proposal::Kind::begin, head, now, out);
@@ -84,8 +82,7 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
   proposed_.restarts_empty =
       kind == Proposal::Kind::begin && !proposed_.is_first && now >= timer_.begin_empty_at();
   if (proposed_.restarts_empty)
-    view_.log(LogLevel::warning,
-              "volatile, and all processes that had its data have ended: it begins again, empty", out);
+    view_.log(LogLevel::warning, "all replicas of this volatile shard were lost; restarting it empty", out);
   if (proposed_.restarts_empty || proposed_.is_forced) {  // the other copies' histories no longer count
     next.in_sync.clear();
     next.folders.clear();
@@ -98,7 +95,7 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
 /// R23: an eligible copy lacks events that another one has. With no copy eligible, the members compare their
 /// logs.
 void Election::contest(const std::string& reason, Position head, Effects& out) {
-  view_.log(LogLevel::error, reason + ": the members compare what they have", out);
+  view_.log(LogLevel::error, reason + "; comparing all replicas to choose a primary", out);
   ShardInfo next = *view_.shard;
   next.in_sync.clear();
   next.folders.clear();
@@ -151,8 +148,8 @@ TimePoint Election::may_serve_at(TimePoint now) const {
 
 void Election::force(const Requester& requester, const ReplicaActor& replica, TimePoint now, Effects& out) {
   view_.log(LogLevel::warning,
-            "an operator forces this copy, up to " + to_string(replica.head()) +
-                ", to be primary: acknowledged writes that it does not have will be lost",
+            "forced promotion at position " + to_string(replica.head()) +
+                "; acknowledged writes that this replica lacks will be lost",
             out);
   forced_by_ = requester;
   propose_to_lead(Proposal::Kind::force, replica.head(), now, out);
@@ -160,19 +157,18 @@ void Election::force(const Requester& requester, const ReplicaActor& replica, Ti
 
 void Election::report_forced(ChangeOutcome outcome, const ReplicaActor& replica, Effects& out) const {
   if (outcome != ChangeOutcome::chosen) {
-    return forced_by_.reply(Errc::unavailable,
-                            "the register did not take it, because something else has changed the shard: "
-                            "look at its status before you try again",
-                            out);
+    return forced_by_.reply(
+        Errc::unavailable,
+        "promotion rejected because the shard changed concurrently; check distrikv status before retrying",
+        out);
   }
   const Position head = replica.head();
-  std::string text = head == Position{}
-                         ? "primary, with an empty copy: all that the shard held is lost"
-                         : "primary, with everything up to " + to_string(head) +
-                               ": what was acknowledged after that and is not in this copy is lost";
+  std::string text = head == Position{} ? "promoted an empty replica; all data of the shard is lost"
+                                        : "promoted with all writes up to " + to_string(head) +
+                                              "; any later acknowledged write is lost";
   text +=
-      ". If the old primary still runs, it may answer until it hears of this: what it reads is old, and what "
-      "it writes is lost. The other copies will be replaced by copies of this one";
+      ". Stop the old primary if it is still running: until it learns of the promotion, its reads are stale "
+      "and its writes are lost. The other replicas will be rebuilt from this one";
   forced_by_.reply(Errc::ok, std::move(text), out);
 }
 
@@ -182,10 +178,10 @@ void Election::explain(const ReplicaActor& replica, MemberStatus& status) const 
   const bool is_listed = view_.is_registered_primary() || view_.is_in_sync(view_.self.node);
   if (shard.folders.empty() && shard.epoch != Epoch{} && replica.head() == Position{}) {
     compat::set_state(status, compat::State::empty);
-    status.problem = "this copy is empty, and the register knows of none that is whole";
+    status.problem = "this replica is empty, and no replica is known to be complete";
   } else if (is_listed && !shard.folders.empty() && !view_.has_registered_folder()) {
     compat::set_state(status, compat::State::replaced);
-    status.problem = "the register names another data folder of this node, which was lost or replaced";
+    status.problem = "this node's data folder was lost or replaced";
   } else if (surveyor_.is_active()) {
     surveyor_.explain(status);
   } else {

@@ -12,16 +12,16 @@ constexpr Duration kDrainTimeout = 5s;
 void Handover::request(const Requester& requester, NodeId to, const InSyncSet& in_sync, TimePoint now,
                        Effects& out) {
   if (to == view_.self.node)
-    return requester.reply(Errc::ok, "this node is the shard's primary already", out);
+    return requester.reply(Errc::ok, "this node is already the shard's primary", out);
   const auto refuse = [&](const char* reason) { requester.reply(Errc::unavailable, reason, out); };
-  if (attempt_) return refuse("a hand-over is under way already");
+  if (attempt_) return refuse("a handover is already in progress");
   if (to == NodeId{}) {
     const auto best = in_sync.best_successor(now);
-    if (!best) return refuse("the shard has no in-sync replica that answers, so none can take over");
+    if (!best) return refuse("the shard has no reachable in-sync replica to take over");
     to = *best;
   }
   if (!in_sync.can_succeed(to, now))
-    return refuse("that node has no in-sync replica of the shard that answers");
+    return refuse("the target node is unreachable or has no in-sync replica of the shard");
   attempt_ = Attempt{requester, to, now + kDrainTimeout};
 }
 
@@ -32,10 +32,9 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   const auto abandon = [&](const char* reason) {
     finish(Errc::unavailable, view_.node_name(to) + reason, out);
   };
-  if (!view_.is_in_sync(to)) return abandon(" is no longer in sync: this node serves on");
+  if (!view_.is_in_sync(to)) return abandon(" is no longer in sync; the primary is unchanged");
   if (in_sync.is_stopping(to)) return abandon(" is stopping; the primary is unchanged");
-  if (now >= attempt_->deadline)
-    return abandon(" did not get everything on its disk within 5 s: this node serves on");
+  if (now >= attempt_->deadline) return abandon(" did not catch up within 5 s; the primary is unchanged");
   if (proposer_.pending() || now >= in_sync.lease_ends_at(now)) return;
   if (in_sync.is_drained_to(to) || !view_.rules.stop_first) propose(out);
 }
@@ -77,8 +76,8 @@ void Handover::on_settled(Effects& out) {
   const std::string& name = view_.node_name(view_.shard->primary);
   if (view_.shard->primary == attempt_->to) return finish(Errc::ok, "handed over to " + name, out);
   finish(Errc::unavailable,
-         view_.is_registered_primary() ? "the register did not take it: this node serves on"
-                                       : name + " has become primary meanwhile",
+         view_.is_registered_primary() ? "failover rejected; the primary is unchanged"
+                                       : name + " became primary during the handover",
          out);
 }
 
@@ -87,7 +86,7 @@ void Handover::cancel(const std::string& reason, Effects& out) {
 }
 
 void Handover::finish(Errc code, std::string text, Effects& out) {
-  view_.log(LogLevel::info, "hand-over: " + text, out);
+  view_.log(LogLevel::info, "handover: " + text, out);
   if (attempt_->requester) attempt_->requester->reply(code, std::move(text), out);
   attempt_.reset();
 }

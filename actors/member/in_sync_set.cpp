@@ -78,8 +78,8 @@ const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
     if (is_stopping(node)) return " was stopped";
     if (now >= term_.grants_due_at()) return " is silent";
   }
-  if (primary_.went_back(node)) return " has less than it had acknowledged: its folder is an older copy";
-  if (blocks_commits(node, now)) return " holds up all writes: its disk or the link to it is too slow";
+  if (primary_.went_back(node)) return " has lost acknowledged writes (its data folder is out of date)";
+  if (blocks_commits(node, now)) return " is blocking writes (its disk or network is too slow)";
   return nullptr;
 }
 

@@ -74,16 +74,15 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
   options_.copy.clock->lead();
   term_.begin(mandate.epoch, mandate.serves_from, now);
   Inheritance all = replica_->hand_over(out);
-  if (mandate.restarts_empty)
-    all.remark = "began again empty: it is volatile, and all processes that had its data had ended";
+  if (mandate.restarts_empty) all.remark = "restarted empty: all replicas of this volatile shard were lost";
   replica_.reset();
   responder_.clear();
   surveyor_.cancel();
   surveyor_.mark_complete();
-  view_.log(LogLevel::info,
-            "primary from now on, in epoch " + std::to_string(mandate.epoch.value) + ", after " +
-                to_string(all.head),
-            out);
+  view_.log(
+      LogLevel::info,
+      "became primary in epoch " + std::to_string(mandate.epoch.value) + ", after " + to_string(all.head),
+      out);
   primary_ = std::make_unique<PrimaryActor>(view_.self, std::move(all), options_.primary, mandate.epoch,
                                             view_.shard->in_sync, out);
   in_sync_ = std::make_unique<InSyncSet>(view_, term_, proposer_, *primary_);
@@ -118,10 +117,10 @@ void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
 }
 
 void MemberActor::step_down(Effects& out) {
-  const std::string reason = view_.is_registered_primary() ? "the shard begins a new epoch"
+  const std::string reason = view_.is_registered_primary() ? "the shard has entered a new epoch"
                                                            : "another node is the shard's primary now";
   view_.log(LogLevel::warning, "stepping down: " + reason, out);
-  primary_->step_down(reason + ": ask again", out);
+  primary_->step_down(reason + "; retry", out);
   in_sync_.reset();
   handover_.cancel(reason, out);
 }
@@ -160,7 +159,7 @@ bool MemberActor::handle(ChangeSettled& message, const Address&, TimePoint now, 
   if (kind == Kind::admit && message.outcome == ChangeOutcome::chosen)
     view_.log(LogLevel::info, "replica " + view_.node_name(proposal->node) + " is in sync", out);
   if (message.outcome == ChangeOutcome::refused)
-    view_.log(LogLevel::error, "the register refused a change: " + message.error.message, out);
+    view_.log(LogLevel::error, "topology change rejected: " + message.error.message, out);
   if (message.topology) learn(message.topology, now, out);
   if (kind == Kind::hand_over) {
     term_.note_progress(now);  // the pause was deliberate
@@ -255,7 +254,7 @@ bool MemberActor::handle(HandOver& message, const Address& from, TimePoint now, 
   if (is_leading() && in_sync_->is_serving(now)) {
     handover_.request(requester, message.to, *in_sync_, now, out);
   } else {
-    requester.reply(Errc::unavailable, "this node is not the shard's serving primary just now", out);
+    requester.reply(Errc::unavailable, "this node is not currently the shard's serving primary", out);
   }
   return true;
 }
@@ -267,15 +266,15 @@ bool MemberActor::handle(ForcePromotion& message, const Address& from, TimePoint
   // This comes first, because a primary can keep serving while the register is lost.
   if (message.gives_up_silent && lacks_quorum) {
     out.send({view_.self.node, Role::registrar, {}}, BeginRegisterAnew{});
-    refuse("the register begins anew without the nodes that do not answer: try again in some seconds");
+    refuse("rebuilding the register without the unreachable nodes; retry in a few seconds");
   } else if (is_leading()) {
-    requester.reply(Errc::ok, "this node is the shard's primary already", out);
+    requester.reply(Errc::ok, "this node is already the shard's primary", out);
   } else if (lacks_quorum) {
-    refuse("this node does not reach a majority of the cluster's keepers");
+    refuse("this node cannot reach a majority of the cluster's keepers");
   } else if (!replica_ || proposer_.pending()) {
-    refuse("the shard is changing its primary just now: try again");
+    refuse("the shard is changing its primary: try again in a moment");
   } else if (!replica_->can_lead()) {
-    refuse("this copy is not whole, or not open yet: it can never be primary as it is");
+    refuse("this replica is incomplete or still starting, and cannot be promoted");
   } else {
     election_.force(requester, *replica_, now, out);
   }

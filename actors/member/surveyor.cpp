@@ -57,7 +57,7 @@ void Surveyor::explain(MemberStatus& status) const {
   }
   compat::set_state(status, silent.empty() ? compat::State::contradicted : compat::State::comparing);
   status.problem = silent.empty() ? "another copy has writes that this one lacks"
-                                  : "it leads only once it knows what the copies on " + silent + " have";
+                                  : "cannot become primary before comparing logs with: " + silent;
 }
 
 }  // namespace dkv

@@ -40,7 +40,8 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
                                         "this node has not reached a majority of the cluster's keepers yet"});
   }
   if (commands_.size() >= kMaxCommands)
-    return out.send(from, ControlReport{message.token, Errc::overloaded, "too many commands are under way"});
+    return out.send(from, ControlReport{message.token, Errc::overloaded,
+                                        "too many commands are in progress; retry later"});
   Command command{from, message.token, std::move(message.control), now};
   command.survey = {++requests_, now};
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
@@ -132,7 +133,7 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   if (!step) return step.error();
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
   if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
-  if (command.wanted.only_tells) return "nothing was changed; first: " + step->awaits;
+  if (command.wanted.only_tells) return "nothing was changed; first step: " + step->awaits;
   return wait(compat::in_progress(step->awaits));
 }
 
@@ -149,7 +150,7 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   if (command.wanted.only_tells) {
     const auto weight =
         static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command.wanted), 1));
-    return "nothing was changed; first: " + describe(*topology_, change, weight);
+    return "nothing was changed; first step: " + describe(*topology_, change, weight);
   }
   if (auto confirmed = confirm_copies(command, change, now, out); !confirmed)
     return now < command.began + kPatience ? Outcome() : Outcome(confirmed.error());
@@ -246,7 +247,7 @@ void StewardActor::probe_releases(TimePoint now, Effects& out) {
 }
 
 Error StewardActor::no_majority(const rpc::Control& wanted) const {
-  std::string text = "this node does not reach a majority of the keepers; the request changed nothing";
+  std::string text = "this node cannot reach a majority of the keepers; the request changed nothing";
   const auto& keepers = topology_->keepers;
   if (keepers.size() == 1 && topology_->find_node(keepers[0].node)->name == compat::subject_node(wanted))
     text += ". " + wanted.node +

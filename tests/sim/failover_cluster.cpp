@@ -43,23 +43,23 @@ constexpr std::uint64_t kOneClient = 1'000;  // the first of those that ask once
 /// Of a copy with acknowledged writes that its primary lacks: until an operator has chosen one.
 bool is_of_contest(const std::string& alarm) {
   return alarm.find("is not in the primary's log") != std::string::npos ||
-         alarm.find("the members compare what they have") != std::string::npos;
+         alarm.find("comparing all replicas") != std::string::npos;
 }
 
 /// Of the warnings and errors that actors log, those that faults explain.
 bool is_expected(const std::string& alarm) {
   constexpr const char* kExpected[] = {
-      "the disk is full",                       // limit_disks
-      "taking over",                            // crashes, freezes, cuts
-      "stepping down",                          //
-      "in-sync set",                            //
-      "has lost its folder",                    // wipes
-      "volatile, and all",                      // crashes of all members of a volatile shard
-      "an operator forces",                     // asked for
-      "was given up: this copy",                // after either
-      "keepers have lost their",                // all of them, or most
-      "copy that the register names can lead",  // its last one was not level when the others were lost
-      "ignored a damaged message"               // corruption
+      "the disk is full",                  // limit_disks
+      "taking over",                       // crashes, freezes, cuts
+      "stepping down",                     //
+      "in-sync set",                       //
+      "has lost its folder",               // wipes
+      "restarting it empty",               // crashes of all members of a volatile shard
+      "forced promotion",                  // asked for
+      "was given up: this copy",           // after either
+      "keepers have lost their",           // all of them, or most
+      "another replica has a longer log",  // its last one was not level when the others were lost
+      "ignored a damaged message"          // corruption
   };
   return std::any_of(std::begin(kExpected), std::end(kExpected),
                      [&](const char* part) { return alarm.find(part) != std::string::npos; });

@@ -115,7 +115,7 @@ TEST(Generate, RefusesWhatIsOutOfRange) {
       {{1, 0, "0.0.0.0"}, "not an IPv4 address that a node can have"},
       {{1, 0, "224.0.0.1"}, "not an IPv4 address that a node can have"},
       {{1, 0, "127.0.0.0"}, "do not fit into its /8 network"},
-      {{4, 0, "127.255.255.252"}, "4 nodes from 127.255.255.252 on do not fit"},
+      {{4, 0, "127.255.255.252"}, "4 nodes from 127.255.255.252 do not fit"},
       {{1, 0, "127.255.255.255"}, "do not fit into its /8 network"},
   };
   for (const auto& [options, phrase] : bad) {

@@ -81,10 +81,10 @@ TEST_F(Plan, ANodeGoesOnceOthersHaveAllThatItHad) {
   const rpc::Control remove = node(ControlAction::remove_node, "alpha");
   EXPECT_EQ(*carry_out(remove), 1);
   EXPECT_EQ(now_.shards[0].replicas, (std::vector{kReplicaNode, pune}));
-  EXPECT_EQ(awaits_, "shard city is to be in sync on beta and pune");
+  EXPECT_EQ(awaits_, "shard city is catching up on beta and pune");
   now_.shards[0].in_sync = {kReplicaNode, pune};
   EXPECT_EQ(*carry_out(remove), 0);
-  EXPECT_EQ(awaits_, "shard city is to be led by another node");
+  EXPECT_EQ(awaits_, "shard city is waiting for a new primary");
   std::swap(now_.shards[0].primary, now_.shards[0].replicas[0]);
   now_.shards[0].in_sync = {pune, kPrimaryNode};
   EXPECT_EQ(*carry_out(remove), 3);  // its copy, its seat, itself
@@ -213,9 +213,9 @@ TEST_F(Plan, SaysWhatAChangeIs) {
   ASSERT_TRUE(carry_out(pune));
   folders_[now_.find_node("pune")->id] = 13;
   EXPECT_EQ(said(node(ControlAction::remove_node, "beta")),
-            "node beta is to be removed; shard city gets a copy on pune");
+            "node beta is marked for removal; shard city gets a copy on pune");
   EXPECT_EQ(said(keepers({"beta"})), "beta becomes a keeper in place of alpha");
-  EXPECT_EQ(said(copy(ControlAction::remove_copy, "beta")), "shard city gives up its copy on beta");
+  EXPECT_EQ(said(copy(ControlAction::remove_copy, "beta")), "shard city drops its copy on beta");
 }
 
 }  // namespace

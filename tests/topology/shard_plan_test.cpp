@@ -63,7 +63,7 @@ class ShardPlan : public testing::Test {
 TEST_F(ShardPlan, AShardGetsItsShareOnceItsCopiesAreInSync) {
   const rpc::Control pune{ControlAction::add_shard, "pune", "", {"alpha", "beta"}, 3};
   EXPECT_EQ(*carry_out(pune), 1);
-  EXPECT_EQ(awaits_, "all copies of shard pune are to be in sync");
+  EXPECT_EQ(awaits_, "waiting for the replicas of shard pune to catch up");
   EXPECT_EQ(slots_of("pune"), 0U);
   settle();
   EXPECT_EQ(*carry_out(pune), 1);
@@ -140,7 +140,7 @@ TEST_F(ShardPlan, AddingAShardAgainGivesItNoOtherWeight) {
   EXPECT_EQ(*carry_out(again), 0);
   const auto heavier = ask(ControlAction::add_shard, "pune", 3);
   ASSERT_FALSE(heavier);
-  EXPECT_NE(heavier.error().message.find("already, with weight 2"), std::string::npos);
+  EXPECT_NE(heavier.error().message.find("already exists with weight 2"), std::string::npos);
   EXPECT_FALSE(ask(ControlAction::add_shard, "other", 1001));
 }
 
@@ -174,9 +174,9 @@ TEST_F(ShardPlan, AStoppedRemovalSaysHowToGoOn) {
 TEST_F(ShardPlan, APreviewSaysWhatWouldMove) {
   const rpc::Control pune{ControlAction::add_shard, "pune", "", {"alpha", "beta"}, 1};
   EXPECT_EQ(describe(now_, *next_step(now_, pune, {})->change),
-            "shard pune is added, and gets, by a weight of 1, 8192 slots from city to pune");
+            "shard pune is added with weight 1 and receives 8192 slots from city to pune");
   EXPECT_EQ(describe(now_, *next_step(now_, pune, {})->change, 3),
-            "shard pune is added, and gets, by a weight of 3, 12288 slots from city to pune");
+            "shard pune is added with weight 3 and receives 12288 slots from city to pune");
 }
 
 }  // namespace

@@ -139,7 +139,7 @@ TEST_F(Steward, OnlyTellsWhereItIsAskedTo) {
   answer(2);
   const auto report = talk_.said<ControlReport>();
   EXPECT_EQ(report.code, Errc::ok);
-  EXPECT_EQ(report.text, "nothing was changed; first: shard city gives up its copy on beta");
+  EXPECT_EQ(report.text, "nothing was changed; first step: shard city drops its copy on beta");
   EXPECT_FALSE(talk_.has_said<ProposeChange>());
 }
 

@@ -69,7 +69,7 @@ class LayoutTest(ScriptedTest):
                 (["shard", "add", "town"], "NODES is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
                 (["node", "add", "pune", "--host", "pune.example"], '"pune.example" is a hostname'),
-                (["node", "add", "pune", "--host", "127.0.0.1", "--clients", "a b"], '"a b" is no address or hostname'),
+                (["node", "add", "pune", "--host", "127.0.0.1", "--clients", "a b"], '"a b" is not an address or hostname'),
                 (["node", "add", "pune", "--host", "127.0.0"], '"127.0.0" is not an IPv4 or IPv6 address'),
                 (["rebalance", "--limit", "0"], "--limit"), (["rebalance", "--pause", "--stop"], "excludes --stop")):
             with self.subTest(arguments):
@@ -190,7 +190,7 @@ class LayoutTest(ScriptedTest):
         self.cluster.in_sync, self.cluster.leaving = ["beta", "gamma"], ["beta"]
         self.assertEqual(self.status()["problems"], [])
         self.cluster.leaving = ["alpha", "beta", "gamma"]
-        self.expect(self.distrikv("status"), 0, "! the removal of beta cannot finish: no other node",
+        self.expect(self.distrikv("status"), 0, "! the removal of beta cannot finish: no other reachable node",
                     "distrikv node add beta --host ")
 
 
