@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/compat.hpp"
 #include "messages/limits.hpp"
 #include "messages/slots_came.hpp"
 #include "topology/members.hpp"
@@ -550,7 +551,7 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   const SlotTaker::Progress taken = taker_.progress();
   status.copied_records = taken.records;
   status.copied_bytes = taken.bytes;
-  status.lag_events = taken.left;
+  compat::set_records_to_migrate(status, taken.left);
   for (const NodeId node : shard_->replicas) {
     ReplicaStatus& replica = status.replicas.emplace_back();
     replica.node = topology_->find_node(node)->name;

@@ -24,6 +24,7 @@
 #include "actors/primary/snapshot_reads.hpp"
 #include "actors/reply.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/safety_rule.hpp"
 #include "actors/store/inheritance.hpp"
 #include "messages/limits.hpp"
 #include "messages/once.hpp"
@@ -44,12 +45,12 @@ struct PrimaryOptions {
   /// What slots of another shard are asked for in, at a time.
   std::uint64_t slots_chunk_bytes = kSnapshotChunkBytes;
   // What a test may break, to see that it is noticed.
-  bool sync_first = true;       // R2: commit waits for this disk
-  bool whole_batches = true;    // an atomic batch is in one frame
-  bool scans_wait = true;       // R1: a page leaves once all that was executed before it is committed
-  bool committed_only = true;   // R17: watchers are told what is committed
-  bool outcomes_of_all = true;  // R19: of what was not done too
-  bool ack_of_process = true;   // R24: what a replica acknowledged counts for that process of it alone
+  SafetyRule sync_first{};       // R2: commit waits for this disk
+  SafetyRule whole_batches{};    // an atomic batch is in one frame
+  SafetyRule scans_wait{};       // R1: a page leaves once all that was executed before it is committed
+  SafetyRule committed_only{};   // R17: watchers are told what is committed
+  SafetyRule outcomes_of_all{};  // R19: of what was not done too
+  SafetyRule ack_of_process{};   // R24: what a replica acknowledged counts for that process of it alone
   MoveRules moves{};
 };
 

@@ -21,6 +21,7 @@
 #include "actors/replica/snapshot_taker.hpp"
 #include "actors/reply.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/safety_rule.hpp"
 #include "actors/store/inheritance.hpp"
 #include "messages/limits.hpp"
 
@@ -28,15 +29,15 @@ namespace dkv {
 
 /// What a test may break, to see that it would be noticed. All true in the product.
 struct ReplicaRules {
-  bool detect_gaps = true;     // a frame is appended only when it follows the last one
-  bool sync_first = true;      // R2: what is not on disk is not acknowledged
-  bool align_first = true;     // R3: nothing of an epoch is taken before a pull in it
-  bool cut_safe = true;        // R5: an answer counts only for the question and the process that it names
-  bool committed_only = true;  // R17: readers see only what is committed
-  bool sessions_wait = true;   // R20: nothing older than a reader's session has seen
-  bool keep_committed =
-      true;  // R23: nothing that is known to be committed is given up for a primary that lacks it
-  bool owner_check = true;  // M6: it answers for slots that are its shard's, by its topology and its log
+  SafetyRule detect_gaps{};     // a frame is appended only when it follows the last one
+  SafetyRule sync_first{};      // R2: what is not on disk is not acknowledged
+  SafetyRule align_first{};     // R3: nothing of an epoch is taken before a pull in it
+  SafetyRule cut_safe{};        // R5: an answer counts only for the question and the process that it names
+  SafetyRule committed_only{};  // R17: readers see only what is committed
+  SafetyRule sessions_wait{};   // R20: nothing older than a reader's session has seen
+  SafetyRule
+      keep_committed{};  // R23: nothing that is known to be committed is given up for a primary that lacks it
+  SafetyRule owner_check{};  // M6: it answers for slots that are its shard's, by its topology and its log
 };
 
 struct ReplicaOptions {
