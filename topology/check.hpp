@@ -25,7 +25,7 @@ bool is_name(std::string_view text);
 bool is_keeper_count(std::size_t count);
 
 /// Whether `topology` keeps all rules; the error says which one it breaks first. The rules are listed in
-/// README.md, "What a topology promises". Errors: bad_request.
+/// README.md, "Invariants". Errors: bad_request.
 Result<void> check(const Topology& topology);
 
 }  // namespace dkv

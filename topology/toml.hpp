@@ -1,4 +1,4 @@
-// The first topology of a cluster, from a TOML file that a person wrote; the format is in README.md.
+// The first topology of a cluster, from a TOML file; the format is in gateway/docs/configuration.md.
 // Checked strictly: whatever is not understood is an error, so that a typing mistake never becomes a
 // default. After the cluster's first start the file is only compared: the topology has versions of its own.
 //

@@ -101,7 +101,7 @@ struct Topology {
   std::vector<NodeId> leaving;
   /// Id of the change that made `goal` what it is; 0: the file did, and there is none.
   std::uint64_t placement = 0;
-  /// Where each slot is to be: those that are elsewhere are on their way (actors/primary/README.md).
+  /// Where each slot is to be: those that are elsewhere are on their way (actors/migration/README.md).
   SlotMap goal{};
   /// Most KiB a second of others' records that a shard takes; 0: moves are paused.
   std::uint64_t move_rate = kAnyMoveRate;

@@ -4,7 +4,7 @@
 //
 // What it answers is true of itself alone; whether it counts is for whoever asks to decide (quorum.hpp), by
 // the folder and the `since` that every answer names. It accepts only a topology that names it so. How a new
-// folder becomes a keeper's: README.md, "A keeper that lost its folder".
+// folder becomes a keeper's: README.md, "Changing keepers".
 //
 // Every node has one. Where the topology names none it has no say, and only remembers what was chosen: so
 // that the register is not lost with its keepers' folders (R21).

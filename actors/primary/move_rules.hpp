@@ -1,5 +1,5 @@
 // What a test may break of how slots move from one shard to another, to see that it is noticed. By the names
-// of the rules M1 to M16 (actors/guarantees.md).
+// of the rules M1 to M16 (gateway/docs/guarantees.md).
 #pragma once
 
 #include "actors/safety_rule.hpp"

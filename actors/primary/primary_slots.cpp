@@ -1,5 +1,5 @@
 // A primary's part in slots that move: it gives them to other shards, takes them from others, and removes
-// what is no longer its shard's. README.md has the protocol and why it is safe.
+// what is no longer its shard's. actors/migration/README.md has the protocol and why it is safe.
 #include <algorithm>
 #include <array>
 #include <xxhash.h>

@@ -1,4 +1,4 @@
-// How a replica that is catching up stays out of its disk's reserve. See "A small disk" in README.md.
+// How a replica that is catching up stays out of its disk's reserve. See "Low disk space" in README.md.
 #include <algorithm>
 
 #include "actors/replica/replica_actor.hpp"

@@ -152,7 +152,7 @@ struct LeaseGrant {
   bool operator==(const LeaseGrant&) const = default;
 };
 
-// Who has what: see actors/member/README.md, "Whose copy is whole".
+// Who has what: see actors/member/README.md, "Restarts".
 
 /// A steward numbers its CopyQuery requests from here on, so that its node can route the answers.
 inline constexpr std::uint64_t kStewardRequests = std::uint64_t{1} << 62;
@@ -202,7 +202,7 @@ struct TimeReply {
   bool operator==(const TimeReply&) const = default;
 };
 
-// Slots that move from one shard to another: see actors/primary/README.md, "Slots that move".
+// Slots that move from one shard to another: see actors/migration/README.md.
 
 enum class SlotsWanted : std::uint8_t {
   records = 0,  ///< from `from_key` on

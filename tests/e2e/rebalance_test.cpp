@@ -182,7 +182,7 @@ TEST_F(FifthShard, FailsNoRequest) {
   EXPECT_TRUE(judgement.ok()) << judgement.text();
 }
 
-// The steps of gateway/node/operating.md.
+// The steps of gateway/docs/operations.md.
 TEST(ChangingCluster, ReplacesDeadMachines) {
   ChangingCluster cluster(layout_of(DKV_SOURCE "/topology/three-nodes.toml"), {"node-2", "node-3"});
   ASSERT_TRUE(cluster.start_and_wait({"node-1", "node-2", "node-3"}));

@@ -55,7 +55,7 @@ Operation asked(std::uint32_t client, OpCode code, std::string key, std::string 
 Operation asked(std::uint32_t client, const dkv::Operation& operation, Time now);
 
 /// What a node, or the client library, answered. `asked_created`: a put's result says whether it created.
-/// A write's error counts as failed only where messages/README.md promises that nothing was done.
+/// A write's error counts as failed only where gateway/docs/guarantees.md promises that nothing was done.
 void answered(Operation& operation, const OperationResult& result, bool asked_created, Time now);
 
 }  // namespace dkv::linear
