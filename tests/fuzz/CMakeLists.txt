@@ -3,7 +3,7 @@ if(NOT DKV_LIBFUZZER)
   file(GLOB found /usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer_no_main-${CMAKE_SYSTEM_PROCESSOR}.a
                   /usr/lib/clang/*/lib/linux/libclang_rt.fuzzer_no_main-${CMAKE_SYSTEM_PROCESSOR}.a)
   if(NOT found)
-    message(FATAL_ERROR "There is no libFuzzer, which tests/fuzz needs. Debian 12 has it in the package libclang-rt-14-dev "
+    message(FATAL_ERROR "There is no libFuzzer, which tests/fuzz needs. Debian has it in the package libclang-rt-dev "
       "(scripts/install-dependencies --tests installs it); elsewhere say -DDKV_LIBFUZZER=/path/to/libclang_rt.fuzzer_no_main-….a")
   endif()
   list(SORT found COMPARE NATURAL)
