@@ -10,6 +10,11 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 # A project that takes this one in, by FetchContent or add_subdirectory, gets distrikv::client; the rest if it asks.
 option(DKV_PROGRAMS "Build distrikvd, distrikv and the load programs" ${PROJECT_IS_TOP_LEVEL})
 option(DKV_TESTS "Build the tests, and with them the programs" ${PROJECT_IS_TOP_LEVEL})
+# A folder that was configured before the option existed has -Werror. It keeps it, and needs no rebuild.
+if(DEFINED CACHE{DKV_SANITIZE} AND DEFINED CACHE{CMAKE_CACHE_MAJOR_VERSION} AND NOT DEFINED CACHE{DKV_STRICT})
+  set(DKV_STRICT ON CACHE BOOL "")
+endif()
+option(DKV_STRICT "Treat compiler warnings and linter findings as errors" OFF)
 set(DKV_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize= takes them")
 if(DKV_TESTS)
   set(DKV_PROGRAMS ON)
@@ -44,7 +49,8 @@ endif()
 add_library(dkv_options INTERFACE)
 target_include_directories(dkv_options INTERFACE ${PROJECT_SOURCE_DIR})
 if(PROJECT_IS_TOP_LEVEL)
-  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion -Werror -fno-omit-frame-pointer
+  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion $<$<BOOL:${DKV_STRICT}>:-Werror>
+    -fno-omit-frame-pointer
     # GCC 12 reports strings inside std::variant and Result as maybe uninitialized where they are not.
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 else()

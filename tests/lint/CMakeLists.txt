@@ -2,7 +2,11 @@
 if(DKV_SANITIZE)
   return()
 endif()
+# A newer linter has new checks, which must not fail a user's run.
+if(NOT DKV_STRICT)
+  set(advisory --advisory)
+endif()
 foreach(language cpp python shell)
-  add_test(NAME lint_${language} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${language} ${PROJECT_BINARY_DIR})
-  set_tests_properties(lint_${language} PROPERTIES LABELS lint TIMEOUT 900 COST 300)
+  add_test(NAME lint_${language} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${language} ${PROJECT_BINARY_DIR} ${advisory})
+  set_tests_properties(lint_${language} PROPERTIES LABELS lint TIMEOUT 900 COST 300 SKIP_RETURN_CODE 77)
 endforeach()

@@ -4,6 +4,8 @@
     lint.py cpp BUILD     clang-tidy by .clang-tidy; BUILD is a configured build folder
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
+
+With --advisory as the last argument, findings give exit code 77, which ctest reports as a skipped test.
 """
 
 import json
@@ -17,6 +19,7 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 OLDER = pathlib.Path(__file__).with_name("older-files.txt")
+SKIPPED = 77
 SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell"}
 
 
@@ -110,4 +113,7 @@ def main() -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(0 if main() else 1)
+    advisory = sys.argv[-1] == "--advisory"
+    if advisory:
+        print("linter findings are errors only with scripts/test --strict")  # The first line is the reason for a skip.
+    sys.exit(0 if main() else SKIPPED if advisory else 1)
