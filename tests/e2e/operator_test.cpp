@@ -81,7 +81,7 @@ TEST_F(Operator, GoesOnWithACopyThatWasNotInSyncOnlyWhenTold) {
 
   const Finished forced = distrikv({"promote", "delhi", "--to", left, "--force"}, "delhi\n");
   ASSERT_EQ(forced.code, 0) << forced.out << forced.err;
-  EXPECT_NE(forced.err.find("lost"), std::string::npos) << forced.err;
+  EXPECT_NE(forced.err.find("lose committed writes"), std::string::npos) << forced.err;
   EXPECT_EQ(primary(), left);
   expect_all("old ");
   write_all("forced ");
