@@ -1,26 +1,13 @@
 #include "messages/content_type.hpp"
 
 #include <algorithm>
-#include <xxhash.h>
 
 #include "messages/limits.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv {
 
 namespace {
-
-// Where an outcome's key has its client, which is never 0.
-constexpr std::string_view kNoClient("\0\0\0\0\0\0\0\0", 8);
-constexpr std::size_t kHashBytes = sizeof(XXH128_canonical_t);
-constexpr std::size_t kHeadBytes = kReservedPrefix.size() + 2;  // of reserved_key()
-constexpr std::size_t kKeyBytes = kHeadBytes + kNoClient.size() + kHashBytes;
-
-/// The key of an operation that is for the type of the one before it.
-constexpr std::string_view kOfTheLast =
-    "\xff\xff"
-    "dkv\xff"
-    "type";
-static_assert(kOfTheLast.starts_with(kReservedPrefix));
 
 bool may_have_type(const Operation& operation) {
   return operation.code == OpCode::get || operation.code == OpCode::put;
@@ -49,20 +36,9 @@ bool is_content_type(std::string_view text) {
   return text.empty() || text.front() == ';';
 }
 
-std::string type_key(std::uint16_t slot, std::string_view key) {
-  XXH128_canonical_t hash;
-  XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data(), key.size()));
-  return first_type_key(slot).append(reinterpret_cast<const char*>(hash.digest), kHashBytes);
-}
-
-bool is_type_key(std::string_view key) {
-  return key.size() == kKeyBytes && is_reserved(key) && key.substr(kHeadBytes).starts_with(kNoClient);
-}
-
-std::string first_type_key(std::uint16_t slot) { return reserved_key(slot).append(kNoClient); }
-
 std::size_t bytes_of_type(const Operation& operation) {
-  return is_typed(operation) ? kOfTheLast.size() + operation.content_type.size() + kOperationOverhead : 0;
+  return is_typed(operation) ? kTypeOperationKey.size() + operation.content_type.size() + kOperationOverhead
+                             : 0;
 }
 
 TypedPlaces part_types(std::vector<Operation>& operations) {
@@ -76,7 +52,7 @@ TypedPlaces part_types(std::vector<Operation>& operations) {
   for (Operation& operation : operations) {
     parted.push_back(operation);
     if (!is_typed(operation)) continue;
-    Operation of_type{operation.code, kOfTheLast, operation.content_type};
+    Operation of_type{operation.code, kTypeOperationKey, operation.content_type};
     of_type.number = operation.number;
     parted.push_back(of_type);
   }
@@ -90,7 +66,7 @@ TypedPlaces join_types(std::vector<Operation>& operations) {
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const Operation& operation = operations[i];
     Operation* last = joined == 0 ? nullptr : &operations[joined - 1];
-    const bool is_of_last = operation.key == kOfTheLast && last != nullptr && may_have_type(*last) &&
+    const bool is_of_last = operation.key == kTypeOperationKey && last != nullptr && may_have_type(*last) &&
                             last->code == operation.code && (typed.empty() || typed.back() != joined - 1);
     if (is_of_last) {
       last->content_type = operation.value;

@@ -1,6 +1,5 @@
-// The type of a value, as HTTP's Content-Type has it. It is a record of its own, written directly before the
-// value in the same frame. Whoever writes the value again without knowing of types, as a node of an older
-// release does, leaves it behind as nobody's: it counts only for the version that follows its own.
+// The type of a value, as in HTTP's Content-Type: its syntax, and its form in requests and replies. For its
+// stored form, see messages/reserved.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include "messages/ids.hpp"
-#include "messages/once.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv {
@@ -21,18 +18,6 @@ inline constexpr std::size_t kMaxContentTypeBytes = 255;
 bool is_token(std::string_view text);
 /// A type/subtype, perhaps with parameters, in printable ASCII (RFC 9110, 8.3.1).
 bool is_content_type(std::string_view text);
-
-/// The key of the record that holds the type of a key's value. Keys are as long as they may be, so it has the
-/// key's XXH3-128; and the key's slot, with which it belongs. It is no outcome's.
-std::string type_key(std::uint16_t slot, std::string_view key);
-bool is_type_key(std::string_view key);
-/// Of that slot none comes before this, and no outcome either.
-std::string first_type_key(std::uint16_t slot);
-
-/// Whether a type's record of that version is of this version of the value.
-inline bool is_type_of(Position type, Position value) {
-  return type.epoch == value.epoch && type.seq.value + 1 == value.seq.value;
-}
 
 // In a message between processes a type is an operation of its own, directly behind the one that it belongs
 // to. A node of an older release refuses it alone, by its key, and does the other.

@@ -24,7 +24,7 @@ enum class EventType : std::uint8_t {
   put = 1,
   remove = 2,
   /// The first event of every epoch: no key; it commits what came before. Its value, if any, says which slots
-  /// came last (slots_came.hpp).
+  /// came last (SlotsCame).
   epoch_start = 3,
 };
 

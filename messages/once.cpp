@@ -13,36 +13,11 @@ namespace {
 
 constexpr std::size_t kMaxTokens = 8 + 8 * kMaxOperations;
 
-void append_big_endian(std::string& out, std::uint64_t value, int bytes) {
-  for (int shift = 8 * (bytes - 1); shift >= 0; shift -= 8)
-    out.push_back(static_cast<char>((value >> shift) & 0xff));
-}
-
 }  // namespace
 
 OnceId OnceId::of(std::string_view text) {
   const XXH128_hash_t hash = XXH3_128bits(text.data(), text.size());
   return {hash.high64 | 1, (hash.low64 >> 1) + 1};
-}
-
-std::string reserved_key(std::uint16_t slot) {
-  std::string key(kReservedPrefix);
-  append_big_endian(key, slot, 2);
-  return key;
-}
-
-std::string outcome_key(std::uint16_t slot, OnceId id) {
-  std::string key = reserved_key(slot);
-  append_big_endian(key, id.client_id, 8);
-  append_big_endian(key, id.number, 8);
-  return key;
-}
-
-std::uint16_t slot_in(std::string_view reserved_key) {
-  reserved_key.remove_prefix(kReservedPrefix.size());
-  if (reserved_key.size() < 2) return 0;
-  return static_cast<std::uint16_t>(static_cast<unsigned char>(reserved_key[0]) << 8 |
-                                    static_cast<unsigned char>(reserved_key[1]));
 }
 
 std::uint64_t fingerprint(std::span<const Operation> operations) {

@@ -12,6 +12,7 @@
 
 #include "messages/ids.hpp"
 #include "messages/operation.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv {
 
@@ -30,23 +31,6 @@ struct OnceId {
 
 /// A client's choice: 1 to 255 bytes.
 inline constexpr std::size_t kMaxIdempotencyKeyBytes = 255;
-
-/// What a key of a record that is ours begins with: no user's key does. It is no UTF-8.
-inline constexpr std::string_view kReservedPrefix =
-    "\xff\xff"
-    "dkv\xff";
-/// What follows all keys that do.
-inline constexpr std::string_view kReservedEnd =
-    "\xff\xff"
-    "dkw";
-inline bool is_reserved(std::string_view key) { return key.starts_with(kReservedPrefix); }
-
-/// What the keys of records begin with that are ours and belong with a slot.
-std::string reserved_key(std::uint16_t slot);
-/// The key of the record that holds an outcome: with the slot of what was written, with which it belongs.
-std::string outcome_key(std::uint16_t slot, OnceId id);
-/// That slot, of a reserved key.
-std::uint16_t slot_in(std::string_view reserved_key);
 
 /// Of what was asked to be done: another write by the same name is a mistake. XXH3-64 over all of it.
 std::uint64_t fingerprint(std::span<const Operation> operations);

@@ -7,7 +7,7 @@
 
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
-#include "messages/once.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv {
 

@@ -169,7 +169,7 @@ OperationResult too_large_for_one_reply();
 Result<Ttl> parse_ttl(std::string_view text);
 
 /// Checks the limits that every door shares: Errc::bad_request for an empty key or a reserved one
-/// (messages/once.hpp), Errc::too_large for a key over kMaxKeyBytes or a value over `max_value_bytes`. Also
+/// (is_reserved()), Errc::too_large for a key over kMaxKeyBytes or a value over `max_value_bytes`. Also
 /// bad_request: a remove or touch of what must be missing, a time to live out of range.
 Result<void> check(const Operation& operation, std::size_t max_value_bytes);
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <xxhash.h>
 
-#include "messages/once.hpp"
+#include "messages/reserved/keys.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {

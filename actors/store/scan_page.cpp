@@ -1,7 +1,7 @@
 #include "actors/store/scan_page.hpp"
 
 #include "messages/limits.hpp"
-#include "messages/once.hpp"
+#include "messages/reserved/keys.hpp"
 #include "messages/scan.hpp"
 
 namespace dkv {

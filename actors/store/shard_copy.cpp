@@ -2,9 +2,8 @@
 
 #include <algorithm>
 
-#include "actors/store/slots_note.hpp"
-#include "messages/content_type.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/values.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -52,26 +51,8 @@ void ShardCopy::grow() {
 }
 
 void ShardCopy::read_note() {
-  if (const auto note = store_->get(kSlotsKey); note && *note)
-    moved_by(SlotsNote::of((*note)->value).moved_by);
-  has_types_ = has_types_ || store_has_types();
+  reserved_.load(*store_);
   grow();
-}
-
-/// A slot's types stand before its outcomes. So one look is enough for each slot that has any of the two.
-bool ShardCopy::store_has_types() {
-  bool found = false;
-  for (std::optional<std::uint16_t> slot = std::uint16_t{0}; slot && !found;) {
-    const std::string from = first_type_key(*std::exchange(slot, std::nullopt));
-    const auto look = [&](std::string_view key) {
-      found = is_type_key(key);
-      if (is_reserved(key)) slot = static_cast<std::uint16_t>(slot_in(key) + 1);
-      return Store::Step::stop;
-    };
-    // Who cannot tell goes and sees each time.
-    if (!store_->scan(from, look, [](const RecordView&) { return false; })) return true;
-  }
-  return found;
 }
 
 /// Keys are all over the memory: looked up one after the other, each would wait for it.
@@ -142,6 +123,15 @@ Result<std::optional<StoredRecord>> ShardCopy::get(std::string_view key, std::si
       StoredRecord::of({key, record->version, record->value, record->expires_ms}, most_bytes));
 }
 
+Result<std::optional<TypedRecord>> ShardCopy::get_typed(std::string_view key, std::size_t most_bytes) {
+  auto found = get(key, most_bytes);
+  if (!found) return found.error();
+  if (!*found) return std::optional<TypedRecord>{};
+  auto type = type_of(key, (*found)->version);
+  if (!type) return type.error();
+  return std::optional(TypedRecord{std::move(**found), std::move(*type)});
+}
+
 Result<ShardCopy::Presence> ShardCopy::look_up(std::string_view key, Store::Check check) {
   if (const Record* record = find_or_recall(HashedKey(key))) {
     return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
@@ -154,7 +144,7 @@ Result<ShardCopy::Presence> ShardCopy::look_up(std::string_view key, Store::Chec
 }
 
 Result<std::shared_ptr<const std::string>> ShardCopy::type_of(std::string_view key, Position version) {
-  if (!has_types_) return std::shared_ptr<const std::string>();
+  if (!has_types()) return std::shared_ptr<const std::string>();
   auto found = get(type_key(slot_of(key).value, key));
   if (!found) return found.error();
   if (!*found || !is_type_of((*found)->version, version)) return std::shared_ptr<const std::string>();
@@ -193,12 +183,11 @@ void ShardCopy::apply(const Event& event, Position position) {
   if (position.seq <= store_applied_.seq) return;
   last_ = position;
   log_bytes_ += event.key.size() + event.value.size() + kEventOverheadBytes;
+  reserved_.observe(event);
   switch (event.type) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
       const auto set = active_->set(event.key, {version, false, event.value, event.expires_ms});
-      if (event.key == kSlotsKey) moved_by(SlotsNote::of(event.value).moved_by);
-      has_types_ = has_types_ || is_type_key(event.key);
       // Else its place in the queue comes early enough: a key that is written again and again has one.
       if (event.expires_ms != 0 && (set.expired_ms == 0 || event.expires_ms < set.expired_ms))
         active_due_.push({event.expires_ms, set.key});
@@ -206,7 +195,6 @@ void ShardCopy::apply(const Event& event, Position position) {
     }
     case EventType::remove:
       active_->set(event.key, {position, true, {}});
-      moved_by(event.version.epoch.value);
       break;
     case EventType::epoch_start:
       break;

@@ -15,6 +15,7 @@
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/store/memtable.hpp"
+#include "actors/store/reserved_summary.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {
@@ -35,6 +36,11 @@ struct CopyOptions {
   std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>();
 };
 
+/// A user record as the layers above the store see it.
+struct TypedRecord : StoredRecord {
+  std::shared_ptr<const std::string> content_type;  ///< nullptr if it has none
+};
+
 class ShardCopy {
  public:
   ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options);
@@ -46,6 +52,8 @@ class ShardCopy {
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX);
+  /// Like get(), with the content type. Costs a second lookup if has_types().
+  Result<std::optional<TypedRecord>> get_typed(std::string_view key, std::size_t most_bytes = SIZE_MAX);
   struct Presence {
     std::optional<Position> version;  // of the record, where there is one
     /// The event that made it so, when that is still in a memtable; else zero: it is in the store, and
@@ -57,9 +65,9 @@ class ShardCopy {
   /// The type of a key's value of that version; nullptr where it has none. Errors as get().
   Result<std::shared_ptr<const std::string>> type_of(std::string_view key, Position version);
   /// Whether any value may have a type: else nobody need look for one. It stays so until the next start.
-  bool has_types() const { return has_types_; }
+  bool has_types() const { return reserved_.has_types(); }
   /// One is about to be written.
-  void expect_types() { has_types_ = true; }
+  void expect_types() { reserved_.expect_types(); }
   /// A get as a client sees it; `version` is set for a removed key too, while its removal is in a
   /// memtable. `room`: the bytes that values of this reply may still take; reduced. A record whose time is
   /// over is answered like any other, or, where `expired` is given, that is set instead: its primary removes
@@ -116,7 +124,7 @@ class ShardCopy {
   /// The last event taken.
   Position last() const { return last_; }
   /// As SlotsNote has it.
-  std::uint64_t moved_by() const { return moved_by_; }
+  std::uint64_t moved_by() const { return reserved_.moved_by(); }
   /// The store is a state of the shard, opened or copied: reads its note, its size, and whether it has types.
   void read_note();
   /// Why nothing but removals may be added: with more, the checkpoint that makes room of them would find
@@ -173,7 +181,6 @@ class ShardCopy {
   std::size_t max_bytes() const { return options_.max_bytes * growth_; }
 
   void prefetch_writes();
-  bool store_has_types();
   void grow();
   void look_for_room(TimePoint now);
   bool is_short_of_room() const { return unwritten_bytes() >= room_; }
@@ -215,9 +222,7 @@ class ShardCopy {
   Position store_applied_;
   Position store_reached_;
   Position last_;
-  std::uint64_t moved_by_ = 0;
-  bool has_types_ = false;
-  void moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
+  ReservedSummary reserved_;
   std::string problem_;
   int failures_ = 0;  // of checkpoints, in a row
   bool disk_is_full_ = false;

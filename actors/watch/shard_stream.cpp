@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/content_type.hpp"
 #include "messages/limits.hpp"
-#include "messages/once.hpp"
 
 namespace dkv {
 
@@ -18,14 +16,6 @@ constexpr Duration kRefusedPause = 50ms;
 // A primary refuses who has seen a later epoch than its own. In this time every node that is not cut off has
 // heard of the newest.
 constexpr Duration kForeignPatience = 10s;
-
-/// A value's type is the event directly before it in its frame. Empty if it has none.
-std::string_view content_type_in(const FrameView& frame, const Event& event) {
-  if (event.type != EventType::put || &event == frame.events.data()) return {};
-  const Event& before = *(&event - 1);
-  const bool is_type = before.type == EventType::put && !before.is_of_move() && is_type_key(before.key);
-  return is_type ? before.value : std::string_view();
-}
 }  // namespace
 
 void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from) {
@@ -315,8 +305,7 @@ void ShardStream::go_through(Cursors::iterator cursor, std::string frames, TimeP
 /// happened to these there (M12). False: all do, and the cursor is no more.
 bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on,
                             News& news) {
-  if (frame.events.empty() || frame.events[0].type != EventType::epoch_start) return true;
-  const auto came = parse_slots_came(frame.events[0].value);
+  const auto came = slots_came_in(frame);
   if (!came || came->epoch <= cursor->second.at.epoch) return true;  // an older epoch has said so
   std::vector<Follower*> early;
   for (const auto& [watch, follower] : cursor->second.followers) {
@@ -352,12 +341,12 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
   const bool is_within = frame.prev.seq < cursor.at.seq && frame.epoch == cursor.at.epoch;
   if (frame.prev != cursor.at && !is_within) return false;
   Position at = frame.prev;
-  for (const Event& event : frame.events) {
+  for (std::size_t index = 0; index < frame.events.size(); ++index) {
     at = {frame.epoch, Seq{at.seq.value + 1}};
     if (at.seq <= cursor.at.seq) continue;
     cursor.at = at;
-    if (!event.key.empty() && !is_reserved(event.key) && !event.is_of_move()) {
-      cursor.index.visit(event.key, [&](Follower* follower) {
+    if (const auto write = user_write(frame, index)) {
+      cursor.index.visit(write->key, [&](Follower* follower) {
         if (frame.epoch < follower->boundary.epoch) return;
         if (follower->told == 0) {
           news.told.push_back({follower->watch, {}});
@@ -366,7 +355,7 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
         std::vector<WatchedEvent>& events = news.told[follower->told - 1].events;
         // By another of its prefixes it has it already.
         if (!events.empty() && events.back().position == at) return;
-        events.push_back({at, event.type, event.key, event.value, content_type_in(frame, event)});
+        events.push_back({at, write->type, write->key, write->value, write->content_type});
       });
     }
     if (!waiting_.empty()) let_join(cursor, number);

@@ -14,7 +14,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/watch/prefix_index.hpp"
-#include "messages/slots_came.hpp"
+#include "messages/reserved/values.hpp"
 
 namespace dkv {
 
@@ -86,7 +86,7 @@ class ShardStream {
     std::vector<WatchedEvent> events;
   };
   struct News {
-    std::vector<std::uint64_t> begun;  // no more fresh
+    std::vector<std::uint64_t> begun;          // no more fresh
     std::vector<std::uint64_t> passed_move{};  // have entered an epoch that began with slots of another shard
     WatchNews::Kind kind = WatchNews::Kind::events;
     std::vector<Told> told;

@@ -21,37 +21,6 @@ TEST(ContentType, IsATypeWithParametersInPrintableAscii) {
   EXPECT_FALSE(is_content_type(std::string_view("a/b;\0", 5)));
 }
 
-TEST(ContentType, HasAKeyOfItsOwnInTheSlotOfItsValue) {
-  std::set<std::string> keys;
-  for (const std::uint16_t slot : std::initializer_list<std::uint16_t>{0, 1, 255, 256, 16'383}) {
-    for (const std::string& key : {std::string("a"), std::string("b"), std::string(kMaxKeyBytes, 'k')}) {
-      const std::string of_type = type_key(slot, key);
-      EXPECT_TRUE(is_reserved(of_type));
-      EXPECT_TRUE(is_type_key(of_type));
-      EXPECT_EQ(slot_in(of_type), slot);
-      EXPECT_GE(of_type, first_type_key(slot));
-      EXPECT_LT(of_type, kReservedEnd);
-      keys.insert(of_type);
-    }
-    const std::string outcome = outcome_key(slot, {1, 1});
-    EXPECT_FALSE(is_type_key(outcome));
-    EXPECT_GT(outcome, *keys.rbegin()) << "what stands first in a slot is a type, if there is any";
-  }
-  EXPECT_EQ(keys.size(), 15U);
-  EXPECT_FALSE(is_type_key(kReservedPrefix));
-  EXPECT_FALSE(is_type_key("a user's key of that length"));
-  // As in messages/README.md.
-  EXPECT_EQ(type_key(5, "k").substr(0, 8), std::string(kReservedPrefix) + std::string("\0\x05", 2));
-}
-
-TEST(ContentType, CountsForTheVersionThatFollowsItsOwn) {
-  const Position value{Epoch{7}, Seq{5}};
-  EXPECT_TRUE(is_type_of({Epoch{7}, Seq{4}}, value));
-  for (const Position other : {Position{Epoch{7}, Seq{5}}, Position{Epoch{7}, Seq{6}},
-                               Position{Epoch{7}, Seq{3}}, Position{Epoch{6}, Seq{4}}, Position{}})
-    EXPECT_FALSE(is_type_of(other, value)) << to_string(other);
-}
-
 Operation put(std::string_view key, std::string_view type) {
   Operation operation{OpCode::put, key, "v"};
   operation.content_type = type;

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "messages/slots_came.hpp"
+#include "messages/reserved/values.hpp"
 #include "tests/sim/prefix_check.hpp"
 #include "tests/sim/sim_world.hpp"
 

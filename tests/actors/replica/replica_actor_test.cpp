@@ -1,7 +1,7 @@
 #include "actors/replica/replica_actor.hpp"
 
 #include "actors/store/memory_store.hpp"
-#include "actors/store/slots_note.hpp"
+#include "messages/reserved/values.hpp"
 #include "tests/actors/conversation.hpp"
 
 namespace dkv::test {

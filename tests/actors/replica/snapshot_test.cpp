@@ -1,7 +1,7 @@
 // A replica that the primary's log does not reach back to: what it says, and when it trusts its store.
 #include "actors/replica/replica_actor.hpp"
 #include "actors/store/memory_store.hpp"
-#include "actors/store/slots_note.hpp"
+#include "messages/reserved/values.hpp"
 #include "tests/actors/conversation.hpp"
 
 namespace dkv::test {

@@ -5,6 +5,7 @@
 #include <random>
 
 #include "actors/store/memory_store.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 namespace {
@@ -182,6 +183,19 @@ TEST(ShardCopy, LeavesWritersTheirRoomHoweverMuchIsReadDuringACheckpoint) {
   const std::size_t read = std::get<DiscardMemtable>(out.sends.front().second).memtable->bytes();
   EXPECT_GT(read, kFreezeBytes / 2);
   EXPECT_LT(unwritten + read, kept.options.max_bytes + kFreezeBytes + 1'000);
+}
+
+TEST(ShardCopy, ReturnsTheContentTypeAsAFieldUntilTheValueIsOverwritten) {
+  ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, std::make_shared<MemoryStore>(), {});
+  EXPECT_FALSE(*copy.get_typed("k"));
+  copy.apply({EventType::put, type_key(slot_of("k").value, "k"), "text/html"}, {Epoch{1}, Seq{1}});
+  copy.apply({EventType::put, "k", "typed"}, {Epoch{1}, Seq{2}});
+  const TypedRecord typed = **copy.get_typed("k");
+  EXPECT_EQ(typed.value, "typed");
+  ASSERT_NE(typed.content_type, nullptr);
+  EXPECT_EQ(*typed.content_type, "text/html");
+  copy.apply({EventType::put, "k", "plain"}, {Epoch{1}, Seq{3}});
+  EXPECT_EQ((*copy.get_typed("k"))->content_type, nullptr);
 }
 
 }  // namespace

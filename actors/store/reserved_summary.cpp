@@ -1,0 +1,48 @@
+#include "actors/store/reserved_summary.hpp"
+
+#include <optional>
+#include <utility>
+
+namespace dkv {
+
+namespace {
+
+/// Content types sort first in their slot, so each slot that has reserved records costs one seek.
+bool may_hold_types(Store& store) {
+  bool found = false;
+  for (std::optional<std::uint16_t> slot = std::uint16_t{0}; slot && !found;) {
+    const std::string from = first_type_key(*std::exchange(slot, std::nullopt));
+    const auto look = [&](std::string_view key) {
+      found = is_type_key(key);
+      if (is_reserved(key)) slot = static_cast<std::uint16_t>(slot_in(key) + 1);
+      return Store::Step::stop;
+    };
+    if (!store.scan(from, look, [](const RecordView&) { return false; })) return true;
+  }
+  return found;
+}
+
+}  // namespace
+
+void ReservedSummary::load(Store& store) {
+  if (const auto note = store.get(kSlotsKey); note && *note)
+    raise_moved_by(SlotsNote::of((*note)->value).moved_by);
+  has_types_ = has_types_ || may_hold_types(store);
+}
+
+void ReservedSummary::observe_reserved_put(const Event& event) {
+  switch (reserved_kind(event.key)) {
+    case RecordKind::slots_note:
+      raise_moved_by(SlotsNote::of(event.value).moved_by);
+      break;
+    case RecordKind::content_type:
+      has_types_ = true;
+      break;
+    case RecordKind::user:
+    case RecordKind::outcome:
+    case RecordKind::unknown:
+      break;
+  }
+}
+
+}  // namespace dkv

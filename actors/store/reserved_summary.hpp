@@ -1,0 +1,43 @@
+// What a ShardCopy must know about its reserved records on every read, kept in memory to save a lookup.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "actors/store/store.hpp"
+#include "messages/frame.hpp"
+#include "messages/reserved/values.hpp"
+
+namespace dkv {
+
+/// Both facts only grow until the process restarts.
+class ReservedSummary {
+ public:
+  /// Adds what the store holds. If the store cannot be scanned, it is assumed to have content types.
+  void load(Store& store);
+
+  /// Adds an event that is being applied.
+  void observe(const Event& event) {
+    if (event.type == EventType::remove) {
+      raise_moved_by(event.version.epoch.value);
+    } else if (is_reserved(event.key)) {
+      observe_reserved_put(event);
+    }
+  }
+
+  /// See SlotsNote::moved_by.
+  std::uint64_t moved_by() const { return moved_by_; }
+  /// False only if no record has a content type.
+  bool has_types() const { return has_types_; }
+  /// A content type is about to be written.
+  void expect_types() { has_types_ = true; }
+
+ private:
+  void observe_reserved_put(const Event& event);
+  void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
+
+  std::uint64_t moved_by_ = 0;
+  bool has_types_ = false;
+};
+
+}  // namespace dkv

@@ -1,0 +1,63 @@
+#include "messages/reserved/keys.hpp"
+
+#include <xxhash.h>
+
+#include "messages/once.hpp"
+
+namespace dkv {
+
+namespace {
+
+constexpr std::size_t kSlotBytes = 2;
+constexpr std::size_t kIdBytes = 8;
+// Stands where an outcome's key has its client id, which is never 0.
+constexpr std::string_view kNoClient("\0\0\0\0\0\0\0\0", kIdBytes);
+constexpr std::size_t kSlotPrefixBytes = kReservedPrefix.size() + kSlotBytes;
+constexpr std::size_t kTypeKeyBytes = kSlotPrefixBytes + kNoClient.size() + sizeof(XXH128_canonical_t);
+constexpr std::size_t kOutcomeKeyBytes = kSlotPrefixBytes + 2 * kIdBytes;
+
+static_assert(kTypeOperationKey.starts_with(kReservedPrefix));
+
+void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes) {
+  while (bytes-- > 0) out.push_back(static_cast<char>((value >> (8 * bytes)) & 0xff));
+}
+
+}  // namespace
+
+RecordKind reserved_kind(std::string_view key) {
+  if (key == kSlotsKey) return RecordKind::slots_note;
+  if (key.size() < kSlotPrefixBytes) return RecordKind::unknown;
+  if (key.substr(kSlotPrefixBytes).starts_with(kNoClient))
+    return key.size() == kTypeKeyBytes ? RecordKind::content_type : RecordKind::unknown;
+  return key.size() == kOutcomeKeyBytes ? RecordKind::outcome : RecordKind::unknown;
+}
+
+std::string reserved_key(std::uint16_t slot) {
+  std::string key(kReservedPrefix);
+  append_big_endian(key, slot, kSlotBytes);
+  return key;
+}
+
+std::uint16_t slot_in(std::string_view reserved_key) {
+  reserved_key.remove_prefix(kReservedPrefix.size());
+  if (reserved_key.size() < kSlotBytes) return 0;
+  return static_cast<std::uint16_t>(static_cast<unsigned char>(reserved_key[0]) << 8 |
+                                    static_cast<unsigned char>(reserved_key[1]));
+}
+
+std::string outcome_key(std::uint16_t slot, OnceId id) {
+  std::string key = reserved_key(slot);
+  append_big_endian(key, id.client_id, kIdBytes);
+  append_big_endian(key, id.number, kIdBytes);
+  return key;
+}
+
+std::string type_key(std::uint16_t slot, std::string_view key) {
+  XXH128_canonical_t hash;
+  XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data(), key.size()));
+  return first_type_key(slot).append(reinterpret_cast<const char*>(hash.digest), sizeof hash.digest);
+}
+
+std::string first_type_key(std::uint16_t slot) { return reserved_key(slot).append(kNoClient); }
+
+}  // namespace dkv
