@@ -14,9 +14,9 @@ inline bool has_writes(const Request& request) {
 
 inline Error no_reply(bool has_writes) {
   if (has_writes) {
-    return {Errc::unknown_outcome, "no reply in time: the write may or may not have happened, or may yet"};
+    return {Errc::unknown_outcome, "request timed out; the write may have been applied, or may still be"};
   }
-  return {Errc::unavailable, "no reply in time; retry"};
+  return {Errc::unavailable, "request timed out; retry"};
 }
 
 }  // namespace dkv::rpc

@@ -24,8 +24,8 @@ class RecoveryProgress {
   std::string text() const {
     if (total_ == 0) return {};
     constexpr std::uint64_t kMiB = 1 << 20;
-    return "reading its log, " + std::to_string(done_ / kMiB) + " of " + std::to_string(total_ / kMiB) +
-           " MiB so far";
+    return "replaying the log: " + std::to_string(done_ / kMiB) + " of " + std::to_string(total_ / kMiB) +
+           " MiB";
   }
 
  private:
