@@ -4,6 +4,6 @@ dkv_program(distrikv-load
   SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp
   USES dkv_client nlohmann_json::nlohmann_json CLI11::CLI11)
 dkv_program(distrikv-bench
-  SOURCES engine/main.cpp engine/load.cpp engine/trickle.cpp engine/outcome.cpp engine/append_floor.cpp engine/lmdb_floor.cpp
-          engine/etcd.cpp engine/drive.cpp engine/grpc_connection.cpp engine/redis.cpp engine/stream.cpp engine/zmtp_connection.cpp
-  USES dkv_client dkv_runtime PkgConfig::lmdb nlohmann_json::nlohmann_json CLI11::CLI11)
+  SOURCES engine/main.cpp engine/load.cpp engine/trickle.cpp engine/outcome.cpp engine/append_floor.cpp engine/round_trip.cpp
+          engine/etcd.cpp engine/drive.cpp engine/grpc_connection.cpp engine/redis.cpp engine/stream.cpp
+  USES dkv_client dkv_runtime PkgConfig::zmq nlohmann_json::nlohmann_json CLI11::CLI11)

@@ -15,8 +15,8 @@ NAMES = ("node-1", "node-2", "node-3")
 RING = {"shard-1": ("node-1", "node-2"), "shard-2": ("node-2", "node-3"), "shard-3": ("node-3", "node-1")}
 # Of scripts/bench replication: the third node is a keeper and nothing else.
 PAIR = {"shard-1": ("node-1", "node-2")}
-# What their logs say (actors/member/member_actor.cpp) of a false or a right take-over, and of a silent replica.
-TAKING_OVER, DROPPING = ": taking over", "is silent: dropping it"
+# Log lines of actors/member, for a failover and for the removal of a replica.
+TAKING_OVER, DROPPING = ": taking over", "dropping it from the in-sync set"
 
 
 class Member(Node):
@@ -35,7 +35,7 @@ class Cluster:
     """A context: every node started, every replica in sync. `network`: the first three numbers of the nodes' addresses;
     `options`: of distrikvd."""
 
-    def __init__(self, folder: Path, programs: Path, shards: dict[str, tuple[str, str]], failover: str = "standard",
+    def __init__(self, folder: Path, programs: Path, shards: dict[str, tuple[str, ...]], failover: str = "standard",
                  network: str | None = None, options: tuple[str, ...] = ()):
         self.folder, self.programs, self.shards, self.failover = folder, programs, shards, failover
         self.options = options
@@ -44,8 +44,8 @@ class Cluster:
 
     def file(self) -> str:
         keepers = ", ".join(f'"{name}"' for name in self.nodes)
-        shards = "".join(f'[[shard]]\nname = "{shard}"\nprimary = "{primary}"\nreplicas = ["{replica}"]\n'
-                         for shard, (primary, replica) in self.shards.items())
+        shards = "".join(f'[[shard]]\nname = "{shard}"\nprimary = "{primary}"\nreplicas = {json.dumps(replicas)}\n'
+                         for shard, (primary, *replicas) in self.shards.items())
         return (f'[cluster]\nname = "bench"\nkeepers = [{keepers}]\nfailover = "{self.failover}"\n'
                 + "".join(node.table() for node in self.nodes.values()) + shards)
 
@@ -64,6 +64,11 @@ class Cluster:
     def __exit__(self, *_):
         self.running.close()
 
+    def kill(self) -> None:
+        """Saves the time of a graceful stop."""
+        for node in self.nodes.values():
+            node.kill()
+
     def endpoints(self) -> str:
         return ",".join(node.endpoint for node in self.nodes.values())
 
@@ -80,18 +85,13 @@ class Cluster:
             except (OSError, http.client.HTTPException):
                 pass  # it is down, or busy
         if not known:
-            raise Failed("no node tells its topology")
+            raise Failed("no node returned its topology")
         return max(known, key=lambda topology: topology["version"])
-
-    def member(self, node: str, shard: str) -> dict:
-        """What a node says of its copy of a shard."""
-        status = json.loads(self.nodes[node].ask("/v1/status"))
-        return next(member for member in status["members"] if member["shard"] == shard)
 
     def wait_until_in_sync(self) -> float:
         """Until every replica is. Returns how long that took."""
         begin = time.monotonic()
-        while not all(shard["in_sync"] for shard in self.topology()["shards"]):
+        while not all(shard["in_sync"] or not shard["replicas"] for shard in self.topology()["shards"]):
             if time.monotonic() - begin > IN_SYNC_SECONDS:
                 raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s: {self.last_words()}")
             time.sleep(0.02)

@@ -5,7 +5,6 @@ Three nodes, three shards in a ring. A client begins a write to one shard every 
 those before. A round: kill -9 of that shard's primary; time until a write is acknowledged in a newer epoch, as the
 client sees it; the killed node is started again; wait until every replica is in sync again."""
 
-import argparse
 import json
 import queue
 import statistics
@@ -17,7 +16,7 @@ from pathlib import Path
 
 from cluster import DROPPING, RING, TAKING_OVER, Cluster
 from servers import Failed, Load, machine
-from session import add_common_options, conduct, say
+from session import conduct, parser_of, say
 from tables import aligned, verdict
 
 FOLDER = "failover"
@@ -63,7 +62,7 @@ class Trickle:
                     continue
                 raise Failed(f"no write was acknowledged in a newer epoch within {TAKE_OVER_SECONDS} s") from None
             if line is None or "epoch" not in line:
-                raise Failed("the client has ended")
+                raise Failed("the client exited")
             self.epoch = line["epoch"]
             if line["at_ns"] / 1e9 >= since:
                 return line["at_ns"] / 1e9
@@ -74,7 +73,7 @@ class Trickle:
         while (line := self.lines.get(timeout=TAKE_OVER_SECONDS)) is not None:
             self.summary = line
         if self.process.wait() != 0 or "acknowledged" not in self.summary:
-            raise Failed("the client has failed")
+            raise Failed("the client failed")
         return self.summary
 
     def __exit__(self, *_):
@@ -132,7 +131,7 @@ def stay_calm(cluster: Cluster, minutes: float) -> dict:
                 epochs = {shard["name"]: shard["epoch"] for shard in shards}
                 if time.monotonic() - said >= 60:
                     said = time.monotonic()
-                    say(f"[{(said - begin) / 60:.0f} of {minutes:g} minutes] {changes} take-overs")
+                    say(f"[{(said - begin) / 60:.0f} of {minutes:g} minutes] {changes} failovers")
             (loads if load.found else problems).append(load.found or load.problem)
     taken, dropped = (cluster.log_lines(phrase)[before[phrase]:] for phrase in (TAKING_OVER, DROPPING))
     found = {"minutes": (time.monotonic() - begin) / 60, "epochs_begun": changes, "take_overs": len(taken),
@@ -149,22 +148,22 @@ def table(report: dict) -> str:
     text = [title, ""]
     if killed := report["killed"]:
         text += aligned([
-            ("seconds, of " + str(len(killed["rounds"])) + " rounds", "median", "min", "max", "goal"),
-            line("kill -9 to the first write acknowledged", [one["seconds"] for one in killed["rounds"]],
+            (f"seconds, {len(killed['rounds'])} rounds", "median", "min", "max", "goal"),
+            line("kill -9 to the first acknowledged write", [one["seconds"] for one in killed["rounds"]],
                  f"<= {killed['goal_seconds']:g} {verdict(killed['met'])}"),
-            line("start to in sync again", [one["in_sync_again_seconds"] for one in killed["rounds"]], "")])
+            line("restart to in sync", [one["in_sync_again_seconds"] for one in killed["rounds"]], "")])
         writes = killed["writes"]
-        text += ["", f"Writes, one begun every 5 ms: {writes['acknowledged']:,} acknowledged, {writes['unknown']} of "
-                     f"unknown outcome (under way to a process that was killed), {writes['failed']} failed."]
+        text += ["", f"One write every 5 ms: {writes['acknowledged']:,} acknowledged, {writes['unknown']} with an "
+                     f"unknown outcome (in flight to the killed node), {writes['failed']} failed."]
     if calm := report["calm"]:
         text += [*([""] if killed else []),
-                 f"{calm['minutes']:.1f} minutes of full load, nobody killed: {calm['take_overs']} take-overs (goal: 0, "
-                 f"{verdict(calm['met'])}), {calm['epochs_begun']} epochs begun, replicas dropped as silent "
-                 f"{calm['replicas_dropped']} times."]
+                 f"{calm['minutes']:.1f} minutes of full load without kills: {calm['take_overs']} failovers (goal: 0, "
+                 f"{verdict(calm['met'])}), {calm['epochs_begun']} new epochs, "
+                 f"{calm['replicas_dropped']} removals from the in-sync set."]
         if "p50_ms" in calm:
-            text += [f"Meanwhile {calm['operations_per_second']:,.0f} writes/s, p50 {calm['p50_ms']:.1f} ms, "
+            text += [f"Load: {calm['operations_per_second']:,.0f} writes/s, p50 {calm['p50_ms']:.1f} ms, "
                      f"p99.9 {calm['p999_ms']:.1f} ms."]
-        text += [f"The client ended: {problem}" for problem in calm["problems"]]
+        text += [f"The client failed: {problem}" for problem in calm["problems"]]
     return "\n".join(text)
 
 
@@ -177,7 +176,7 @@ def measure(options, run_dir: Path) -> dict:
     report = {"bench": "failover", "failover": failover, "quick": options.quick, "machine": machine(), "killed": None,
               "calm": None}
     say(f"starting three nodes with failover = \"{failover}\"")
-    with Cluster(run_dir / FOLDER, Path(options.programs).resolve(), RING, failover) as cluster:
+    with Cluster(run_dir / FOLDER, options.programs, RING, failover) as cluster:
         if options.rounds:
             report["killed"] = kill_primaries(cluster, options.rounds)
         if options.calm:
@@ -186,11 +185,10 @@ def measure(options, run_dir: Path) -> dict:
 
 
 def parse(arguments):
-    parser = argparse.ArgumentParser(prog="scripts/bench failover", allow_abbrev=False)
-    add_common_options(parser)
+    parser = parser_of("scripts/bench failover", arguments)
     parser.add_argument("--rounds", type=int, help="kills (default: 10; 2 with --quick; none with --calm)")
     parser.add_argument("--fast", action="store_true", help="with failover = \"fast\" in the topology file")
-    parser.add_argument("--calm", type=float, default=0.0, metavar="MINUTES", help="full load, nobody is killed")
+    parser.add_argument("--calm", type=float, default=0.0, metavar="MINUTES", help="full load without kills")
     options = parser.parse_args(arguments)
     if options.calm < 0:
         parser.error("--calm takes minutes above 0")

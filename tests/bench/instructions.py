@@ -29,7 +29,7 @@ def collected(program: Path, operation: str, count: int) -> int:
         raise Failed("valgrind is missing: scripts/install-dependencies --bench installs it") from None
     found = re.search(r"Collected : (\d+)", done.stderr)
     if done.returncode != 0 or found is None:
-        raise Failed(f"{program.name} {operation} ended with {done.returncode}: {done.stderr.strip()}")
+        raise Failed(f"{program.name} {operation} exited with {done.returncode}: {done.stderr.strip()}")
     return int(found[1])
 
 
@@ -44,7 +44,7 @@ def measure(programs: Path) -> dict[str, int]:
 
 
 def table(found: dict[str, int], record: dict[str, int]) -> str:
-    lines = [("", "instructions", "on record", "")]
+    lines = [("", "instructions", "recorded", "")]
     for operation, instructions in found.items():
         recorded = record.get(operation)
         lines.append((operation, f"{instructions:,}", f"{recorded:,}" if recorded else "none",
@@ -55,7 +55,7 @@ def table(found: dict[str, int], record: dict[str, int]) -> str:
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="scripts/bench --check", allow_abbrev=False)
     parser.add_argument("--programs", type=Path, required=True, help="folder of distrikv-operations")
-    parser.add_argument("--write", action="store_true", help="put these on record")
+    parser.add_argument("--write", action="store_true", help="record the new counts")
     options = parser.parse_args(arguments)
     record = json.loads(RECORD.read_text()) if RECORD.exists() else {}
     try:
@@ -68,7 +68,7 @@ def main(arguments: list[str]) -> int:
         RECORD.write_text(json.dumps(found, indent=2) + "\n")
         return 0
     slower = [name for name in found if found[name] > record.get(name, 0) * (1 + TOLERANCE)]
-    print(f"\nMore than {TOLERANCE:.0%} above the record: {', '.join(slower) or 'none'}.")
+    print(f"\nMore than {TOLERANCE:.0%} above the recorded count: {', '.join(slower) or 'none'}.")
     return 1 if slower else 0
 
 

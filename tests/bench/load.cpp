@@ -80,8 +80,7 @@ Verdict compare(const Plan& plan) {
     } else if (read == Read::right) {
       ++verdict.verified;
     } else if (read == Read::missing || read == Read::wrong) {
-      verdict.losses.push_back(plan.key(i) +
-                               (read == Read::missing ? ": missing" : ": other bytes than written"));
+      verdict.losses.push_back(plan.key(i) + (read == Read::missing ? ": missing" : ": wrong value"));
     } else {
       ++verdict.unread;
     }
@@ -137,7 +136,7 @@ void print_shares(const Topology& topology, const Plan& plan) {
 
 std::string manner_of(const LoadOptions& options) {
   if (!options.zmq)
-    return options.direct ? "HTTP straight to the owners" : "HTTP through all nodes, redirects followed";
+    return options.direct ? "HTTP directly to the owners" : "HTTP through all nodes, redirects followed";
   const std::string window = std::to_string(options.pipeline) + " in flight each";
   return options.shared ? "ZeroMQ, all callers pipelined by one client"
                         : "ZeroMQ, one client per caller, " + window;
@@ -147,8 +146,7 @@ void print_verdict(const Plan& plan, const Verdict& verdict) {
   std::printf("%zu of %zu pairs acknowledged and read back, byte for byte\n", verdict.verified, plan.pairs());
   if (verdict.unread > 0) std::printf("%zu acknowledged pairs could not be read\n", verdict.unread);
   if (verdict.wrong_unknown > 0) {
-    std::printf("%zu writes without an acknowledgement left other bytes than were sent\n",
-                verdict.wrong_unknown);
+    std::printf("%zu unacknowledged writes left a wrong value\n", verdict.wrong_unknown);
   }
   if (verdict.losses.empty()) return;
   std::printf("LOST: %zu acknowledged writes are missing or wrong:\n", verdict.losses.size());
@@ -191,8 +189,7 @@ int report(const LoadOptions& options, const Topology& topology, const Plan& pla
   if (floor != nullptr) {
     print_phase("floor", *floor);
     if (floor->tally.answered > 0)
-      std::printf("       gets are at %.0f%% of a server that does nothing\n",
-                  100 * rate_of(gets) / rate_of(*floor));
+      std::printf("       gets are at %.0f%% of an empty handler\n", 100 * rate_of(gets) / rate_of(*floor));
   }
   const auto redirects = sets.tally.redirects + gets.tally.redirects;
   if (redirects > 0)
@@ -219,7 +216,7 @@ int run(const LoadOptions& options) {
   Plan plan(options.seed, options.pairs, options.value_bytes);
   PhaseResult sets = run_phase(options, *topology, Phase::sets, plan);
   if (sets.tally.answered == 0) {
-    std::fprintf(stderr, "distrikv-load: the cluster took no write: %s\n", sets.tally.problem.c_str());
+    std::fprintf(stderr, "distrikv-load: the cluster accepted no write: %s\n", sets.tally.problem.c_str());
     return kUnreachable;
   }
   PhaseResult gets = run_phase(options, *topology, Phase::gets, plan);
@@ -237,20 +234,24 @@ int main_of(int argc, char** argv) {
   options.seed = std::random_device{}();
   CLI::App app("Writes random pairs through all nodes of a cluster, reads every key back and compares.",
                "distrikv-load");
-  auto* cluster = app.add_option_group("Cluster", "Which one");
+  auto* cluster = app.add_option_group("Cluster", "The cluster to test");
   cluster->require_option(1);
   cluster->add_option("--topology", options.topology_file, "the cluster's topology file")->type_name("FILE");
-  cluster->add_option("--node", options.nodes, "or rpc endpoints of its nodes, which say what it is by now")
+  cluster->add_option("--node", options.nodes, "or rpc endpoints of nodes to fetch the topology from")
       ->type_name("HOST:PORT")
       ->allow_extra_args(false);
-  app.add_option("-n", options.pairs, "pairs")->check(CLI::Range(1, 1000000000))->capture_default_str();
-  app.add_option("-c", options.callers, "callers at once")->check(CLI::Range(1, 4096))->capture_default_str();
+  app.add_option("-n", options.pairs, "number of pairs")
+      ->check(CLI::Range(1, 1000000000))
+      ->capture_default_str();
+  app.add_option("-c", options.callers, "concurrent callers")
+      ->check(CLI::Range(1, 4096))
+      ->capture_default_str();
   app.add_option("--value-size", options.value_bytes, "bytes of each value")
       ->check(CLI::Range(0, 16777216))
       ->capture_default_str();
   auto* http_flag = app.add_flag("--http", http, "over HTTP, round robin over all nodes (the default)");
   auto* zmq_flag = app.add_flag("--zmq", options.zmq, "over ZeroMQ")->excludes(http_flag);
-  app.add_flag("--direct", options.direct, "HTTP: straight to each key's owner, without redirects")
+  app.add_flag("--direct", options.direct, "HTTP: directly to each key's owner, without redirects")
       ->excludes(zmq_flag);
   app.add_option("--pipeline", options.pipeline, "ZeroMQ: operations that each caller keeps in flight")
       ->check(CLI::Range(1, 4096))
@@ -258,7 +259,7 @@ int main_of(int argc, char** argv) {
       ->capture_default_str();
   app.add_flag("--shared", options.shared, "ZeroMQ: one client pipelines for all callers")->needs(zmq_flag);
   app.add_option("--seed", options.seed, "repeat the pairs of an earlier run (default: random)");
-  app.add_option("--timeout-ms", options.timeout_ms, "of one operation")
+  app.add_option("--timeout-ms", options.timeout_ms, "timeout of one operation")
       ->check(CLI::Range(1, 600000))
       ->capture_default_str();
   app.add_option("--floor", options.floor, "also measure GETs of a plain HTTP server, to compare")

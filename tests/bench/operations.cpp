@@ -1,4 +1,4 @@
-// Does operations of one kind, one after the other and in one thread: from the bytes of a request to those of
+// Runs operations of one kind, one after the other and in one thread: from the bytes of a request to those of
 // its answer, through the same actors as in a node, with logs and stores in memory. Nothing waits and nothing
 // depends on time, so its instructions can be counted (scripts/bench --check).
 #include <CLI/CLI.hpp>
@@ -207,7 +207,7 @@ int run(const std::string& operation, int count) {
                           : is_done(nodes, operation == "get" ? OpCode::get : OpCode::put, key(i), value);
     all_done = done && all_done;
   }
-  if (!all_done) std::fprintf(stderr, "an operation was not done\n");
+  if (!all_done) std::fprintf(stderr, "an operation failed\n");
   return all_done ? 0 : 1;
 }
 
@@ -215,13 +215,13 @@ int run(const std::string& operation, int count) {
 }  // namespace dkv
 
 int main(int argc, char** argv) {
-  CLI::App app("Does operations of one kind in one thread, so that their instructions can be counted.");
+  CLI::App app("Runs operations of one kind in one thread, so that their instructions can be counted.");
   std::string operation;
   int count = 0;
-  app.add_option("operation", operation, "which")
+  app.add_option("operation", operation, "Kind of operation")
       ->required()
       ->check(CLI::IsMember({"get", "put", "replicate", "http-get"}));
-  app.add_option("count", count, "how many")->required()->check(CLI::Range(0, 1'000'000));
+  app.add_option("count", count, "Number of operations")->required()->check(CLI::Range(0, 1'000'000));
   CLI11_PARSE(app, argc, argv);
   return dkv::run(operation, count);
 }

@@ -11,7 +11,7 @@ from typing import Any
 
 from cluster import RING, Cluster
 from servers import machine
-from session import add_common_options, conduct, say
+from session import conduct, parser_of, say
 from tables import aligned, verdict
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -69,7 +69,7 @@ def roll(cluster: Cluster, rounds: int) -> dict[str, Any]:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
-    programs = {"this build": Path(options.programs).resolve()}
+    programs = {"this build": options.programs}
     if not options.quick:
         programs |= {node.parent.name: node.parent for node in sorted(ROOT.parent.glob("shared/released/*/distrikvd"))}
     results = {}
@@ -81,23 +81,16 @@ def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
 
 
 def table(report: dict[str, Any]) -> str:
-    rows = [("longest write of a restart, seconds", "median", "max", "writes", "errors", "goal")]
+    rows = [("longest write during a restart, seconds", "median", "min", "max", "writes", "errors", "goal")]
     for name, result in report["results"].items():
         waits = result["longest_wait_seconds"]
-        rows.append((name, f"{statistics.median(waits):.2f}", f"{max(waits):.2f}", f"{result['writes']:,}",
+        rows.append((name, f"{statistics.median(waits):.2f}", f"{min(waits):.2f}", f"{max(waits):.2f}", f"{result['writes']:,}",
                      str(result["errors"]), f"<= {GOAL_SECONDS:g} {verdict(result['met'])}"))
     return "\n".join(aligned(rows))
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/bench restart", allow_abbrev=False)
-    add_common_options(parser)
-    parser.add_argument("--rounds", type=int, help="restarts of each node (default: 5; 1 with --quick)")
-    options = parser.parse_args()
-    if options.rounds is None:
-        options.rounds = 1 if options.quick else 5
-    if options.rounds < 1:
-        parser.error("--rounds takes a number above 0")
+    options = parser_of("scripts/bench restart", sys.argv[1:], rounds=(5, 1)).parse_args()
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

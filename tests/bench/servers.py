@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import platform
+import resource
 import shutil
 import subprocess
 import time
@@ -17,6 +18,7 @@ from typing import Callable
 READY_SECONDS = 60
 STOP_SECONDS = 60
 TICKS = os.sysconf("SC_CLK_TCK")
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class Failed(Exception):
@@ -32,8 +34,25 @@ def run(command: list[str]) -> str:
     """Runs a program to its end; what it printed."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        raise Failed(f"{Path(command[0]).name} {command[1]} ended with {done.returncode}: {done.stderr.strip()}")
+        raise Failed(f"{Path(command[0]).name} {command[1]} exited with {done.returncode}: {done.stderr.strip()}")
     return done.stdout
+
+
+def fetch(url: str) -> bytes:
+    """Ignores proxy settings. OSError: no reply, or an error status."""
+    with DIRECT.open(url, timeout=2) as reply:
+        return reply.read()
+
+
+def raise_file_limit() -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def append_command(programs: Path, folder: Path, batch: int, seconds: float) -> list[str]:
+    """Measures bare appends with fdatasync in a new subfolder "appended"."""
+    (folder / "appended").mkdir(exist_ok=True)
+    return [str(programs / "distrikv-bench"), "append", "--folder", str(folder / "appended"), "--batch", str(batch),
+            "--seconds", str(seconds)]
 
 
 class Load:
@@ -62,22 +81,34 @@ class Load:
             self.problem = error.strip()
         return True
 
+    def finish(self) -> dict:
+        """Waits for its end, and returns what it printed."""
+        while not self.has_ended(1):
+            pass
+        if not self.found:
+            raise Failed(f"the load program failed: {self.problem}")
+        return self.found
+
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
 
 
 class Meter:
-    """What a measurement used, from here to finish(): by the server, and by others on this machine, who spoil it."""
+    """The resources used from its construction until finish(). `server` is anything with a folder and cpu_seconds()."""
 
-    def __init__(self, folder: Path, server: "Server | None" = None):
-        self.folder, self.server = folder, server
+    def __init__(self, server):
+        self.server = server
         self.start = time.monotonic()
         self.busy = self.busy_seconds()
-        self.client = sum(os.times()[2:4])  # of programs that have ended
+        self.client = self.client_seconds()
         self.written = self.written_bytes()
-        if server:
-            self.cpu = server.cpu_seconds()
+        self.cpu = server.cpu_seconds()
+
+    @staticmethod
+    def client_seconds() -> float:
+        """Of this process and of its children that have ended."""
+        return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
 
     @staticmethod
     def busy_seconds() -> float:
@@ -88,7 +119,7 @@ class Meter:
     def written_bytes(self) -> int | None:
         """To the disk that the folder is on, by anybody; None when that is no block device. /proc/PID/io cannot be
         used: with large folios it counts up to 64 KiB for a page of 4 KiB (LMDB: ten times what the disk saw)."""
-        device = self.folder.stat().st_dev
+        device = self.server.folder.stat().st_dev
         try:
             fields = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
         except OSError:
@@ -96,15 +127,24 @@ class Meter:
         return int(fields[6]) * 512  # sectors written
 
     def finish(self, found: dict) -> dict:
-        client = sum(os.times()[2:4]) - self.client
-        server = self.server.cpu_seconds() - self.cpu if self.server else 0.0
+        """The figures of one round, from what a load program reported. A CPU share of 1 is one core."""
+        client = self.client_seconds() - self.client
+        server = self.server.cpu_seconds() - self.cpu
         others = self.busy_seconds() - self.busy - client - server
-        found.setdefault("cpu_seconds", client)
-        found["server_cpu_seconds"] = server
-        written = None if self.written is None else self.written_bytes() - self.written
-        found.setdefault("written_bytes", written)
-        found["others_share"] = max(0.0, others / ((time.monotonic() - self.start) * os.cpu_count()))
-        return found
+        ops, seconds = found["ops"], found["seconds"]
+        if not ops:
+            raise Failed("no operation finished; use more --seconds")
+        return {"ops_per_second": ops / seconds, "seconds": seconds, "p50_ms": found["p50_ms"], "p99_ms": found["p99_ms"],
+                "server_cpu": server / seconds, "server_cpu_us": 1e6 * server / ops,
+                "client_cpu": found.get("cpu_seconds", client) / seconds, "checkpoints": found.get("checkpoints"),
+                "disk_bytes_per_op": None if self.written is None else (self.written_bytes() - self.written) / ops,
+                "others_share": max(0.0, others / ((time.monotonic() - self.start) * os.cpu_count()))}
+
+
+def measure_command(server, command: list[str]) -> dict:
+    """Runs distrikv-bench under a Meter."""
+    meter = Meter(server)
+    return meter.finish(json.loads(run(command)))
 
 
 class Server:
@@ -151,8 +191,8 @@ class Server:
         self.stop()
         shutil.rmtree(self.folder, ignore_errors=True)
 
-    def wait_until_ready(self):
-        end = time.monotonic() + READY_SECONDS
+    def wait_until_ready(self, seconds: float = READY_SECONDS):
+        end = time.monotonic() + seconds
         while not self.is_ready():
             if self.process.poll() is not None or time.monotonic() > end:
                 raise Failed(f"{self.name} did not start: {self.last_words()}")
@@ -163,12 +203,10 @@ class Server:
 
     def cpu_seconds(self) -> float:
         """User and system time, that of children which have ended (Redis rewrites its file in one) included."""
-        return sum(self.cpu_times())
-
-    def cpu_times(self) -> list[float]:
-        """User, system; the same of its children."""
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return [int(field) / TICKS for field in fields[11:15]]
+        # The id that clock_getcpuclockid(3) returns on Linux. Unlike /proc, that clock does not round to ticks.
+        own = time.clock_gettime(~self.process.pid << 3 | 2)
+        return own + (int(fields[13]) + int(fields[14])) / TICKS
 
 
 def own_network() -> str:
@@ -203,15 +241,16 @@ class Node(Server):
 
     def ask(self, path: str) -> bytes:
         """What it answers over HTTP. OSError: nothing, or no success."""
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with direct.open(f"http://{self.host}:{self.ports['http']}{path}", timeout=2) as answer:
-            return answer.read()
+        return fetch(f"http://{self.host}:{self.ports['http']}{path}")
 
     def is_ready(self):
         try:
             return bool(self.ask("/readyz"))
         except (OSError, http.client.HTTPException):
             return False
+
+    def fill(self, keys: int) -> None:
+        run(self.bench("fill", "--keys", keys))
 
     def bench(self, command: str, *options) -> list[str]:
         """A measurement on it, as a command line."""

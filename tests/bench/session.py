@@ -1,9 +1,10 @@
-"""What the programs behind scripts/bench do alike: one runs at a time in a run folder, its servers' data is deleted
-however it ends, and what it found goes to a table and a file."""
+"""What all programs behind scripts/bench share: their options, a locked run folder that is cleaned up however they end,
+and their output as a table and as JSON."""
 
 import argparse
 import fcntl
 import json
+import math
 import os
 import shutil
 import signal
@@ -18,26 +19,38 @@ def say(text: str):
     print(text, file=sys.stderr, flush=True)
 
 
-def add_common_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--programs", required=True, help="folder of distrikvd and distrikv-bench")
-    parser.add_argument("--run-dir", required=True, help="where the servers keep their data")
-    parser.add_argument("--quick", action="store_true", help="seconds instead of minutes: to see that it works")
-    parser.add_argument("--json", help="also write everything to this file")
+def positive(kind: Callable[[str], float]) -> Callable[[str], float]:
+    def number(text: str) -> float:
+        if not 0 < (value := kind(text)) < math.inf:
+            raise argparse.ArgumentTypeError("must be a number above 0")
+        return value
+    return number
 
 
-def parse_rounds(program: str, arguments, rounds: int = 5, seconds: float = 10):
-    """The options of a bench that measures in turns over many keys."""
+def is_quick(arguments: list[str]) -> bool:
+    """Known before parsing, because the defaults depend on it."""
+    return "--quick" in arguments
+
+
+def parser_of(program: str, arguments: list[str], rounds: tuple[int, int] | None = None,
+              seconds: tuple[float, float] | None = None) -> argparse.ArgumentParser:
+    """`rounds` and `seconds` add those options. Each is the default without --quick, and the default with it."""
     parser = argparse.ArgumentParser(prog=program, allow_abbrev=False)
-    add_common_options(parser)
-    parser.add_argument("--rounds", type=int, help=f"turns of each mode (default: {rounds}; 1 with --quick)")
-    parser.add_argument("--seconds", type=float, help=f"of each measurement (default: {seconds}; 1 with --quick)")
-    options = parser.parse_args(arguments)
-    options.rounds = options.rounds if options.rounds is not None else 1 if options.quick else rounds
-    options.seconds = options.seconds if options.seconds is not None else 1 if options.quick else seconds
-    options.keys = 20_000 if options.quick else 1_000_000
-    if options.rounds < 1 or options.seconds <= 0:
-        parser.error("--rounds and --seconds take numbers above 0")
-    return options
+    parser.add_argument("--programs", type=lambda text: Path(text).resolve(), required=True,
+                        help="folder of distrikvd and distrikv-bench")
+    parser.add_argument("--run-dir", required=True, help="folder for the servers' data")
+    parser.add_argument("--quick", action="store_true", help="a short smoke test")
+    parser.add_argument("--json", help="also write all results to this file")
+    if rounds:
+        parser.add_argument("--rounds", type=positive(int), default=rounds[is_quick(arguments)], help="number of rounds")
+    if seconds:
+        parser.add_argument("--seconds", type=positive(float), default=seconds[is_quick(arguments)],
+                            help="duration of each measurement")
+    return parser
+
+
+def add_keys(parser: argparse.ArgumentParser, arguments: list[str]) -> None:
+    parser.add_argument("--keys", type=positive(int), default=20_000 if is_quick(arguments) else 1_000_000, help="number of keys")
 
 
 def conduct(options, folders: tuple[str, ...], measure: Callable[[Path], dict], table: Callable[[dict], str]) -> int:
@@ -59,7 +72,7 @@ def conduct(options, folders: tuple[str, ...], measure: Callable[[Path], dict], 
         print(table(found))
         return 0
     except KeyboardInterrupt:
-        say("\ninterrupted: servers ended, nothing is kept")
+        say("\ninterrupted; the servers were stopped and their data deleted")
         return 130
     except (Failed, OSError) as problem:
         say(f"error: {problem}")
@@ -82,7 +95,7 @@ def claim(run_dir: Path, folders: tuple[str, ...]):
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
-        raise Failed(f"another benchmark runs in {run_dir}") from None
+        raise Failed(f"another benchmark is running in {run_dir}") from None
     for folder in folders:
         shutil.rmtree(run_dir / folder, ignore_errors=True)
     return lock

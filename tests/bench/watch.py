@@ -4,40 +4,27 @@ of them at the shard's primary.
 
 The watchers are in this program, and only wait. Every other round takes the two modes in the opposite order."""
 
-import resource
 import socket
-import statistics
 import sys
 import time
-from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
 import zmq
 from cluster import PAIR, Cluster
-from servers import Failed, Load, Meter, machine, run
-from session import conduct, parse_rounds, say
-from tables import aligned, verdict
+from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
+from servers import Failed, machine, measure_command, raise_file_limit
+from session import add_keys, conduct, parser_of, say
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
 
 FOLDER = "watch"
 PRIMARY = next(iter(PAIR.values()))[0]
 MODES = ("unwatched", "watched")
 STREAMS, SUBSCRIPTIONS = 2_000, 10_000
-GOAL = 0.9  # watched, in times of unwatched
+GOAL = 0.9  # watched, relative to unwatched
 OPEN_SECONDS = 60
-SAMPLE_SECONDS = 0.1
 WATCH_PORT = 7004
-
-
-@dataclass(frozen=True)
-class Row:
-    name: str
-    title: str
-    batch: int
-
-
-ROWS = (Row("set-32", "32 callers on one client, one operation each", 1),
-        Row("set-32x64", "32 callers on one client, 64 in a frame", 64))
+BATCHES = {"32 callers on one client": 1, "32 batches of 64 on one client": 64}
 
 
 @contextmanager
@@ -54,7 +41,7 @@ def watchers(cluster: Cluster):
             while b"event: open" not in told:
                 more = stream.recv(4096)
                 if not more:
-                    raise Failed(f"a watch has ended: {told.decode(errors='replace')}")
+                    raise Failed(f"a watch was closed: {told.decode(errors='replace')}")
                 told += more
         context = held.enter_context(zmq.Context())
         subscriber = held.enter_context(context.socket(zmq.SUB))
@@ -80,78 +67,44 @@ def wait_for_subscriptions(subscriber, primary):
             return
         except zmq.Again:
             pass
-    raise Failed("the subscriptions do not arrive")
+    raise Failed("the subscriptions did not reach the node")
 
 
-def measure_one(cluster: Cluster, row: Row, mode: str, keys: int, seconds: float) -> dict:
-    primary = cluster.nodes[PRIMARY]
-    command = primary.bench("load", "--callers", 32, "--batch", row.batch, "--keys", keys, "--seconds", seconds)
-    with ExitStack() as held:
-        if mode == "watched":
-            held.enter_context(watchers(cluster))
-        meter = Meter(cluster.folder, primary)
-        with Load(command) as load:
-            while not load.has_ended(SAMPLE_SECONDS):
-                pass
-    if not load.found:
-        raise Failed(f"the client failed: {load.problem}")
-    found = meter.finish(load.found)
-    return {"ops_per_second": found["ops"] / found["seconds"], "p50_ms": found["p50_ms"], "p99_ms": found["p99_ms"],
-            "others_share": found["others_share"]}
-
-
-def measure_all(cluster: Cluster, options) -> dict:
-    found: dict[tuple[str, str], list[dict]] = {(row.name, mode): [] for row in ROWS for mode in MODES}
-    for number in range(1, options.rounds + 1):
-        for row in ROWS:
-            for mode in MODES if number % 2 else MODES[::-1]:
-                one = measure_one(cluster, row, mode, options.keys, options.seconds)
-                found[row.name, mode].append(one)
-                say(f"[round {number} of {options.rounds}] {row.name}, {mode}: {one['ops_per_second']:,.0f}/s, p50 "
-                    f"{one['p50_ms']:.2f} ms, p99 {one['p99_ms']:.2f} ms")
-    return {row.name: {mode: summary_of(found[row.name, mode]) for mode in MODES} for row in ROWS}
-
-
-def summary_of(rounds: list[dict]) -> dict:
-    return {**{name: statistics.median(one[name] for one in rounds) for name in rounds[0]}, "rounds": rounds}
-
-
-def judge(row: Row, modes: dict) -> dict:
-    ratio = modes["watched"]["ops_per_second"] / modes["unwatched"]["ops_per_second"]
-    return {"name": row.name, "title": row.title, **modes, "ratio": ratio, "met": ratio >= GOAL}
-
-
-def table(report: dict) -> str:
-    lines = [("", "op/s", "p50 ms", "p99 ms", "others")]
-    for row in report["rows"]:
-        lines.append((row["title"],))
-        for mode in MODES:
-            one = row[mode]
-            lines.append(("  " + mode, f"{one['ops_per_second']:,.0f}", f"{one['p50_ms']:.2f}", f"{one['p99_ms']:.2f}",
-                          f"{one['others_share']:.0%}"))
-        lines.append(("  watched is", f"{row['ratio']:.2f}x", "", "", ""))
-        lines.append(("  goal", f">= {GOAL:g}x {verdict(row['met'])}", "", "", ""))
-    return "\n".join(aligned(lines)) + "\n\n" + NOTES
-
-
-NOTES = f"""\
-Medians over the rounds. watched: {STREAMS:,} event streams over HTTP and {SUBSCRIPTIONS:,} ZeroMQ subscriptions at the
-primary, none of which matches a key that is written. others: how much of the machine's processors everything else
-used, the replica's node among it."""
-
-
-def measure(options, run_dir: Path) -> dict:
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    say("starting three nodes: a primary, its replica, a keeper")
-    with Cluster(run_dir / FOLDER, Path(options.programs).resolve(), PAIR) as cluster:
-        run(cluster.nodes[PRIMARY].bench("fill", "--keys", options.keys))
-        found = measure_all(cluster, options)
+def measure(options, run_dir: Path) -> Figures:
+    raise_file_limit()
+    found: dict[tuple[str, str], list[Figures]] = {(title, mode): [] for title in BATCHES for mode in MODES}
+    with Cluster(run_dir / FOLDER, options.programs, PAIR) as cluster:
+        primary = cluster.nodes[PRIMARY]
+        primary.fill(options.keys)
+        for label, mode in turns(MODES, options.rounds):
+            with watchers(cluster) if mode == "watched" else nullcontext():
+                for title, batch in BATCHES.items():
+                    command = primary.bench("load", "--batch", batch, "--keys", options.keys, "--seconds", options.seconds)
+                    found[title, mode].append(measure_command(primary, command))
+                    say(f"{label} {title}, {mode}: {found[title, mode][-1][RATE]:,.0f}/s")
+        cluster.kill()
+    rows = []
+    for title in BATCHES:
+        modes = {mode: summarize(found[title, mode]) for mode in MODES}
+        rows.append({"title": title, **modes, "ratio": ratio(modes["watched"], modes["unwatched"])})
     return {"bench": "watch", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
-            "machine": machine(), "rows": [judge(row, found[row.name]) for row in ROWS]}
+            "machine": machine(), "rows": rows}
 
 
-def main(arguments) -> int:
-    options = parse_rounds("scripts/bench watch", arguments)
+def table(report: Figures) -> str:
+    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio", "goal")]
+    for row in report["rows"]:
+        lines += [(row["title"],), ("  unwatched", *load_cells(row["unwatched"])),
+                  ("  watched", *load_cells(row["watched"]), ratio_text(row["ratio"]), goal_text(row["ratio"], GOAL))]
+    return "\n".join([*aligned(lines), "", LOAD_NOTES,
+                      f"watched: the primary has {STREAMS:,} HTTP event streams and {SUBSCRIPTIONS:,} ZeroMQ subscriptions, "
+                      "none of which matches a written key."])
+
+
+def main(arguments: list[str]) -> int:
+    parser = parser_of("scripts/bench watch", arguments, rounds=(5, 1), seconds=(10, 0.3))
+    add_keys(parser, arguments)
+    options = parser.parse_args(arguments)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

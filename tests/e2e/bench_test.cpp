@@ -1,6 +1,7 @@
 // scripts/bench in its shortest form: that it measures what it says, not how fast anything is.
 #include <fstream>
 #include <gtest/gtest.h>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <signal.h>
@@ -11,12 +12,7 @@ namespace dkv::e2e {
 namespace {
 
 using Json = nlohmann::json;
-
-const std::set<std::string> kRows = {"set-32",    "set-32-connections",
-                                     "set-32x64", "set-32x64-connections",
-                                     "get-32",    "get-32x64",
-                                     "log-1000",  "sustained",
-                                     "mixed",     "get-many"};
+using Names = std::set<std::string>;
 
 class Bench : public testing::Test {
  protected:
@@ -24,75 +20,106 @@ class Bench : public testing::Test {
   std::string json_file() const { return (folder_.path() / "found.json").string(); }
   Json found() const { return Json::parse(read_file(json_file())); }
 
+  /// Runs a program of scripts/ on the programs of this build.
+  static Finished script(std::vector<std::string> command) {
+    command.front() = std::string(DKV_SOURCE) + "/scripts/" + command.front();
+    command.emplace_back("--no-build");
+    return run(command,
+               {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 250s});
+  }
+
+  /// The same in its quick form, which must leave nothing but the JSON file.
+  Finished quick(std::vector<std::string> command) const {
+    command.insert(command.end(), {"--quick", "--run-dir", run_dir(), "--json", json_file()});
+    const Finished done = script(std::move(command));
+    EXPECT_FALSE(std::filesystem::exists(run_dir()));
+    return done;
+  }
+
   TemporaryFolder folder_;
 };
 
-void expect_plausible(const std::string& row, const std::string& system, const Json& found) {
-  SCOPED_TRACE(row + " " + system + " " + found.dump());
-  EXPECT_GT(found["ops_per_second"], 1.0);
-  EXPECT_GT(found["seconds"], system == "redis" ? 0.0 : 0.2);
-  EXPECT_GT(found["p50_ms"], 0.0);
-  EXPECT_GE(found["p99_ms"], found["p50_ms"]);
-  EXPECT_GT(found["client_cpu_us"], 0.0);
-  EXPECT_EQ(found["rounds"].size(), 1U);
-  if (system != "redis" && system != "ours") {  // whose turns may be too short to see
-    EXPECT_EQ(found["server_cpu_us"], 0.0);
-  }
-  if (!row.starts_with("get")) {
-    EXPECT_GT(found["bytes_per_second"], found["ops_per_second"]);
-    // null where the temporary folder is on no block device
-    if (!found["written_per_byte"].is_null()) {
-      EXPECT_GT(found["written_per_byte"], 0.5);
+Names keys_of(const Json& object) {
+  Names names;
+  for (const auto& item : object.items()) names.insert(item.key());
+  return names;
+}
+
+void expect_load_figures(const Json& summary) {
+  SCOPED_TRACE(summary.dump());
+  for (const char* figure : {"ops_per_second", "p50_ms", "client_cpu", "server_cpu"})
+    EXPECT_GT(summary.at(figure).get<double>(), 0.0) << figure;
+  EXPECT_GE(summary.at("p99_ms"), summary.at("p50_ms"));
+}
+
+/// The ratio is that of the medians, and its range that of the rounds.
+void expect_ratio(const Json& ratio, const Json& summary, const Json& reference,
+                  const char* figure = "ops_per_second") {
+  const auto quotient = [&](const Json& one, const Json& other) {
+    return one.at(figure).get<double>() / other.at(figure).get<double>();
+  };
+  std::set<double> each;
+  for (std::size_t i = 0; i < summary.at("rounds").size(); ++i)
+    each.insert(quotient(summary.at("rounds").at(i), reference.at("rounds").at(i)));
+  ASSERT_FALSE(each.empty());
+  EXPECT_DOUBLE_EQ(ratio.at("median").get<double>(), quotient(summary, reference));
+  EXPECT_DOUBLE_EQ(ratio.at("min").get<double>(), *each.begin());
+  EXPECT_DOUBLE_EQ(ratio.at("max").get<double>(), *each.rbegin());
+}
+
+/// Checks every form of every installed system. Returns the rows by name.
+std::map<std::string, Json> checked_rows(const Json& report) {
+  std::map<std::string, Json> rows;
+  for (const Json& row : report.at("rows")) {
+    const Json& ours = row.at("systems").at("ours").at("forms").at("C++ client");
+    for (const auto& [system, figures] : row.at("systems").items()) {
+      if (figures == "not installed") continue;
+      const Json& fastest = figures.at("forms").at(figures.at("fastest").get<std::string>());
+      for (const auto& [form, summary] : figures.at("forms").items()) {
+        SCOPED_TRACE(row.at("name").get<std::string>() + " " + system + " " + form);
+        expect_load_figures(summary);
+        EXPECT_LE(summary.at("ops_per_second"), fastest.at("ops_per_second"));
+        if (system != "ours") expect_ratio(summary.at("ratio"), ours, summary);
+      }
     }
-    if (system == "redis") return;
-    EXPECT_GE(found["sync_bytes"], 116);
+    rows[row.at("name")] = row;
   }
+  return rows;
+}
+
+void expect_forms(const Json& row, const std::string& system, const Names& forms) {
+  const Json& figures = row.at("systems").at(system);
+  if (figures == "not installed") return;
+  EXPECT_EQ(keys_of(figures.at("forms")), forms) << row.at("name") << " " << system;
 }
 
 TEST_F(Bench, MeasuresEveryRowAndKeepsNothing) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "engine", "--quick", "--no-build", "--run-dir",
-           run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "engine"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
-  std::set<std::string> seen;
-  double server_cpu_us = 0;  // in one row it may be too short to see
   const Json report = found();
-  for (const Json& row : report["rows"]) {
-    const std::string name = row["name"];
-    seen.insert(name);
-    EXPECT_NE(done.out.find(row["title"]), std::string::npos) << done.out;
-    for (const auto& [system, figures] : row["systems"].items()) {
-      if (system == "redis" && figures == "not installed") continue;
-      expect_plausible(name, system, figures);
-      if (system == "ours") {
-        server_cpu_us += figures["server_cpu_us"].get<double>();
-      } else {
-        EXPECT_GT(row["ratios"][system], 0.0);
-      }
-    }
-  }
-  EXPECT_EQ(seen, kRows);
-  EXPECT_GT(server_cpu_us, 0.0);
-  ASSERT_EQ(report["restarts"].size(), 1U);
-  EXPECT_GT(report["restarts"][0]["restart_seconds"], 0.0);
-  EXPECT_GT(report["restarts"][0]["memory_bytes"], 1'000'000);
-  EXPECT_GT(report["restarts"][0]["disk_bytes"], 1'000'000);
+  const auto rows = checked_rows(report);
+  ASSERT_EQ(keys_of(rows), (Names{"set-32", "set-32-connections", "set-32x64", "set-32x64-connections",
+                                  "get-32", "get-32x64", "log-1000", "sustained", "mixed", "get-many"}));
+  for (const auto& [name, row] : rows) EXPECT_NE(done.out.find(row["title"]), std::string::npos) << done.out;
+  expect_forms(rows.at("sustained"), "redis", {"pipeline", "MSET"});
+  expect_forms(rows.at("get-many"), "redis", {"pipeline", "MGET"});
+  expect_forms(rows.at("get-32"), "redis", {"pipeline", "GET"});
+  const Json& log = rows.at("log-1000");
+  expect_ratio(log["append"]["ratio"], log["systems"]["ours"]["forms"]["C++ client"], log["append"]);
+  EXPECT_GT(report["restart"]["memory_bytes"], 1'000'000);
+  EXPECT_GT(report["restart"]["disk_bytes"], 1'000'000);
   EXPECT_NE(done.out.find("after kill -9"), std::string::npos) << done.out;
-  EXPECT_FALSE(std::filesystem::exists(run_dir()));
 }
 
 TEST_F(Bench, WithoutRedisTheOtherFiguresAreThere) {
-  // The launcher's last step, with only what setpriv needs to be found.
+  // The launcher's last step, with only setpriv on PATH.
   std::filesystem::create_symlink("/usr/bin/setpriv", folder_.path() / "setpriv");
   const Finished done =
       run({"/usr/bin/python3", "-B", std::string(DKV_SOURCE) + "/tests/bench/engine.py", "--programs",
            DKV_PROGRAMS, "--run-dir", run_dir(), "--quick", "--only", "get-32", "--json", json_file()},
           {.input = "", .environment = {"PATH=" + folder_.path().string()}, .timeout = 60s});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
-  const Json systems = found()["rows"][0]["systems"];
-  EXPECT_EQ(systems["redis"], "not installed");
-  expect_plausible("get-32", "ours", systems["ours"]);
+  EXPECT_EQ(checked_rows(found()).at("get-32")["systems"]["redis"], "not installed");
   EXPECT_NE(done.out.find("not installed"), std::string::npos) << done.out;
 }
 
@@ -118,10 +145,7 @@ TEST_F(Bench, InterruptedItEndsItsServerAndDeletesItsData) {
 }
 
 TEST_F(Bench, FailoverKillsPrimariesAndTimesTheNext) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "failover", "--quick", "--fast", "--no-build",
-           "--run-dir", run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "failover", "--fast"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json report = found();
   EXPECT_EQ(report["failover"], "fast");
@@ -133,15 +157,11 @@ TEST_F(Bench, FailoverKillsPrimariesAndTimesTheNext) {
     EXPECT_GT(round["seconds"], 0) << report.dump();
   }
   EXPECT_GT(report["killed"]["writes"]["acknowledged"], 1);
-  EXPECT_NE(done.out.find("kill -9 to the first write acknowledged"), std::string::npos) << done.out;
-  EXPECT_FALSE(std::filesystem::exists(run_dir()));
+  EXPECT_NE(done.out.find("kill -9 to the first acknowledged write"), std::string::npos) << done.out;
 }
 
 TEST_F(Bench, CalmLoadsTheClusterAndKillsNobody) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "failover", "--quick", "--calm", "0.05", "--no-build",
-           "--run-dir", run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "failover", "--calm", "0.05"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json calm = found()["calm"];
   EXPECT_EQ(calm["take_overs"], 0) << calm.dump();
@@ -149,171 +169,168 @@ TEST_F(Bench, CalmLoadsTheClusterAndKillsNobody) {
   EXPECT_GT(calm["operations_per_second"], 1.0);
 }
 
-TEST_F(Bench, ReplicationComparesBothAcknowledgementsAndDoneOnce) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "replication", "--quick", "--no-build", "--run-dir",
-           run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+TEST_F(Bench, CitiesComparesWithTheNodesOfAnotherBuild) {
+  // A baseline that counts its starts.
+  const auto node = folder_.path() / "distrikvd";
+  const auto starts = folder_.path() / "starts";
+  std::ofstream(node) << "#!/bin/sh\necho >>" << starts << "\nexec '" DKV_PROGRAMS "/distrikvd' \"$@\"\n";
+  std::filesystem::permissions(node, std::filesystem::perms::owner_all);
+  const Finished done = quick({"bench", "cities", "--baseline", folder_.path().string()});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  EXPECT_EQ(read_file(starts), std::string(8, '\n'));
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 5U);
+  for (const Json& row : rows)
+    expect_ratio(row["ratio"], row["builds"]["this build"], row["builds"]["baseline"]);
+}
+
+TEST_F(Bench, LatencyComparesEachClientWithABareRoundTripInAlternatingTurns) {
+  const Finished done = quick({"bench", "latency", "--rounds", "2"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 2U);
   for (const Json& row : rows) {
-    SCOPED_TRACE(row.dump());
-    for (const char* mode : {"committed", "local", "once"}) {
-      EXPECT_GT(row[mode]["ops_per_second"], 1.0);
-      EXPECT_GT(row[mode]["p50_ms"], 0.0);
+    expect_load_figures(row["get"]);
+    expect_load_figures(row["bare"]);
+    expect_ratio(row["ratio"], row["get"], row["bare"]);
+  }
+  const auto position = [&](const char* turn) { return done.err.find(turn); };
+  EXPECT_LT(position("1 of 2] C++, get"), position("1 of 2] C++, bare")) << done.err;
+  EXPECT_GT(position("2 of 2] C++, get"), position("2 of 2] C++, bare")) << done.err;
+}
+
+TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
+  const Finished done = quick({"bench", "replication"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 2U);
+  for (const Json& row : rows) {
+    EXPECT_EQ(keys_of(row["modes"]), (Names{"unreplicated", "committed", "local", "once"}));
+    for (const auto& [mode, summary] : row["modes"].items()) {
+      expect_load_figures(summary);
+      EXPECT_EQ(summary["replicas"], mode == "unreplicated" ? 0 : 1) << mode;
+      expect_ratio(summary["ratio"], summary, row["modes"]["unreplicated"]);
     }
-    EXPECT_GT(row["throughput_ratio"], 0.0);
-    EXPECT_LT(row["drain_seconds"], 60.0);
     EXPECT_NE(done.out.find(row["title"]), std::string::npos) << done.out;
   }
 }
 
-TEST_F(Bench, HttpComparesTheDoorWithOthers) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "http", "--quick", "--no-build", "--run-dir",
-           run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+TEST_F(Bench, HttpComparesTheApiWithAnEmptyHandler) {
+  const Finished done = quick({"bench", "http"});
   if (done.err.find("wrk is not installed") != std::string::npos) GTEST_SKIP() << done.err;
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json report = found();
-  for (const char* name : {"floor", "get", "get-1000", "get-calm", "get-busy", "put", "forward"}) {
-    SCOPED_TRACE(name);
-    EXPECT_GT(report["measured"][name]["ops_per_second"], 10.0);
-    EXPECT_GE(report["measured"][name]["p99_ms"], report["measured"][name]["p50_ms"]);
-  }
-  EXPECT_EQ(report["rows"].size(), 5U);
-  EXPECT_FALSE(std::filesystem::exists(run_dir()));
+  const Json& measured = report["measured"];
+  for (const char* name : {"floor", "get", "get-1000", "get-calm", "get-busy", "put", "forward"})
+    expect_load_figures(measured.at(name));
+  ASSERT_EQ(report["rows"].size(), measured.contains("etcd") ? 5U : 4U);
+  expect_ratio(report["rows"][0]["ratio"], measured["get"], measured["floor"]);
 }
 
 TEST_F(Bench, WatchComparesWritesWithAndWithoutWatchers) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "watch", "--quick", "--no-build", "--run-dir",
-           run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "watch"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 2U);
   for (const Json& row : rows) {
-    for (const char* mode : {"unwatched", "watched"})
-      EXPECT_GT(row[mode]["ops_per_second"], 1.0) << row.dump();
-    EXPECT_GT(row["ratio"], 0.0);
+    for (const char* mode : {"unwatched", "watched"}) expect_load_figures(row[mode]);
+    expect_ratio(row["ratio"], row["watched"], row["unwatched"]);
   }
 }
 
 TEST_F(Bench, RebalanceAddsAShardUnderLoad) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "rebalance", "--quick", "--keys", "5000", "--no-build",
-           "--run-dir", run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "rebalance", "--keys", "5000"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json report = found();
   EXPECT_EQ(report["keys"], 5000);
   EXPECT_NEAR(report["moved_keys"], 1000, 1) << "a fifth";
-  EXPECT_GT(report["seconds"], 0.0);
-  for (const char* phase : {"before", "during", "after"}) {
-    EXPECT_GT(report[phase]["ops_per_second"], 10.0) << phase;
-    EXPECT_GT(report[phase]["longest_ms"], 0.0) << phase;
-  }
-  EXPECT_NE(done.out.find("longest wait"), std::string::npos) << done.out;
-  EXPECT_FALSE(std::filesystem::exists(run_dir()));
+  EXPECT_GT(report["during"]["ops_per_second"], 0.0);
+  for (const char* phase : {"during", "after"})
+    expect_ratio(report[phase]["ratio"], report[phase], report["before"]);
+  EXPECT_NE(done.out.find("longest write"), std::string::npos) << done.out;
+}
+
+TEST_F(Bench, RebalanceCountsAStallInItsThroughput) {
+  const Finished done = run(
+      {"/usr/bin/python3", "-B", "-c",
+       "import sys; sys.path.insert(0, sys.argv[1]); import rebalance\n"
+       "course = [{'ops': ops, 'longest_ms': 1} for ops in (900, 40, 40, 0, 40, 900)]\n"
+       "print(round(rebalance.phase_of({'began_ns': 0, 'course': course}, 0.15, 0.45)['ops_per_second']))",
+       std::string(DKV_SOURCE) + "/tests/bench"});
+  EXPECT_EQ(done.out, "300\n") << done.err;
 }
 
 TEST_F(Bench, ShardsComparesFourNodesWithOne) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "shards", "--quick", "--seconds", "0.3", "--no-build",
-           "--run-dir", run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+  const Finished done = quick({"bench", "shards"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 2U);
-  for (const char* nodes : {"1", "4"}) {
-    for (const Json& row : rows) EXPECT_GT(row[nodes]["ops_per_second"], 1.0) << row.dump();
-    EXPECT_GT(rows[0][nodes]["us_per_op"].get<double>() + rows[1][nodes]["us_per_op"].get<double>(), 0.0);
+  for (const Json& row : rows) {
+    for (const char* nodes : {"1", "4"}) expect_load_figures(row[nodes]);
+    expect_ratio(row["ratio"], row["4"], row["1"], "server_cpu_us");
   }
 }
 
-TEST_F(Bench, NodesMeasuresClustersThatRest) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "nodes", "--quick", "--nodes", "2", "--no-build",
-           "--run-dir", run_dir(), "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 150s});
+TEST_F(Bench, NodesMeasuresIdleClusters) {
+  const Finished done = quick({"bench", "nodes", "--nodes", "2"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 1U);
   EXPECT_EQ(rows[0]["nodes"], 2);
-  for (const char* figure : {"ready_seconds", "packets_per_second", "processor_per_write"})
-    EXPECT_GT(rows[0][figure], 0.0) << figure;
-  EXPECT_GE(rows[0]["processor"], 0.0) << "the system counts in ticks: two nodes may need none";
+  for (const char* figure : {"idle_cpu", "packets_per_second", "write_cpu_us"})
+    EXPECT_GT(rows[0].at(figure).get<double>(), 0.0) << figure;
 }
 
 TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
-  const std::string bench = std::string(DKV_SOURCE) + "/tests/bench";
-  const auto shown = [&] { return read_file(bench + "/README.md") + read_file(bench + "/race.svg"); };
-  const std::string shown_before = shown();
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/race", "--quick", "--no-build", "--run-dir", run_dir(),
-           "--json", json_file()},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 250s});
+  const std::string page = "gateway/docs/benchmarks.md";
+  const std::string picture = "tests/bench/race.svg";
+  const std::filesystem::path source = DKV_SOURCE;
+  const std::string published = read_file(source / page) + read_file(source / picture);
+  const Finished done = quick({"race"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
-  EXPECT_EQ(shown(), shown_before);
-  EXPECT_FALSE(std::filesystem::exists(run_dir()));
-  EXPECT_NE(done.out.find("| durable SET, 32 connections, 64 at a time each | "), std::string::npos)
-      << done.out;
+  EXPECT_EQ(read_file(source / page) + read_file(source / picture), published);
+  EXPECT_NE(done.out.find("Durable SET, 32 clients, batches of 64"), std::string::npos) << done.out;
   const Json report = found();
-  std::set<std::string> seen;
-  for (const Json& row : report["rows"]) {
-    seen.insert(row["name"]);
-    for (const auto& [system, figures] : row["systems"].items()) {
-      SCOPED_TRACE(row["name"].get<std::string>() + " " + system + " " + figures.dump());
-      if (system != "ours" && figures == "not installed") continue;
-      EXPECT_TRUE(report["versions"].contains(system));
-      EXPECT_GT(figures["ops_per_second"], 1.0);
-      EXPECT_GE(figures["p99_ms"], figures["p50_ms"]);
-    }
-  }
-  EXPECT_EQ(seen, (std::set<std::string>{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64"}));
+  const auto rows = checked_rows(report);
+  ASSERT_EQ(keys_of(rows), (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64"}));
+  const std::string redis = report["versions"].contains("valkey") ? "valkey" : "redis";
+  expect_forms(rows.at("set-32x64"), redis, {"pipeline", "MSET", redis + "-benchmark"});
+  expect_forms(rows.at("get-32x64"), redis, {"pipeline", "MGET", redis + "-benchmark"});
+  expect_forms(rows.at("set-32x64"), "etcd", {"Put", "Txn"});
+  expect_forms(rows.at("get-32x64"), "etcd", {"Range", "Txn"});
 
-  // What --write does, in another folder.
-  std::ofstream(folder_.path() / "README.md")
-      << "before\n<!-- written by scripts/race --write -->\nold\n<!-- until here -->\nafter\n";
+  // What --write does, in another tree.
+  for (const std::string& file : {page, picture})
+    std::filesystem::create_directories((folder_.path() / file).parent_path());
+  std::ofstream(folder_.path() / page)
+      << "before\n<!-- written by scripts/race --write -->\nstale\n<!-- until here -->\nafter\n";
   const Finished written =
       run({"/usr/bin/python3", "-B", "-c",
-           "import json, pathlib, sys, xml.dom.minidom as xml; sys.path.insert(0, sys.argv[1]); import "
-           "race_report\n"
-           "folder = pathlib.Path(sys.argv[2]); race_report.write(json.load(open(folder / 'found.json')), "
-           "folder)\n"
-           "print(len(xml.parse(str(folder / 'race.svg')).getElementsByTagName('rect')))",
-           bench, folder_.path().string()},
-          {.input = "", .environment = {}, .timeout = 30s});
-  EXPECT_EQ(written.out, "19\n") << "a bar for each, on a sheet: " << written.err;
-  const std::string page = read_file(folder_.path() / "README.md");
-  EXPECT_TRUE(page.starts_with("before\n<!-- written by scripts/race --write -->\n| | distri-kv, per s |"))
-      << page;
-  EXPECT_TRUE(page.ends_with("\n<!-- until here -->\nafter\n")) << page;
-  EXPECT_EQ(page.find("old"), std::string::npos) << page;
+           "import json, pathlib, sys, xml.dom.minidom as xml\n"
+           "sys.path.insert(0, sys.argv[1]); import race_report\n"
+           "root = pathlib.Path(sys.argv[2]); race_report.write(json.load(open(root / 'found.json')), root)\n"
+           "print(len(xml.parse(str(root / sys.argv[3])).getElementsByTagName('rect')))",
+           (source / "tests/bench").string(), folder_.path().string(), picture});
+  EXPECT_EQ(written.out, std::to_string(1 + rows.size() * report["versions"].size()) + "\n")
+      << "the background and a bar per row and store: " << written.err;
+  const std::string text = read_file(folder_.path() / page);
+  EXPECT_TRUE(text.starts_with("before\n<!-- written by scripts/race --write -->\n| Operations/s |")) << text;
+  EXPECT_TRUE(text.ends_with("\n<!-- until here -->\nafter\n")) << text;
+  EXPECT_EQ(text.find("stale"), std::string::npos) << text;
 }
 
-TEST_F(Bench, RaceDoesNotPublishAQuickRun) {
-  const Finished done = run({std::string(DKV_SOURCE) + "/scripts/race", "--no-build", "--quick", "--write"},
-                            {.input = "", .environment = {}, .timeout = 60s});
-  EXPECT_EQ(done.code, 2);
-  EXPECT_NE(done.err.find("--quick"), std::string::npos) << done.err;
-}
-
-TEST_F(Bench, RefusesARowThatDoesNotExist) {
-  const Finished done =
-      run({std::string(DKV_SOURCE) + "/scripts/bench", "engine", "--no-build", "--only", "set-33"},
-          {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 60s});
-  EXPECT_EQ(done.code, 2);
-  EXPECT_NE(done.err.find("set-33"), std::string::npos) << done.err;
-}
-
-TEST_F(Bench, RefusesAnOptionOfAnotherBenchmark) {
-  const Finished done = run({std::string(DKV_SOURCE) + "/scripts/bench", "engine", "--no-build", "--fast"},
-                            {.input = "", .environment = {}, .timeout = 60s});
-  EXPECT_EQ(done.code, 2);
-  EXPECT_NE(done.err.find("engine has no option --fast"), std::string::npos) << done.err;
+TEST_F(Bench, RefusesWrongUsageAndNamesTheCause) {
+  const std::map<std::string, std::vector<std::string>> commands = {
+      {"--write cannot be combined with --quick", {"race", "--quick", "--write"}},
+      {"unknown row set-33", {"bench", "engine", "--only", "set-33"}},
+      {"engine has no option --fast", {"bench", "engine", "--fast"}},
+      {"--rounds: must be a number above 0", {"bench", "shards", "--rounds", "0"}},
+      {"there is no distrikvd", {"bench", "cities", "--baseline", folder_.path().string()}}};
+  for (const auto& [cause, command] : commands) {
+    const Finished done = script(command);
+    EXPECT_EQ(done.code, 2) << cause;
+    EXPECT_NE(done.err.find(cause), std::string::npos) << done.err;
+  }
 }
 
 }  // namespace

@@ -1,9 +1,10 @@
+#include "tests/bench/engine/append_floor.hpp"
+
 #include <cerrno>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "tests/bench/engine/floors.hpp"
 
 namespace dkv::bench {
 
@@ -16,16 +17,15 @@ Result<Outcome> run_append(const std::string& folder, const KeySpace& space, std
   Random random(1);
   for (char& byte : bytes) byte = static_cast<char>(random.next());
 
-  int failure = 0;
-  const Outcome outcome = measure_batches(folder, batch, seconds, [&] {
+  auto outcome = measure_batches(batch, seconds, [&]() -> Result<void> {
     const ssize_t written = ::write(file, bytes.data(), bytes.size());
-    if (written != static_cast<ssize_t>(bytes.size())) failure = written < 0 ? errno : ENOSPC;
-    if (failure == 0 && ::fdatasync(file) != 0) failure = errno;
-    return failure == 0;
+    if (written != static_cast<ssize_t>(bytes.size()))
+      return system_error(written < 0 ? errno : ENOSPC, "cannot append to", path);
+    if (::fdatasync(file) != 0) return system_error(errno, "cannot sync", path);
+    return {};
   });
   ::close(file);
   ::unlink(path.c_str());
-  if (failure != 0) return system_error(failure, "cannot append to", path);
   return outcome;
 }
 

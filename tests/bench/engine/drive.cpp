@@ -21,7 +21,7 @@ Result<int> connect_to(const std::string& endpoint) {
   ::freeaddrinfo(found);
   if (!connected) {
     if (socket >= 0) ::close(socket);
-    return Error{Errc::unavailable, "nobody listens at " + endpoint};
+    return Error{Errc::unavailable, "cannot connect to " + endpoint};
   }
   const int yes = 1;
   ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));

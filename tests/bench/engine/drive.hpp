@@ -56,7 +56,7 @@ Result<Outcome> drive(std::vector<Connection>& connections, std::size_t under_wa
     }
     if (busy == 0) break;
     if (::poll(polled.data(), polled.size(), kSilenceMs) == 0)
-      return Error{Errc::unavailable, "the server has been silent for a minute"};
+      return Error{Errc::unavailable, "no reply from the server for a minute"};
     for (std::size_t i = 0; i < connections.size(); ++i) {
       if ((polled[i].revents & ~POLLOUT) == 0) continue;
       if (auto good = connections[i].receive(outcome); !good) return good.error();

@@ -1,6 +1,7 @@
 #include "tests/bench/engine/etcd.hpp"
 
 #include <algorithm>
+#include <numeric>
 #include <random>
 #include <vector>
 
@@ -11,6 +12,7 @@ namespace dkv::bench {
 
 namespace {
 
+constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
 constexpr std::size_t kFillConnections = 4;
 constexpr std::size_t kFillUnderWay = 4;
 constexpr std::size_t kMostInTransaction = 100;  // etcd takes 128
@@ -31,7 +33,15 @@ class Messages {
   explicit Messages(const KeySpace& space)
       : space_(space), random_(std::random_device{}()), values_(1, space.value_bytes) {}
 
-  std::uint64_t random_key() { return random_.below(space_.keys); }
+  /// Distinct, because etcd refuses a transaction that writes a key twice. Requires that many keys.
+  std::vector<std::uint64_t> random_keys(std::size_t count) {
+    std::vector<std::uint64_t> numbers;
+    while (numbers.size() < count) {
+      const std::uint64_t number = random_.below(space_.keys);
+      if (std::find(numbers.begin(), numbers.end(), number) == numbers.end()) numbers.push_back(number);
+    }
+    return numbers;
+  }
 
   /// RangeRequest
   std::string get(std::uint64_t number) const {
@@ -45,12 +55,12 @@ class Messages {
     put_field(message, 2, values_.next());
     return message;
   }
-  /// TxnRequest, of which each success is a RequestOp with a request_put.
-  std::string puts(std::uint64_t first, std::uint64_t count) {
+  /// TxnRequest without comparisons. Each `success` is a RequestOp with a request_range or a request_put.
+  std::string transaction(const std::vector<std::uint64_t>& numbers, bool gets) {
     std::string message;
-    for (std::uint64_t number = first; number < first + count; ++number) {
+    for (const std::uint64_t number : numbers) {
       std::string operation;
-      put_field(operation, 2, put(number));
+      put_field(operation, gets ? 1 : 2, gets ? get(number) : put(number));
       put_field(message, 2, operation);
     }
     return message;
@@ -84,36 +94,44 @@ Result<Outcome> drive_etcd(const Calls& calls, Next next) {
   return drive(*connections, calls.under_way, next);
 }
 
-Result<void> check(const KeySpace& space) {
-  if (kKeyBytes + space.value_bytes + kNumbersBytes <= GrpcConnection::kMostBytes) return {};
-  return Error{Errc::too_large, "values for etcd are at most 15,000 bytes here"};
+/// The most keys in one call.
+std::uint64_t largest_batch(const KeySpace& space) {
+  const std::uint64_t fitting = GrpcConnection::kMostBytes / (kKeyBytes + space.value_bytes + kNumbersBytes);
+  return std::min({fitting, std::uint64_t{kMostInTransaction}, space.keys});
+}
+
+Result<void> check(const KeySpace& space, std::size_t batch) {
+  if (batch <= largest_batch(space)) return {};
+  return Error{Errc::too_large, "a call to etcd is limited to 100 distinct keys and 16,000 bytes"};
 }
 
 }  // namespace
 
 Result<Outcome> run_etcd(const EtcdLoad& load) {
-  if (auto good = check(load.space); !good) return good.error();
+  if (auto good = check(load.space, load.batch); !good) return good.error();
   Messages messages(load.space);
   const auto end = Clock::now() + std::chrono::duration<double>(load.seconds);
-  const Calls calls{load.endpoint, load.gets ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put",
-                    load.gets ? load.space.value_bytes : 1, load.connections, load.under_way};
+  const std::string_view single = load.gets ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put";
+  const Calls calls{load.endpoint, load.batch > 1 ? kTxn : single,
+                    load.gets ? load.batch * (kKeyBytes + load.space.value_bytes) : 1, load.connections,
+                    load.in_flight};
   return drive_etcd(calls, [&]() -> Call {
     if (Clock::now() >= end) return {};
-    const std::uint64_t key = messages.random_key();
-    return {load.gets ? messages.get(key) : messages.put(key)};
+    const auto keys = messages.random_keys(load.batch);
+    if (load.batch > 1) return {messages.transaction(keys, load.gets), load.batch};
+    return {load.gets ? messages.get(keys.front()) : messages.put(keys.front())};
   });
 }
 
 Result<Outcome> fill_etcd(const std::string& endpoint, const KeySpace& space) {
-  if (auto good = check(space); !good) return good.error();
+  if (auto good = check(space, 1); !good) return good.error();
   Messages messages(space);
-  const std::uint64_t fitting = GrpcConnection::kMostBytes / (kKeyBytes + space.value_bytes + kNumbersBytes);
   std::uint64_t filled = 0;
-  const Calls calls{endpoint, "/etcdserverpb.KV/Txn", 1, kFillConnections, kFillUnderWay};
-  return drive_etcd(calls, [&]() -> Call {
-    const std::uint64_t count = std::min({fitting, std::uint64_t{kMostInTransaction}, space.keys - filled});
-    filled += count;
-    return {messages.puts(filled - count, count), count};
+  return drive_etcd({endpoint, kTxn, 1, kFillConnections, kFillUnderWay}, [&]() -> Call {
+    std::vector<std::uint64_t> keys(std::min(largest_batch(space), space.keys - filled));
+    std::iota(keys.begin(), keys.end(), filled);
+    filled += keys.size();
+    return {messages.transaction(keys, false), keys.size()};
   });
 }
 

@@ -14,7 +14,8 @@ struct EtcdLoad {
   KeySpace space;
   bool gets = false;
   std::size_t connections = 32;
-  std::size_t under_way = 1;  // calls on each connection
+  std::size_t in_flight = 1;  // calls per connection
+  std::size_t batch = 1;      // keys per call; more than one make it a Txn
   double seconds = 60;
 };
 

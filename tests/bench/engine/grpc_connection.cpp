@@ -110,7 +110,7 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
       return {};
     case kGoAway:
     case kResetStream:
-      return Error{Errc::unavailable, "the server has ended a call"};
+      return Error{Errc::unavailable, "the server aborted a call"};
     case kData:
       unreturned_ += static_cast<std::uint32_t>(frame.body.size());
       if (unreturned_ >= kReturnedTogether) give_room(std::exchange(unreturned_, 0));
@@ -125,10 +125,8 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
   const Call call = calls_[frame.stream];
   calls_.erase(frame.stream);
   if (call.received < kMessageHeaderBytes + least_bytes_)
-    return Error{Errc::unavailable, "the server refused a call, or did not have the key"};
-  outcome.ops += call.operations;
-  ++outcome.batches;
-  outcome.latency.add(static_cast<std::uint64_t>((now - call.start).count()), call.operations);
+    return Error{Errc::unavailable, "the server refused a call, or a key is missing"};
+  outcome.add(call.operations, now - call.start);
   return {};
 }
 

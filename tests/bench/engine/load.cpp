@@ -7,11 +7,8 @@
 #include <vector>
 
 #include "gateway/client/client.hpp"
-#include "messages/rpc.hpp"
-#include "tests/bench/engine/drive.hpp"
 #include "tests/bench/engine/feed.hpp"
 #include "tests/bench/engine/input.hpp"
-#include "tests/bench/engine/zmtp_connection.hpp"
 
 namespace dkv::bench {
 
@@ -33,6 +30,15 @@ ClientOptions options_for(const std::string& endpoint, AckMode ack = AckMode::co
   options.seeds = {endpoint};
   options.deadline = kDeadline;
   return options;
+}
+
+Result<void> check_results(const std::vector<OperationResult>& results, Mix mix, std::size_t value_bytes) {
+  for (const OperationResult& result : results) {
+    if (result.code != Errc::ok) return Error{result.code, result.message};
+    if (!has_length(result.value.size(), mix, value_bytes))
+      return Error{Errc::corrupt, "a value has the wrong length"};
+  }
+  return {};
 }
 
 /// When each batch under way was started. A ring instead of a map, since this is in the path of every
@@ -93,17 +99,10 @@ class Driver {
  private:
   Result<void> settle(const Completion& completion, Clock::time_point now) {
     const auto spent = now - starts_.take(completion.ticket);
-    for (const OperationResult& result : completion.results) {
-      if (result.code != Errc::ok) return Error{result.code, result.message};
-      if (!has_length(result.value.size(), mix_, value_bytes_))
-        return Error{Errc::corrupt, "a value of another length than was written"};
-    }
+    if (auto good = check_results(completion.results, mix_, value_bytes_); !good) return good;
     const std::uint64_t count = completion.results.size();
-    outcome_.ops += count;
-    ++outcome_.batches;
-    const auto spent_ns = static_cast<std::uint64_t>(std::max<std::int64_t>(spent.count(), 0));
-    outcome_.latency.add(spent_ns, count);
-    if (outcome_.course) outcome_.course->add(now, count, spent_ns);
+    outcome_.add(count, spent);
+    if (outcome_.course) outcome_.course->add(now, count, static_cast<std::uint64_t>(spent.count()));
     return {};
   }
 
@@ -115,21 +114,27 @@ class Driver {
   Outcome outcome_;
 };
 
-template <class Next>
-Result<Outcome> run_separate(const Load& load, Next next) {
-  auto connections =
-      connect<ZmtpConnection>(load.endpoint, load.callers, load.mix == Mix::gets ? OpCode::get : OpCode::put,
-                              load.mix == Mix::gets ? load.space.value_bytes : 0);
-  if (!connections) return connections.error();
-  rpc::Request request;
-  request.ack = load.ack;
-  return drive(*connections, 1, [&]() -> Call {
-    const std::span<const Operation> operations = next();
-    if (operations.empty()) return {};
-    ++request.request_id;
-    request.operations.assign(operations.begin(), operations.end());
-    return {rpc::encode(request), operations.size()};
-  });
+/// All callers on one client, until `stop`.
+Result<Outcome> run_shared(const Load& load, const std::atomic<bool>& stop) {
+  Feed feed(load.space, load.mix, load.batch, std::random_device{}());
+  Driver driver(load.endpoint, load.ack, load.exactly_once, load.mix, load.space.value_bytes);
+  if (load.until_input_ends) driver.keep_course();
+  return driver.run(load.callers, [&] { return stop ? std::span<const Operation>{} : feed.random(); });
+}
+
+/// One caller with its own client, until `stop`.
+Result<Outcome> run_separate(const Load& load, const std::atomic<bool>& stop) {
+  Feed feed(load.space, load.mix, load.batch, std::random_device{}());
+  Client client(options_for(load.endpoint, load.ack, load.exactly_once));
+  Outcome outcome;
+  while (!stop) {
+    const std::span<const Operation> operations = feed.random();
+    const auto start = Clock::now();
+    const auto results = client.execute(operations);
+    outcome.add(results.size(), Clock::now() - start);
+    if (auto good = check_results(results, load.mix, load.space.value_bytes); !good) return good.error();
+  }
+  return outcome;
 }
 
 /// Sees a node's checkpoints by what it says of itself.
@@ -184,26 +189,26 @@ std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& failed) {
 Result<Outcome> run_load(const Load& load) {
   std::atomic<bool> stop = false;
   std::atomic<bool> failed = false;
-  Result<Outcome> outcome = Outcome{};
+  std::vector<Result<Outcome>> parts(load.separate ? load.callers : 1, Outcome{});
+  std::vector<std::thread> threads;
   const Meter meter;
-  std::thread callers([&] {
-    Feed feed(load.space, load.mix, load.batch, std::random_device{}());
-    const auto next = [&] { return stop ? std::span<const Operation>{} : feed.random(); };
-    if (load.separate) {
-      outcome = run_separate(load, next);
-    } else {
-      Driver driver(load.endpoint, load.ack, load.exactly_once, load.mix, load.space.value_bytes);
-      if (load.until_input_ends) driver.keep_course();
-      outcome = driver.run(load.callers, next);
-    }
-    if (!outcome) failed = true;
-  });
-  const std::uint64_t checkpoints = wait_for_end(load, failed);
+  for (Result<Outcome>& part : parts) {
+    threads.emplace_back([&] {
+      part = load.separate ? run_separate(load, stop) : run_shared(load, stop);
+      if (!part) failed = true;
+    });
+  }
+  Outcome outcome;
+  outcome.checkpoints = wait_for_end(load, failed);
   stop = true;
-  callers.join();
-  if (!outcome) return outcome;
-  meter.finish(*outcome);
-  outcome->checkpoints = checkpoints;
+  for (std::thread& thread : threads) thread.join();
+  meter.finish(outcome);
+  for (Result<Outcome>& part : parts) {
+    if (!part) return part.error();
+    outcome.ops += part->ops;
+    outcome.latency.merge(part->latency);
+    outcome.course = std::move(part->course);
+  }
   return outcome;
 }
 
@@ -213,16 +218,17 @@ Result<Outcome> fill(const std::string& endpoint, const KeySpace& space) {
   const Meter meter;
   auto outcome = driver.run(kFillCallers, [&] { return feed.in_order(); });
   if (!outcome) return outcome;
+  meter.finish(*outcome);
+  const std::chrono::duration<double> quiet(std::min(outcome->seconds, 1.0));
   CheckpointWatch watch(endpoint);
   auto still_since = Clock::now();
-  for (std::uint64_t seen = watch.count(); Clock::now() - still_since < 1s;) {
+  for (std::uint64_t seen = watch.count(); Clock::now() - still_since < quiet;) {
     std::this_thread::sleep_for(kPoll);
     if (const std::uint64_t count = watch.count(); count != seen) {
       seen = count;
       still_since = Clock::now();
     }
   }
-  meter.finish(*outcome);
   return outcome;
 }
 

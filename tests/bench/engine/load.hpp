@@ -1,7 +1,7 @@
-// The load on a node: callers that each have one batch of operations on its way, through the public client.
+// The load on a cluster, through the shipped client. Each caller has one batch in flight.
 //
-// It must not be what is measured: one thread drives all callers of a client, takes whatever has finished,
-// and starts the next batches together. With separate connections it drives bare sockets instead.
+// Callers either share one client, which a single thread drives with submit() and wait_any(), or each has
+// its own thread and client and calls execute().
 #pragma once
 
 #include <string>
@@ -16,10 +16,10 @@ namespace dkv::bench {
 struct Load {
   std::string endpoint;  // rpc, "host:port"
   KeySpace space;
-  Mix mix = Mix::puts;  // not both with `separate`
+  Mix mix = Mix::puts;
   AckMode ack = AckMode::committed;
   bool exactly_once = false;
-  bool separate = false;  // a connection per caller
+  bool separate = false;  // a client and a thread per caller
   std::size_t callers = 32;
   std::size_t batch = 1;  // operations in a frame
   double seconds = 60;
@@ -34,8 +34,8 @@ inline constexpr double kMostTimes = 4;
 /// Errors: the first operation that was not answered with ok, or a get with a value of another length.
 Result<Outcome> run_load(const Load& load);
 
-/// Puts every key once, in order. Returns once the node has no checkpoint under way that it can be seen to be
-/// busy with: `applied` has stood still for a second.
+/// Writes every key once, in order. Then waits until the node has finished no checkpoint for a second, or for
+/// as long as the writes took if that is shorter.
 Result<Outcome> fill(const std::string& endpoint, const KeySpace& space);
 
 }  // namespace dkv::bench

@@ -4,10 +4,11 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "tests/bench/engine/append_floor.hpp"
 #include "tests/bench/engine/etcd.hpp"
-#include "tests/bench/engine/floors.hpp"
 #include "tests/bench/engine/load.hpp"
 #include "tests/bench/engine/redis.hpp"
+#include "tests/bench/engine/round_trip.hpp"
 #include "tests/bench/engine/trickle.hpp"
 
 namespace dkv::bench {
@@ -26,9 +27,7 @@ int report(const Result<Outcome>& outcome) {
                               {"p99_ms", outcome->latency.percentile_ms(0.99)},
                               {"p999_ms", outcome->latency.percentile_ms(0.999)},
                               {"cpu_seconds", outcome->cpu_seconds},
-                              {"batches", outcome->batches},
                               {"checkpoints", outcome->checkpoints}};
-  if (outcome->written_bytes) json["written_bytes"] = *outcome->written_bytes;
   if (outcome->course) {
     json["began_ns"] = outcome->course->began().time_since_epoch() / std::chrono::nanoseconds(1);
     for (const Course::Step& step : outcome->course->steps())
@@ -39,105 +38,152 @@ int report(const Result<Outcome>& outcome) {
   return 0;
 }
 
-void add_space(CLI::App& command, KeySpace& space) {
-  command.add_option("--keys", space.keys, "how many keys there are")->check(CLI::Range(1UL, 1UL << 31));
-  command.add_option("--value-bytes", space.value_bytes)->check(CLI::Range(1UL, 1UL << 20));
-}
-
-int run(int argc, char** argv) {
-  CLI::App app("Measures one thing and prints it as one line of JSON. scripts/bench puts them together.");
-  app.require_subcommand(1);
+/// The options of all subcommands, and the exit code of the one that ran.
+struct Arguments {
   Load load;
   Trickle trickle;
   EtcdLoad etcd;
-  bool fills_etcd = false;
   RedisLoad redis;
+  bool fills = false;
   std::string folder;
   int code = 0;
+};
 
-  CLI::App* loads = app.add_subcommand("load", "random operations on a node");
-  loads->add_option("--endpoint", load.endpoint, "the node's rpc endpoint, HOST:PORT")->required();
-  CLI::Option* gets = loads->add_flag_callback(
-      "--gets", [&] { load.mix = Mix::gets; }, "reads instead of writes");
-  CLI::Option* mixed =
-      loads
-          ->add_flag_callback(
-              "--mixed", [&] { load.mix = Mix::both; }, "reads and writes, of few keys often")
-          ->excludes(gets);
-  CLI::Option* once =
-      loads->add_flag("--exactly-once", load.exactly_once, "each write has a name, by which it is done once");
-  loads->add_option("--ack", load.ack, "when a write is answered: committed or local")
+void add_space(CLI::App& command, KeySpace& space) {
+  command.add_option("--keys", space.keys, "Number of keys")->check(CLI::Range(1UL, 1UL << 31));
+  command.add_option("--value-bytes", space.value_bytes, "Value size")->check(CLI::Range(1UL, 1UL << 20));
+}
+
+CLI::App& add_command(CLI::App& app, const char* name, const char* summary, std::string& endpoint,
+                      KeySpace& space) {
+  CLI::App& command = *app.add_subcommand(name, summary);
+  command.add_option("--endpoint", endpoint, "The server, as HOST:PORT")->required();
+  add_space(command, space);
+  return command;
+}
+
+void add_count(CLI::App& command, const char* name, std::size_t& count, const char* summary) {
+  command.add_option(name, count, summary)->check(CLI::Range(1UL, 4096UL));
+}
+
+void add_seconds(CLI::App& command, double& seconds) {
+  command.add_option("--seconds", seconds, "Duration")->check(CLI::PositiveNumber);
+}
+
+/// Returns the --mixed flag.
+CLI::Option* add_mix(CLI::App& command, Mix& mix) {
+  const auto add = [&](const char* name, Mix chosen, const char* summary) {
+    return command.add_flag_callback(
+        name, [&mix, chosen] { mix = chosen; }, summary);
+  };
+  CLI::Option* gets = add("--gets", Mix::gets, "Read instead of write");
+  return add("--mixed", Mix::both, "Half reads and half writes, on Zipfian keys")->excludes(gets);
+}
+
+void add_cluster_commands(CLI::App& app, Arguments& given) {
+  Load& load = given.load;
+  CLI::App& loads = add_command(app, "load", "Run random operations on a cluster", load.endpoint, load.space);
+  add_mix(loads, load.mix);
+  loads.add_flag("--exactly-once", load.exactly_once, "Make writes idempotent");
+  loads.add_option("--ack", load.ack, "Acknowledgement mode: committed or local")
       ->transform(CLI::CheckedTransformer(
           std::map<std::string, AckMode>{{"committed", AckMode::committed}, {"local", AckMode::local}}));
-  CLI::Option* separate = loads->add_flag("--separate", load.separate, "a connection for each caller")
-                              ->excludes(once)
-                              ->excludes(mixed);
-  loads->add_option("--callers", load.callers)->check(CLI::Range(1UL, 4096UL));
-  loads->add_option("--batch", load.batch, "operations in a frame")->check(CLI::Range(1UL, 4096UL));
-  loads->add_option("--seconds", load.seconds);
+  CLI::Option* separate = loads.add_flag("--separate", load.separate, "A client and a thread per caller");
+  add_count(loads, "--callers", load.callers, "Concurrent callers");
+  add_count(loads, "--batch", load.batch, "Operations per call");
+  add_seconds(loads, load.seconds);
   loads
-      ->add_flag("--until-input-ends", load.until_input_ends,
-                 "goes on so long, and tells what was answered in each tenth of a second")
+      .add_flag("--until-input-ends", load.until_input_ends,
+                "Run until standard input ends, and report every 0.1 s interval")
       ->excludes(separate);
-  loads->add_option("--checkpoints", load.checkpoints,
-                    "goes on, up to four times as long, until it saw so many");
-  add_space(*loads, load.space);
-  loads->callback([&] { code = report(run_load(load)); });
+  loads.add_option("--checkpoints", load.checkpoints,
+                   "Run up to four times as long, until this many checkpoints have finished");
+  loads.callback([&] { given.code = report(run_load(load)); });
 
-  CLI::App* fills = app.add_subcommand("fill", "puts every key once, in order");
-  fills->add_option("--endpoint", load.endpoint, "the node's rpc endpoint, HOST:PORT")->required();
-  add_space(*fills, load.space);
-  fills->callback([&] { code = report(fill(load.endpoint, load.space)); });
-
-  CLI::App* trickles = app.add_subcommand(
-      "trickle",
-      "writes to one shard at a steady pace until standard input ends, and tells of new primaries");
-  trickles->add_option("--endpoints", trickle.endpoints, "rpc endpoints of nodes")
-      ->required()
-      ->delimiter(',');
-  trickles->add_option("--shard", trickle.shard)->required();
-  trickles->add_option("--every-ms", trickle.every_ms)->check(CLI::Range(1, 1000));
-  trickles->callback([&] {
-    if (const auto done = run_trickle(trickle); !done) code = report(done.error());
+  add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space).callback([&] {
+    given.code = report(fill(load.endpoint, load.space));
   });
 
-  CLI::App* etcds = app.add_subcommand("etcd", "random operations on an etcd, over gRPC");
-  etcds->add_option("--endpoint", etcd.endpoint, "where it listens for clients, HOST:PORT")->required();
-  etcds->add_flag("--gets", etcd.gets, "reads instead of writes");
-  etcds->add_flag("--fill", fills_etcd, "puts every key once, in order, instead");
-  etcds->add_option("--connections", etcd.connections)->check(CLI::Range(1UL, 4096UL));
-  etcds->add_option("--under-way", etcd.under_way, "operations on each connection")
-      ->check(CLI::Range(1UL, 4096UL));
-  etcds->add_option("--seconds", etcd.seconds);
-  add_space(*etcds, etcd.space);
-  etcds->callback([&] { code = report(fills_etcd ? fill_etcd(etcd.endpoint, etcd.space) : run_etcd(etcd)); });
+  CLI::App& trickles = *app.add_subcommand(
+      "trickle", "Write to one shard at a fixed rate until standard input ends, and report new primaries");
+  trickles.add_option("--endpoints", given.trickle.endpoints, "rpc endpoints of nodes")
+      ->required()
+      ->delimiter(',');
+  trickles.add_option("--shard", given.trickle.shard, "Shard name")->required();
+  trickles.add_option("--every-ms", given.trickle.every_ms, "Interval")->check(CLI::Range(1, 1000));
+  trickles.callback([&] {
+    if (const auto done = run_trickle(given.trickle); !done) given.code = report(done.error());
+  });
+}
 
-  CLI::App* redises = app.add_subcommand("redis", "reads and writes of random keys on a Redis, of few often");
-  redises->add_option("--endpoint", redis.endpoint, "HOST:PORT")->required();
-  redises->add_option("--connections", redis.connections)->check(CLI::Range(1UL, 4096UL));
-  redises->add_option("--batch", redis.batch, "commands that are sent together")
-      ->check(CLI::Range(1UL, 4096UL));
-  redises->add_option("--seconds", redis.seconds);
-  add_space(*redises, redis.space);
-  redises->callback([&] { code = report(run_redis(redis)); });
-
-  const auto add_floor = [&](const char* name, const char* what, auto measure) {
-    CLI::App* command = app.add_subcommand(name, what);
-    command->add_option("--folder", folder, "an empty folder")->required()->check(CLI::ExistingDirectory);
-    command->add_option("--batch", load.batch, "records in a batch")->check(CLI::Range(1UL, 1UL << 20));
-    command->add_option("--seconds", load.seconds);
-    add_space(*command, load.space);
-    command->callback([&, measure] { code = report(measure(folder, load.space, load.batch, load.seconds)); });
+void add_round_trip_commands(CLI::App& app, Arguments& given) {
+  Load& load = given.load;
+  const auto add = [&](const char* name, const char* summary, auto measure) {
+    CLI::App& command = add_command(app, name, summary, load.endpoint, load.space);
+    add_seconds(command, load.seconds);
+    command.callback([&, measure] { given.code = report(measure(load.endpoint, load.space, load.seconds)); });
   };
-  add_floor("append", "appends batches of records to a file, fdatasync after each", run_append);
-  add_floor("lmdb", "random puts into a filled LMDB, a commit for each batch", run_lmdb);
+  add("get", "Run synchronous GETs, one at a time", run_gets);
+  add("echo", "Run bare libzmq round trips to echo-server", run_echo);
+  add_command(app, "echo-server", "Answer every libzmq message with a value", load.endpoint, load.space)
+      .callback([&] { given.code = report(serve_echo(load.endpoint, load.space.value_bytes)); });
+}
 
+void add_etcd_command(CLI::App& app, Arguments& given) {
+  EtcdLoad& etcd = given.etcd;
+  CLI::App& command = add_command(app, "etcd", "Run random operations on etcd", etcd.endpoint, etcd.space);
+  command.add_flag("--gets", etcd.gets, "Read instead of write");
+  command.add_flag("--fill", given.fills, "Write every key once instead");
+  add_count(command, "--connections", etcd.connections, "gRPC connections");
+  add_count(command, "--in-flight", etcd.in_flight, "Concurrent calls per connection");
+  add_count(command, "--batch", etcd.batch, "Keys per call; more than one make it a Txn");
+  add_seconds(command, etcd.seconds);
+  command.callback(
+      [&] { given.code = report(given.fills ? fill_etcd(etcd.endpoint, etcd.space) : run_etcd(etcd)); });
+}
+
+void add_redis_command(CLI::App& app, Arguments& given) {
+  RedisLoad& redis = given.redis;
+  CLI::App& command =
+      add_command(app, "redis", "Run random operations on Redis or Valkey", redis.endpoint, redis.space);
+  CLI::Option* mixed = add_mix(command, redis.mix);
+  command.add_flag("--multi", redis.multi, "Send a batch as MSET or MGET, not as a pipeline")
+      ->excludes(mixed);
+  command.add_flag("--fill", given.fills, "Write every key once instead");
+  add_count(command, "--connections", redis.connections, "Connections");
+  add_count(command, "--in-flight", redis.in_flight, "Concurrent batches per connection");
+  add_count(command, "--batch", redis.batch, "Keys per batch");
+  add_seconds(command, redis.seconds);
+  command.callback(
+      [&] { given.code = report(given.fills ? fill_redis(redis.endpoint, redis.space) : run_redis(redis)); });
+}
+
+void add_append_command(CLI::App& app, Arguments& given) {
+  Load& load = given.load;
+  CLI::App& command = *app.add_subcommand("append", "Append batches to a file, with fdatasync after each");
+  command.add_option("--folder", given.folder, "An empty folder")->required()->check(CLI::ExistingDirectory);
+  add_count(command, "--batch", load.batch, "Records per batch");
+  add_seconds(command, load.seconds);
+  add_space(command, load.space);
+  command.callback(
+      [&] { given.code = report(run_append(given.folder, load.space, load.batch, load.seconds)); });
+}
+
+int run(int argc, char** argv) {
+  CLI::App app("Takes one measurement and prints it as a line of JSON. scripts/bench combines them.");
+  app.require_subcommand(1);
+  Arguments given;
+  add_cluster_commands(app, given);
+  add_round_trip_commands(app, given);
+  add_etcd_command(app, given);
+  add_redis_command(app, given);
+  add_append_command(app, given);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 2;
   }
-  return code;
+  return given.code;
 }
 
 }  // namespace

@@ -1,10 +1,9 @@
-// What a measurement of distrikv-bench found, and what it cost this process.
+// The result of one measurement of distrikv-bench, and what it cost this process.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <string>
 
 #include "messages/result.hpp"
 #include "tests/bench/engine/course.hpp"
@@ -15,43 +14,39 @@ namespace dkv::bench {
 using Clock = std::chrono::steady_clock;
 
 struct Outcome {
+  /// Counts a finished batch. Each of its operations has the batch's latency.
+  void add(std::uint64_t operations, Clock::duration spent);
+
   std::uint64_t ops = 0;
   double seconds = 0;
   double cpu_seconds = 0;
-  std::optional<std::uint64_t> written_bytes;  // that the folder's disk was given, by whoever
-  std::uint64_t batches = 0;                   // frames, syncs or commits
-  std::uint64_t checkpoints = 0;               // of the server, that were seen
-  Histogram latency;                           // of operations: each has that of its batch
-  std::optional<Course> course;                // of a load that goes on until standard input ends
+  std::uint64_t checkpoints = 0;  // that the server was seen to finish
+  Histogram latency;
+  std::optional<Course> course;  // only for a load that runs until standard input ends
 };
 
-/// Measures from its construction until finish(); with a folder, also what its disk is given.
+/// Measures from its construction until finish().
 class Meter {
  public:
-  explicit Meter(std::string folder = {});
-  /// Fills in seconds, cpu_seconds and written_bytes.
+  Meter();
+  /// Fills in seconds and cpu_seconds.
   void finish(Outcome& outcome) const;
 
  private:
   Clock::time_point start_;
   double cpu_seconds_;
-  std::string folder_;
-  std::optional<std::uint64_t> written_bytes_;
 };
 
-/// Calls `batch`, which does `count` operations and says whether that worked, over and over for so long.
+/// Calls `batch`, which does `count` operations, for `seconds` or until it returns an error.
 template <class Batch>
-Outcome measure_batches(const std::string& folder, std::size_t count, double seconds, Batch batch) {
+Result<Outcome> measure_batches(std::size_t count, double seconds, Batch batch) {
   Outcome outcome;
-  const Meter meter(folder);
+  const Meter meter;
   const auto end = Clock::now() + std::chrono::duration<double>(seconds);
-  bool works = true;
-  for (auto start = Clock::now(); start < end && works;) {
-    works = batch();
+  for (auto start = Clock::now(); start < end;) {
+    if (const Result<void> done = batch(); !done) return done.error();
     const auto now = Clock::now();
-    outcome.latency.add(static_cast<std::uint64_t>((now - start).count()), count);
-    outcome.ops += count;
-    ++outcome.batches;
+    outcome.add(count, now - start);
     start = now;
   }
   meter.finish(outcome);

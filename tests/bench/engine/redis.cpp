@@ -1,5 +1,6 @@
 #include "tests/bench/engine/redis.hpp"
 
+#include <array>
 #include <charconv>
 #include <deque>
 #include <random>
@@ -14,27 +15,49 @@ namespace {
 
 constexpr std::string_view kEnd = "\r\n";
 
-/// An argument of a command, as RESP has it (redis.io/docs/reference/protocol-spec).
-void put_argument(std::string& out, std::string_view bytes) {
-  out.append("$").append(std::to_string(bytes.size())).append(kEnd).append(bytes).append(kEnd);
+constexpr std::size_t kRedisFillBatch = 1000;
+constexpr std::size_t kRedisFillInFlight = 16;
+
+/// The header of an array ('*') or a string ('$') in RESP (redis.io/docs/reference/protocol-spec).
+void put_length(std::string& out, char type, std::size_t length) {
+  std::array<char, 24> header{type};
+  char* end = std::to_chars(header.data() + 1, header.data() + header.size() - kEnd.size(), length).ptr;
+  end += kEnd.copy(end, kEnd.size());
+  out.append(header.data(), static_cast<std::size_t>(end - header.data()));
 }
 
-std::string commands(std::span<const Operation> operations) {
+void put_argument(std::string& out, std::string_view bytes) {
+  put_length(out, '$', bytes.size());
+  out.append(bytes).append(kEnd);
+}
+
+/// A GET or SET for each operation, or with `multi` one MGET or MSET for all of them.
+std::string commands(std::span<const Operation> operations, bool multi) {
+  constexpr std::size_t kFramingBytes = 32;
   std::string bytes;
+  if (operations.empty()) return bytes;
+  bytes.reserve(operations.size() * (kFramingBytes + kKeyBytes + operations.front().value.size()));
   for (const Operation& operation : operations) {
     const bool gets = operation.code == OpCode::get;
-    bytes += gets ? "*2\r\n" : "*3\r\n";
-    put_argument(bytes, gets ? "GET" : "SET");
+    if (!multi) {
+      bytes += gets ? "*2\r\n$3\r\nGET\r\n" : "*3\r\n$3\r\nSET\r\n";
+    } else if (bytes.empty()) {
+      put_length(bytes, '*', 1 + operations.size() * (gets ? 1 : 2));
+      put_argument(bytes, gets ? "MGET" : "MSET");
+    }
     put_argument(bytes, operation.key);
     if (!gets) put_argument(bytes, operation.value);
   }
   return bytes;
 }
 
-/// One connection, of whose calls each is several commands. They are answered in their order.
+/// One connection. A call is a batch, and calls are answered in order.
 class RedisConnection {
  public:
-  RedisConnection(int socket, std::size_t value_bytes) : stream_(socket), value_bytes_(value_bytes) {}
+  RedisConnection(int socket, const RedisLoad& load)
+      : stream_(socket),
+        value_bytes_(load.space.value_bytes),
+        is_mset_(load.multi && load.mix == Mix::puts) {}
 
   int socket() const { return stream_.socket(); }
   std::size_t under_way() const { return calls_.size(); }
@@ -42,7 +65,7 @@ class RedisConnection {
   bool has_room() const { return true; }
   void call(std::string_view message, std::size_t operations) {
     stream_.unsent += message;
-    calls_.push_back({Clock::now(), operations, operations});
+    calls_.push_back({Clock::now(), operations, is_mset_ ? 1 : operations});
   }
   Result<void> flush() { return stream_.flush(); }
 
@@ -54,12 +77,12 @@ class RedisConnection {
       const auto size = answer_size(left);
       if (!size) return size.error();
       if (*size == 0) break;
+      const bool starts_array = left.front() == '*';
       left.remove_prefix(*size);
+      if (starts_array) continue;  // MGET's values follow
       Call& call = calls_.front();
       if (--call.unanswered > 0) continue;
-      outcome.ops += call.operations;
-      ++outcome.batches;
-      outcome.latency.add(static_cast<std::uint64_t>((now - call.start).count()), call.operations);
+      outcome.add(call.operations, now - call.start);
       calls_.pop_front();
     }
     stream_.received.erase(0, stream_.received.size() - left.size());
@@ -73,7 +96,7 @@ class RedisConnection {
     std::size_t unanswered = 0;
   };
 
-  /// Of the first answer; 0: it is not there as a whole.
+  /// The size of the first value, status or array header; 0 if it is incomplete.
   Result<std::size_t> answer_size(std::string_view bytes) const {
     const std::size_t line = bytes.find(kEnd);
     if (line == std::string_view::npos) return std::size_t{0};
@@ -81,29 +104,44 @@ class RedisConnection {
     std::size_t size = 0;
     const bool has_value =
         is_value && std::from_chars(bytes.data() + 1, bytes.data() + line, size).ec == std::errc();
-    if (calls_.empty() || (is_value ? !has_value : bytes[0] != '+') ||
-        !has_length(size, Mix::both, value_bytes_))
-      return Error{Errc::corrupt, "Redis answered: " + std::string(bytes.substr(0, line))};
+    const bool is_expected =
+        is_value ? has_value && size == value_bytes_ : bytes[0] == '+' || bytes[0] == '*';
+    if (calls_.empty() || !is_expected)
+      return Error{Errc::corrupt, "unexpected reply: " + std::string(bytes.substr(0, line))};
     const std::size_t whole = line + kEnd.size() + (is_value ? size + kEnd.size() : 0);
     return bytes.size() < whole ? std::size_t{0} : whole;
   }
 
   Stream stream_;
   std::size_t value_bytes_;
+  bool is_mset_;
   std::deque<Call> calls_;
 };
+
+/// Sends the batches of `next()` until it returns an empty one.
+template <class Next>
+Result<Outcome> drive_redis(const RedisLoad& load, Next next) {
+  auto connections = connect<RedisConnection>(load.endpoint, load.connections, load);
+  if (!connections) return connections.error();
+  return drive(*connections, load.in_flight, [&]() -> Call {
+    const std::span<const Operation> operations = next();
+    return {commands(operations, load.multi), operations.size()};
+  });
+}
 
 }  // namespace
 
 Result<Outcome> run_redis(const RedisLoad& load) {
-  auto connections = connect<RedisConnection>(load.endpoint, load.connections, load.space.value_bytes);
-  if (!connections) return connections.error();
-  Feed feed(load.space, Mix::both, load.batch, std::random_device{}());
+  Feed feed(load.space, load.mix, load.batch, std::random_device{}());
   const auto end = Clock::now() + std::chrono::duration<double>(load.seconds);
-  return drive(*connections, 1, [&]() -> Call {
-    if (Clock::now() >= end) return {};
-    return {commands(feed.random()), load.batch};
-  });
+  return drive_redis(load, [&] { return Clock::now() < end ? feed.random() : std::span<const Operation>{}; });
+}
+
+Result<Outcome> fill_redis(const std::string& endpoint, const KeySpace& space) {
+  Feed feed(space, Mix::puts, kRedisFillBatch, 1);
+  const RedisLoad load{
+      .endpoint = endpoint, .space = space, .multi = true, .connections = 1, .in_flight = kRedisFillInFlight};
+  return drive_redis(load, [&] { return feed.in_order(); });
 }
 
 }  // namespace dkv::bench

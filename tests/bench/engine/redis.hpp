@@ -1,4 +1,5 @@
-// The load on a Redis, where redis-benchmark has none like it: reads and writes of Zipfian keys.
+// The load on Redis or Valkey. Unlike redis-benchmark it runs for a given time, and has MGET, Zipfian keys
+// and incompressible values.
 #pragma once
 
 #include <string>
@@ -11,12 +12,18 @@ namespace dkv::bench {
 struct RedisLoad {
   std::string endpoint;  // "host:port"
   KeySpace space;
+  Mix mix = Mix::puts;
+  bool multi = false;  // a batch is one MSET or MGET instead of a pipeline; not with Mix::both
   std::size_t connections = 32;
-  std::size_t batch = 1;  // commands that are sent together
+  std::size_t in_flight = 1;  // batches per connection
+  std::size_t batch = 1;      // keys per batch
   double seconds = 60;
 };
 
-/// Errors: the first command that Redis refused, or a get without a value of the right length.
+/// Errors: the first command that failed, or a get without a value of the right length.
 Result<Outcome> run_redis(const RedisLoad& load);
+
+/// Writes every key once, in order.
+Result<Outcome> fill_redis(const std::string& endpoint, const KeySpace& space);
 
 }  // namespace dkv::bench

@@ -1,5 +1,5 @@
 -- What wrk sends for scripts/bench http, and what it prints: one line of JSON.
--- Arguments: get, forward, put or etcd; how many keys there are; requests a second, 0 for as many as go.
+-- Arguments: get, forward, put or etcd; how many keys there are; requests a second, 0 for unlimited.
 
 local ffi = require("ffi")
 ffi.cdef [[

@@ -1,0 +1,93 @@
+"""Gives distri-kv and other stores the same work, one server at a time. Behind scripts/bench engine and scripts/race.
+
+Each round starts every store with a new folder, fills it, and measures every form of every work: reads first, so that
+they do not meet the background work that writes leave."""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from engine_servers import PEERS, Ours, Peer, Redis, Work
+from rounds import RATE, Figures, in_turn, ratio, summarize
+from servers import measure_command
+from session import say
+
+OURS = "ours"
+NOT_INSTALLED = "not installed"
+
+
+@dataclass(frozen=True)
+class Row:
+    """One comparison."""
+
+    name: str
+    title: str
+    work: Work
+    peers: tuple[str, ...]
+
+    def work_of(self, system: str) -> Work:
+        """Peers get a connection per caller for batches in any case, so such rows can share a measurement."""
+        return self.work if system == OURS or self.work.batch == 1 else replace(self.work, separate=True)
+
+
+@dataclass(frozen=True)
+class Schedule:
+    rounds: int
+    write_seconds: float
+    read_seconds: float
+    checkpoints: int = 0  # that distri-kv is to finish during a run of writes
+    cross_check: bool = False  # also run redis-benchmark or valkey-benchmark
+    restart_keys: int = 0  # time a restart of distri-kv when it has this many keys
+
+
+class Contest:
+    def __init__(self, folder: Path, programs: Path, rows: list[Row], schedule: Schedule):
+        self.folder, self.programs, self.rows, self.schedule = folder, programs, rows, schedule
+        self.peers = [name for name, peer in PEERS.items() if any(name in row.peers for row in rows) and peer.is_installed()]
+        self.found: dict[tuple[str, Work], dict[str, list[Figures]]] = {}  # the rounds of each form
+        self.restarts: list[Figures] = []
+
+    def run_round(self, number: int) -> None:
+        for keys in sorted({row.work.keys for row in self.rows}):
+            for system in in_turn([OURS, *self.peers], number):
+                works = dict.fromkeys(row.work_of(system) for row in self.rows
+                                      if row.work.keys == keys and system in (OURS, *row.peers))
+                if works:
+                    self.run_turn(number, system, keys, sorted(works, key=lambda work: work.operation != "get"))
+
+    def run_turn(self, number: int, system: str, keys: int, works: list[Work]) -> None:
+        say(f"[round {number} of {self.schedule.rounds}] {system}: writing {keys:,} keys")
+        with PEERS.get(system, Ours)(self.folder / system, self.programs) as server:
+            server.fill(keys)
+            for work in works:
+                for form, found in self.measure_forms(server, work, number).items():
+                    self.found.setdefault((system, work), {}).setdefault(form, []).append(found)
+                    say(f"    {work.operation} {work.callers}x{work.batch}, {form}: {found[RATE]:,.0f}/s")
+            if system == OURS and keys == self.schedule.restart_keys:
+                self.restarts.append(server.size_and_restart())
+
+    def measure_forms(self, server: Ours | Peer, work: Work, number: int) -> dict[str, Figures]:
+        reads = work.operation == "get"
+        seconds = self.schedule.read_seconds if reads else self.schedule.write_seconds
+        common = work.options(seconds)
+        if isinstance(server, Ours) and not reads:
+            common += ("--checkpoints", self.schedule.checkpoints)
+        found = {form: measure_command(server, server.load(*common, *options))
+                 for form, options in in_turn(server.forms(work).items(), number)}
+        if self.schedule.cross_check and isinstance(server, Redis):
+            found[server.benchmark] = server.run_own_benchmark(work, seconds * min(one[RATE] for one in found.values()))
+        return found
+
+    def compare(self, row: Row) -> Figures:
+        """For each system the summary of every form, and the name of the fastest. A peer's form has the ratio of ours to it."""
+        systems: Figures = {}
+        for system in (OURS, *row.peers):
+            forms = {form: summarize(rounds) for form, rounds in self.found.get((system, row.work_of(system)), {}).items()}
+            systems[system] = {"fastest": max(forms, key=lambda form: forms[form][RATE]), "forms": forms} if forms else NOT_INSTALLED
+            if system != OURS:
+                for summary in forms.values():
+                    summary["ratio"] = ratio(fastest(systems[OURS]), summary)
+        return {"name": row.name, "title": row.title, "systems": systems}
+
+
+def fastest(system: Figures) -> Figures:
+    return system["forms"][system["fastest"]]
