@@ -69,7 +69,8 @@ bool run_one(const Options& asked, std::uint64_t seed) {
 
 bool run_one_scenario(const Scenario& scenario) {
   const FailoverResult result = run_scenario(scenario);
-  std::printf("%-34s %s\n", scenario.name, result.violations.empty() ? "holds" : "FAILED");
+  std::printf("%-34s trace %016llx  %s\n", scenario.name, ull{result.trace_hash},
+              result.violations.empty() ? "holds" : "FAILED");
   return judge(result.violations);
 }
 
