@@ -102,7 +102,7 @@ void MemberActor::tick_primary(TimePoint now, Effects& out) {
 void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
   if (proposer_.pending() || handover_.is_active() || stop_.is_active()) return;
   // M3: any change of the source's state invalidates the destination's proposal.
-  if (primary_->wants_to_go_on(now))
+  if (primary_->is_hold_overdue(now))
     return proposer_.propose(Proposal::Kind::resume_slots, view_.self.node, *view_.shard, out);
   const auto arrived = primary_->arrived();
   if (!arrived) return;

@@ -1,4 +1,4 @@
 dkv_library(dkv_primary
-  SOURCES primary_actor.cpp primary_requests.cpp primary_slots.cpp plan.cpp change_feed.cpp snapshot_reads.cpp slot_giver.cpp slot_taker.cpp
-  LINKS dkv_store
-  USES dkv_runtime PkgConfig::xxhash)
+  SOURCES primary_actor.cpp change_feed.cpp commit_queue.cpp heartbeat_publisher.cpp pull_server.cpp replica_tracker.cpp reply_queue.cpp
+  LINKS dkv_execution dkv_migration dkv_snapshot
+  USES dkv_runtime)

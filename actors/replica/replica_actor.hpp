@@ -18,7 +18,7 @@
 
 #include "actors/replica/backlog.hpp"
 #include "actors/replica/recovery_progress.hpp"
-#include "actors/replica/snapshot_taker.hpp"
+#include "actors/snapshot/snapshot_destination.hpp"
 #include "actors/reply.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
@@ -184,7 +184,7 @@ class ReplicaActor : public Actor {
   Address primary_;
   ReplicaOptions options_;
   ShardCopy copy_;
-  SnapshotTaker taker_;
+  SnapshotDestination taker_;
   std::shared_ptr<Store> store_;
   TopologyPtr topology_;
   State state_ = State::waiting;

@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "actors/primary/move_rules.hpp"
+#include "actors/migration/move_rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/watch/shard_stream.hpp"
 

@@ -1,4 +1,4 @@
-#include "actors/replica/snapshot_taker.hpp"
+#include "actors/snapshot/snapshot_destination.hpp"
 
 #include <algorithm>
 
@@ -15,8 +15,8 @@ constexpr Duration kRefusedPause = 100ms;
 constexpr Duration kFailedPause = 1s;
 }  // namespace
 
-SnapshotTaker::SnapshotTaker(Address self, std::uint64_t process, std::uint64_t chunk_bytes,
-                             const std::optional<Import>& unfinished)
+SnapshotDestination::SnapshotDestination(Address self, std::uint64_t process, std::uint64_t chunk_bytes,
+                                         const std::optional<Import>& unfinished)
     : self_(self),
       checkpoint_{self.node, Role::checkpoint, self.shard},
       process_(process),
@@ -28,27 +28,27 @@ SnapshotTaker::SnapshotTaker(Address self, std::uint64_t process, std::uint64_t 
   step_ = progress_.ended ? Step::tail : Step::chunk;
 }
 
-void SnapshotTaker::begin(TimePoint now) {
+void SnapshotDestination::begin(TimePoint now) {
   step_ = Step::first_chunk;
   progress_ = {};
   chunk_ = {};
   ask_at(now);
 }
 
-void SnapshotTaker::give_up() {
+void SnapshotDestination::give_up() {
   DKV_ASSERT(waits_for_first() && !partial_);
   request_ = 0;
   end();
 }
 
-void SnapshotTaker::ask_at(TimePoint when) {
+void SnapshotDestination::ask_at(TimePoint when) {
   request_ = 0;
   due_at_ = when;
 }
 
-TimePoint SnapshotTaker::wake_at() const { return asking() ? due_at_ : kNever; }
+TimePoint SnapshotDestination::wake_at() const { return asking() ? due_at_ : kNever; }
 
-void SnapshotTaker::end_turn(const Address& source, TimePoint now, Effects& out) {
+void SnapshotDestination::end_turn(const Address& source, TimePoint now, Effects& out) {
   if (!asking() || now < due_at_) return;
   if (request_ == 0) {
     request_ = next_request_++;
@@ -69,11 +69,11 @@ void SnapshotTaker::end_turn(const Address& source, TimePoint now, Effects& out)
 }
 
 /// R5, as for a pull: only an answer to what this process has asked last.
-bool SnapshotTaker::awaits(const peer::SnapshotReply& message) const {
+bool SnapshotDestination::awaits(const peer::SnapshotReply& message) const {
   return asking() && request_ != 0 && message.process == process_ && message.request == request_;
 }
 
-bool SnapshotTaker::take(peer::SnapshotReply message, Position oldest, TimePoint now, Effects& out) {
+bool SnapshotDestination::take(peer::SnapshotReply message, Position oldest, TimePoint now, Effects& out) {
   if (!awaits(message)) return false;
   if (message.outcome != peer::SnapshotOutcome::ok) {
     ask_at(now + kRefusedPause);
@@ -98,21 +98,21 @@ bool SnapshotTaker::take(peer::SnapshotReply message, Position oldest, TimePoint
   return false;
 }
 
-bool SnapshotTaker::emptied(const ImportBegun& message) const {
+bool SnapshotDestination::emptied(const ImportBegun& message) const {
   return step_ == Step::emptying && message.at == chunk_.at;
 }
 
-void SnapshotTaker::log_was_reset(Effects& out) {
+void SnapshotDestination::log_was_reset(Effects& out) {
   if (step_ == Step::emptying) hand_over(out);
 }
 
-void SnapshotTaker::hand_over(Effects& out) {
+void SnapshotDestination::hand_over(Effects& out) {
   step_ = Step::importing;
   out.send(checkpoint_, ImportRecords{std::move(chunk_.records), std::move(chunk_.next_key), chunk_.at});
   chunk_ = {};
 }
 
-void SnapshotTaker::handle(const RecordsImported& message, TimePoint now) {
+void SnapshotDestination::handle(const RecordsImported& message, TimePoint now) {
   if (step_ != Step::importing) return;
   problem_.clear();
   if (!message.progress) return end();
@@ -121,7 +121,7 @@ void SnapshotTaker::handle(const RecordsImported& message, TimePoint now) {
   ask_at(now);
 }
 
-void SnapshotTaker::handle(const ImportFailed& message, TimePoint now) {
+void SnapshotDestination::handle(const ImportFailed& message, TimePoint now) {
   problem_ = message.error.message;
   // What had come is asked for again: when it comes, more may have been written over it.
   if (step_ == Step::emptying) step_ = Step::first_chunk;
@@ -129,14 +129,14 @@ void SnapshotTaker::handle(const ImportFailed& message, TimePoint now) {
   ask_at(now + kFailedPause);
 }
 
-bool SnapshotTaker::checkpointed(Position applied) {
+bool SnapshotDestination::checkpointed(Position applied) {
   if (step_ != Step::tail || applied < progress_.until) return false;
   end();
   return true;
 }
 
 /// The store is whole.
-void SnapshotTaker::end() {
+void SnapshotDestination::end() {
   step_ = Step::none;
   partial_ = false;
 }

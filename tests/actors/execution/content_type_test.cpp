@@ -1,7 +1,7 @@
 // A value's type is written, replaced and removed with the value.
 #include "messages/content_type.hpp"
 
-#include "actors/store/slots_note.hpp"
+#include "messages/reserved/values.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
 
 namespace dkv::test {

@@ -161,14 +161,14 @@ TEST_F(Giver, AnswersNothingAboutSlotsThatItHoldsUntilTheyHaveAnOwner) {  // M2
 TEST_F(Giver, GoesOnOnlyWhenTheStateThatItToldIsNoMore) {  // M3
   write(put("moves", "1"));
   ask_for(peer::SlotsWanted::rest, {Epoch{9}, Seq{1}});
-  EXPECT_FALSE(shard_.wants_to_go_on(world_.now()));
+  EXPECT_FALSE(shard_.is_hold_overdue(world_.now()));
   world_.tell(ClientRequest{{0, "caller"}, get("moves")});
   world_.pass(10s);
-  EXPECT_TRUE(shard_.wants_to_go_on(world_.now()));
+  EXPECT_TRUE(shard_.is_hold_overdue(world_.now()));
   EXPECT_FALSE(is_answered());
   learn([](Topology& next) { next.shards[0].change = 80; });
   EXPECT_EQ(result_of(world_.said<ClientReply>()).value, "1");
-  EXPECT_FALSE(shard_.wants_to_go_on(world_.now()));
+  EXPECT_FALSE(shard_.is_hold_overdue(world_.now()));
 }
 
 TEST_F(Giver, RemovesWhatItHasGivenAndTellsNobody) {

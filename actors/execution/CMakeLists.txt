@@ -1,0 +1,4 @@
+dkv_library(dkv_execution
+  SOURCES executor.cpp expiry_sweeper.cpp idempotent_write.cpp operations.cpp working_set.cpp write_batch.cpp
+  LINKS dkv_store
+  USES dkv_runtime)

@@ -1,0 +1,169 @@
+#include "actors/execution/executor.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "actors/execution/idempotent_write.hpp"
+#include "actors/execution/operations.hpp"
+#include "actors/reply.hpp"
+#include "actors/store/scan_page.hpp"
+#include "messages/limits.hpp"
+#include "messages/no_reply.hpp"
+#include "topology/members.hpp"
+
+namespace dkv {
+
+namespace {
+// The memory of a queued reply, and of each of its results, apart from keys and values.
+constexpr std::size_t kReplyBytes = 256;
+constexpr std::size_t kResultBytes = 128;
+// The longest delay of a write's reply during a checkpoint. Clients wait longer than this.
+constexpr Duration kMaxPacing = 1s;
+
+/// The write changed nothing, but its failure says something about the key, as a read does.
+bool reveals_state(Errc code) {
+  return code == Errc::not_found || code == Errc::condition_failed || code == Errc::not_a_counter ||
+         code == Errc::reused;
+}
+
+OnceId batch_id(const rpc::Request& request) { return {request.client_id, request.number}; }
+OnceId operation_id(const rpc::Request& request, const Operation& operation) {
+  return {request.client_id, operation.number};
+}
+}  // namespace
+
+std::optional<rpc::Reply> Executor::refuse_batch(const rpc::Request& request, TimePoint now) {
+  if (request.type == rpc::Type::scan) return std::nullopt;
+  const auto& operations = request.operations;
+  if (const std::string_view key = operations.front().key; !state_.owns(key))
+    return rpc::Reply{request.request_id, Results(operations.size(), moved_result(*state_.topology, key))};
+  if (!rpc::has_writes(request)) return std::nullopt;
+  auto error = records_.refusal(std::any_of(operations.begin(), operations.end(), adds_data));
+  if (!error) return std::nullopt;
+  const OnceId id = batch_id(request);
+  if (id && IdempotentWrite(state_, id, operations, now).has_outcome()) return std::nullopt;
+  return rpc::Reply{request.request_id, std::move(*error)};
+}
+
+/// A page also shows which keys are missing, so it depends on every earlier event.
+Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out) {
+  std::vector<std::string> expired;
+  auto page =
+      scan_page(state_.copy, *request.scan, now, &expired, records_of(*state_.topology, state_.self.shard));
+  if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
+  Response response{.reply = {request.request_id, {}}, .bytes = kReplyBytes};
+  if (page) {
+    for (const std::string& key : expired) journal_.append({EventType::remove, key, {}}, out);
+    for (const rpc::ScanItem& item : page->items)
+      response.bytes += kResultBytes + item.key.size() + item.value.size();
+    response.reply.body = std::move(*page);
+  } else {
+    response.reply.body = page.error();
+  }
+  if (request.session) response.reply.session = session_at(state_.head.seq);
+  if (options_.scans_wait) response.depends_on = state_.head.seq;
+  return response;
+}
+
+Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
+  state_.copy.prefetch(request.operations);
+  const Seq head_before = state_.head.seq;
+  records_.begin(now);
+  Response response{.reply = {request.request_id,
+                              request.atomic ? run_atomically(request.operations, batch_id(request), now, out)
+                                             : run_each(request, now, out)},
+                    .depends_on = records_.depends_on(),
+                    .ack = request.ack,
+                    .bytes = kReplyBytes};
+  const Results& results = std::get<Results>(response.reply.body);
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const Operation& operation = request.operations[i];
+    if (results[i].code == Errc::moved) continue;
+    const bool is_read = !writes(operation) || reveals_state(results[i].code);
+    const bool is_idempotent = writes(operation) && (batch_id(request) || operation_id(request, operation));
+    if (is_read) response.ack = AckMode::committed;  // whatever the client asked for
+    if (!is_read || is_idempotent) response.has_writes = true;
+    response.bytes += kResultBytes + results[i].value.size();
+  }
+  if (request.session) response.reply.session = session_at(response.depends_on);
+  if (state_.head.seq != head_before)
+    response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+  return response;
+}
+
+Executor::Results Executor::run_each(const rpc::Request& request, TimePoint now, Effects& out) {
+  Results results;
+  results.reserve(request.operations.size());
+  std::size_t room = kMaxReplyValueBytes;
+  for (const Operation& operation : request.operations) {
+    const OnceId id = operation_id(request, operation);
+    if (!state_.owns(operation.key)) {
+      results.push_back(moved_result(*state_.topology, operation.key));
+    } else if (id && writes(operation)) {
+      results.push_back(std::move(run_atomically({&operation, 1}, id, now, out).front()));
+    } else {
+      results.push_back(run_operation(operation, records_, options_.max_value_bytes, room));
+      records_.flush(out);
+    }
+  }
+  return results;
+}
+
+Executor::Results Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Effects& out) {
+  if (!id) {
+    remove_expired(operations, now, out);
+    Plan planned = plan(operations);
+    records_.flush_atomically(out);
+    return std::move(planned.results);
+  }
+  const IdempotentWrite write(state_, id, operations, now);
+  if (auto first = write.recall(records_)) return std::move(*first);
+  remove_expired(operations, now, out);
+  Plan planned = plan(write.operations_to_run());
+  // A failed condition is recorded too, so that a delayed duplicate cannot succeed after the client saw the
+  // failure. A refusal is not: the next attempt may succeed.
+  if (planned.failure == Errc::ok || (reveals_state(planned.failure) && options_.outcomes_of_all))
+    write.record(planned.results, options_.keep_outcomes, records_);
+  records_.flush_atomically(out);
+  return write.as_requested(std::move(planned.results));
+}
+
+/// These deletes precede a batch, because its results depend on them even if it aborts.
+void Executor::remove_expired(Operations operations, TimePoint now, Effects& out) {
+  if (now < state_.copy.next_expiry() || journal_.backpressure()) return;
+  for (const Operation& operation : operations) {
+    if (!records_.look_up(operation.key, Store::Check::header)) break;
+  }
+  records_.flush(out);
+}
+
+/// Leaves the writes of all operations pending, or none if one of them fails.
+Executor::Plan Executor::plan(Operations operations) {
+  Plan planned;
+  planned.results.reserve(operations.size());
+  std::size_t room = kMaxReplyValueBytes;
+  for (const Operation& operation : operations) {
+    OperationResult result = run_operation(operation, records_, options_.max_value_bytes, room);
+    // The request's size is no bound, since a touch logs a value that the request does not contain.
+    if (is_answer(result.code) && records_.batch().frame_bytes() > kMaxRequestBytes)
+      result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB");
+    if (!is_answer(result.code)) {
+      records_.discard();
+      planned.failure = result.code;
+      const std::size_t index = planned.results.size();
+      planned.results.assign(operations.size(), aborted());
+      planned.results[index] = std::move(result);
+      break;
+    }
+    planned.results.push_back(std::move(result));
+  }
+  return planned;
+}
+
+/// A key that is in no memtable has no dependency, but its last change may be as new as the last checkpoint.
+std::shared_ptr<const Session> Executor::session_at(Seq depends_on) const {
+  const Position at{state_.epoch, std::max(depends_on, state_.copy.store_applied().seq)};
+  return std::make_shared<const Session>(Session{state_.topology->version, {{state_.self.shard, at}}});
+}
+
+}  // namespace dkv

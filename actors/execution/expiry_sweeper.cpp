@@ -1,0 +1,29 @@
+#include "actors/execution/expiry_sweeper.hpp"
+
+namespace dkv {
+
+namespace {
+// Keeps a step short, since clients wait while it runs.
+constexpr std::size_t kMaxSweptPerStep = 128;
+// The pause after a step that left nothing behind, so that deletes share frames.
+constexpr Duration kSweepInterval = 100ms;
+}  // namespace
+
+void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
+  if (now < not_before_ || now < state_.copy.next_expiry()) return;
+  not_before_ = now + kSweepInterval;
+  if (!may_write || journal_.backpressure()) return;
+  const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, [&](std::string_view key) {
+    const bool is_owned = state_.owns(key);
+    if (!is_owned && owner_expires_) return false;
+    journal_.append(is_owned ? Event{EventType::remove, key, {}} : state_.foreign_removal(key), out);
+    return true;
+  });
+  if (!finished) {
+    state_.log(LogLevel::error, "expired records cannot be found: " + finished.error().message, out);
+  } else if (!*finished) {
+    not_before_ = now;
+  }
+}
+
+}  // namespace dkv

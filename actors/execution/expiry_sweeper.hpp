@@ -1,0 +1,29 @@
+// Deletes expired records that no request has touched, a bounded number per turn.
+#pragma once
+
+#include <algorithm>
+
+#include "actors/execution/journal.hpp"
+#include "actors/execution/primary_state.hpp"
+#include "actors/safety_rule.hpp"
+
+namespace dkv {
+
+class ExpirySweeper {
+ public:
+  /// `owner_expires` is rule M14: only the shard that owns a record expires it.
+  ExpirySweeper(PrimaryState& state, Journal& journal, SafetyRule owner_expires)
+      : state_(state), journal_(journal), owner_expires_(owner_expires) {}
+
+  /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
+  void tick(TimePoint now, bool may_write, Effects& out);
+  TimePoint wake_at() const { return std::max(state_.copy.next_expiry(), not_before_); }
+
+ private:
+  PrimaryState& state_;
+  Journal& journal_;
+  SafetyRule owner_expires_;
+  TimePoint not_before_{};
+};
+
+}  // namespace dkv

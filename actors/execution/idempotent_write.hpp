@@ -1,0 +1,43 @@
+// A write, or an atomic batch, that carries an idempotency key (R19). Its results are stored as an outcome
+// record in the same frame as its writes, and a retry is answered from that record.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "actors/execution/working_set.hpp"
+#include "messages/once.hpp"
+
+namespace dkv {
+
+class IdempotentWrite {
+ public:
+  using Results = std::vector<OperationResult>;
+
+  /// `operations` must not be empty, must share a slot, and must outlive this object.
+  IdempotentWrite(PrimaryState& state, OnceId id, std::span<const Operation> operations, TimePoint now);
+
+  /// Whether an earlier attempt left an outcome. Does not read it.
+  bool has_outcome() const;
+  /// The results of the first attempt, or nothing if the write must be executed. If the outcome is unreadable
+  /// or belongs to different operations, every result is an error.
+  std::optional<Results> recall(WorkingSet& records) const;
+
+  /// The operations to execute. Each put reports whether it created its key, as a retry may ask for that.
+  std::vector<Operation> operations_to_run() const;
+  /// Adds the outcome to the pending writes. This object must outlive their flush.
+  void record(const Results& results, Duration retention, WorkingSet& records) const;
+  /// Removes from `results` what this attempt did not ask for.
+  Results as_requested(Results results) const;
+
+ private:
+  PrimaryState& state_;
+  std::span<const Operation> operations_;
+  TimePoint now_;
+  std::string key_;  // of the outcome record
+};
+
+}  // namespace dkv

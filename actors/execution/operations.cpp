@@ -1,0 +1,146 @@
+#include "actors/execution/operations.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace dkv {
+
+namespace {
+
+bool is_conditional(const Operation& operation) { return operation.condition.kind != Condition::Kind::none; }
+
+bool is_met(const Condition& condition, const std::optional<Position>& current) {
+  switch (condition.kind) {
+    case Condition::Kind::none:
+      return true;
+    case Condition::Kind::version:
+      return current == condition.version;
+    case Condition::Kind::exists:
+      return current.has_value();
+    case Condition::Kind::missing:
+      return !current.has_value();
+  }
+  return false;
+}
+
+OperationResult condition_failed(const ShardCopy::Presence& current, WorkingSet& records) {
+  records.depend_on(current.changed);
+  const Position version = current.version.value_or(Position{});
+  auto result = OperationResult::failed(
+      Errc::condition_failed,
+      current.version ? "the key has a record of version " + to_string(version) : "no such key");
+  result.version = version;
+  return result;
+}
+
+OperationResult key_missing(const ShardCopy::Presence& current, WorkingSet& records) {
+  records.depend_on(current.changed);
+  return no_such_key();
+}
+
+/// The result of the operation if its condition fails or cannot be checked.
+std::optional<OperationResult> check_condition(const Operation& operation, WorkingSet& records) {
+  if (!is_conditional(operation)) return std::nullopt;
+  const auto current = records.look_up(operation.key, Store::Check::record);
+  if (!current) return failed_result(current.error());
+  if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
+  return std::nullopt;
+}
+
+/// A damaged record can be replaced or deleted, but nothing else may be decided by it.
+Result<ShardCopy::Presence> look_up_replaced(const Operation& operation, WorkingSet& records) {
+  const bool uses_record = is_conditional(operation) || operation.ttl.kind == Ttl::Kind::keep;
+  return records.look_up(operation.key, uses_record ? Store::Check::record : Store::Check::header);
+}
+
+OperationResult run_put(const Operation& operation, WorkingSet& records) {
+  RecordWrite record{operation.key, operation.value, records.expiry_of(operation.ttl),
+                     operation.content_type};
+  bool created = false;
+  if (!is_blind_put(operation)) {
+    const auto current = look_up_replaced(operation, records);
+    if (!current) return failed_result(current.error());
+    if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
+    created = operation.report_created && !current->version;
+    if (operation.ttl.kind == Ttl::Kind::keep) record.expires_ms = current->expires_ms;
+  }
+  OperationResult result;
+  result.created = created;
+  result.version = records.put(record);
+  return result;
+}
+
+OperationResult run_remove(const Operation& operation, WorkingSet& records) {
+  const auto current = look_up_replaced(operation, records);
+  if (!current) return failed_result(current.error());
+  if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
+  if (!current->version) return key_missing(*current, records);
+  OperationResult result;
+  result.version = records.remove(operation.key);
+  return result;
+}
+
+/// Keeps the record's expiry time, and drops its content type.
+OperationResult run_increment(const Operation& operation, WorkingSet& records) {
+  if (auto failure = check_condition(operation, records)) return std::move(*failure);
+  const auto found = records.find(operation.key, kMaxCounterBytes);
+  if (!found) return failed_result(found.error());
+  const std::optional<StoredRecord>& current = *found;
+  // A longer value is left out, and the empty string is not a number.
+  const auto number = current ? parse_counter(current->value) : std::optional<std::int64_t>(0);
+  std::int64_t sum = 0;
+  if (!number || __builtin_add_overflow(*number, operation.amount, &sum)) {
+    records.depend_on(current->version);
+    return OperationResult::failed(Errc::not_a_counter,
+                                   number ? "the sum would not fit into a signed 64-bit integer"
+                                          : "the value is not a signed 64-bit integer in decimal");
+  }
+  OperationResult result;
+  result.value = std::to_string(sum);
+  result.version =
+      records.put({operation.key, records.copy(result.value), current ? current->expires_ms : 0});
+  return result;
+}
+
+/// Rewrites the record with a new expiry time.
+OperationResult run_touch(const Operation& operation, WorkingSet& records) {
+  if (auto failure = check_condition(operation, records)) return std::move(*failure);
+  auto found = records.find_typed(operation.key);
+  if (!found) return failed_result(found.error());
+  std::optional<TypedRecord>& current = *found;
+  if (!current) {
+    const auto missing = records.look_up(operation.key, Store::Check::header);
+    return missing ? key_missing(*missing, records) : failed_result(missing.error());
+  }
+  const auto type = current->content_type ? *current->content_type : std::string_view();
+  OperationResult result;
+  result.version = records.put(
+      {operation.key, records.keep(std::move(current->value)), records.expiry_of(operation.ttl), type});
+  return result;
+}
+
+}  // namespace
+
+OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
+                              std::size_t& room) {
+  if (const auto valid = check(operation, max_value_bytes); !valid) return failed_result(valid.error());
+  if (writes(operation)) {
+    if (const auto error = records.refusal(adds_data(operation))) return failed_result(*error);
+  }
+  switch (operation.code) {  // no default, so that the compiler reports a missing operation
+    case OpCode::get:
+      return records.get(operation, room);
+    case OpCode::put:
+      return run_put(operation, records);
+    case OpCode::remove:
+      return run_remove(operation, records);
+    case OpCode::increment:
+      return run_increment(operation, records);
+    case OpCode::touch:
+      return run_touch(operation, records);
+  }
+  return OperationResult::failed(Errc::bad_request, "there is no such write");
+}
+
+}  // namespace dkv

@@ -1,0 +1,22 @@
+// What each operation does. Every write is expressed as plain puts and deletes, so replaying the log needs no
+// knowledge of operations or of earlier values.
+#pragma once
+
+#include <cstddef>
+
+#include "actors/execution/working_set.hpp"
+#include "messages/operation.hpp"
+
+namespace dkv {
+
+/// True for a write that still takes space after the next checkpoint.
+inline bool adds_data(const Operation& operation) {
+  return writes(operation) && operation.code != OpCode::remove;
+}
+
+/// Validates and runs one operation. Its writes stay pending in `records`; a failed operation may still have
+/// deleted an expired record. `room` is the space left for values in the reply, and is reduced.
+OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
+                              std::size_t& room);
+
+}  // namespace dkv

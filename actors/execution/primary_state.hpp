@@ -1,0 +1,47 @@
+// A shard as its primary sees it: the newest records, committed or not, and the newest topology. The
+// primary's components share one instance. Only the Journal changes the records and the positions.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "actors/runtime/actor.hpp"
+#include "actors/safety_rule.hpp"
+#include "actors/store/shard_copy.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+struct PrimaryState {
+  Address self;
+  ShardCopy copy;
+  TopologyPtr topology;
+  const ShardInfo* shard = nullptr;  // points into `topology`
+  Position head{};                   // the last event applied to `copy`
+  Epoch epoch{};
+  Seq epoch_start{};         // the first event of `epoch`
+  SafetyRule owner_check{};  // M6
+
+  bool owns(std::string_view key) const { return !owner_check || topology->owns(self.shard, key); }
+
+  /// The event that must be committed before a record of this version is revealed. A migrated record has a
+  /// version from another shard's log, but was committed here before the current epoch began.
+  Seq event_of(Position version) const {
+    return version.epoch < epoch ? std::min(version.seq, epoch_start) : version.seq;
+  }
+
+  /// Deletes a record that belongs to another shard. Watches do not see this event.
+  Event foreign_removal(std::string_view key) const {
+    return {EventType::remove, key, {}, 0, {Epoch{topology->version}, {}}};
+  }
+
+  Address log_address() const { return {self.node, Role::log, self.shard}; }
+
+  /// Logs `text` after the shard's name.
+  void log(LogLevel level, const std::string& text, Effects& out) const {
+    out.log(level, "shard " + shard->name + ": " + text);
+  }
+};
+
+}  // namespace dkv

@@ -1,0 +1,183 @@
+#include "actors/execution/working_set.hpp"
+
+#include "messages/limits.hpp"
+#include "messages/reserved/keys.hpp"
+
+namespace dkv {
+
+namespace {
+/// Such an event is directly followed by the put of the value that it describes.
+bool is_content_type_put(const Event& event) {
+  return event.type == EventType::put && record_kind(event.key) == RecordKind::content_type;
+}
+}  // namespace
+
+// ---- reads
+
+OperationResult WorkingSet::get(const Operation& operation, std::size_t& room) {
+  const auto pending = batch_.find(operation.key);
+  bool is_expired = false;
+  OperationResult result =
+      pending ? get_pending(operation, *pending, room) : state_.copy.read(operation, room, now_, &is_expired);
+  if (is_expired) {
+    if (!confirm_expired(operation.key)) {
+      result = OperationResult::failed(Errc::corrupt, "the record fails its check");
+    } else if (const auto error = journal_.backpressure()) {
+      result = failed_result(*error);
+    } else {
+      result = no_such_key();
+      result.version = expire(operation.key);
+    }
+  }
+  // A miss has the version of its delete while that is in a memtable. Anything older is committed.
+  depend_on(result.version);
+  return result;
+}
+
+OperationResult WorkingSet::get_pending(const Operation& operation, std::size_t index, std::size_t& room) {
+  const Event& event = batch_.events()[index];
+  OperationResult result = event.type == EventType::remove ? no_such_key() : OperationResult{};
+  result.version = version_at(index);
+  if (event.type == EventType::remove) return result;
+  if (event.value.size() > room) return too_large_for_one_reply();
+  room -= event.value.size();
+  result.value = event.value;
+  result.ttl_ms = state_.copy.ttl_ms(event.expires_ms, now_);
+  if (operation.tells_type) result.content_type = pending_type(index);
+  return result;
+}
+
+Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Check check) {
+  if (const auto index = batch_.find(key)) {
+    const Event& event = batch_.events()[*index];
+    const Position version = version_at(*index);
+    return ShardCopy::Presence{event.type == EventType::put ? std::optional(version) : std::nullopt,
+                               version.seq, event.expires_ms};
+  }
+  auto found = state_.copy.look_up(key, check);
+  if (!found || !found->version) return found;
+  found->changed = std::min(found->changed, state_.event_of(*found->version));
+  if (!state_.copy.is_over(found->expires_ms, now_) || !confirm_expired(key)) return found;
+  return ShardCopy::Presence{std::nullopt, expire(key).seq};
+}
+
+Result<std::optional<StoredRecord>> WorkingSet::find(std::string_view key, std::size_t max_bytes) {
+  if (const auto index = batch_.find(key)) return pending_record(*index, max_bytes);
+  auto found = state_.copy.get(key, max_bytes);
+  if (found && *found && expire_if_due(key, **found)) found->reset();
+  return found;
+}
+
+Result<std::optional<TypedRecord>> WorkingSet::find_typed(std::string_view key) {
+  if (const auto index = batch_.find(key)) {
+    auto record = pending_record(*index, SIZE_MAX);
+    if (!record) return std::optional<TypedRecord>{};
+    return std::optional(TypedRecord{std::move(*record), pending_type(*index)});
+  }
+  auto found = state_.copy.get_typed(key);
+  if (found && *found && expire_if_due(key, **found)) found->reset();
+  return found;
+}
+
+std::optional<StoredRecord> WorkingSet::pending_record(std::size_t index, std::size_t max_bytes) const {
+  const Event& event = batch_.events()[index];
+  if (event.type == EventType::remove) return std::nullopt;
+  return StoredRecord::of({event.key, version_at(index), event.value, event.expires_ms}, max_bytes);
+}
+
+std::shared_ptr<const std::string> WorkingSet::pending_type(std::size_t index) const {
+  if (index == 0 || !is_content_type_put(batch_.events()[index - 1])) return nullptr;
+  return std::make_shared<const std::string>(batch_.events()[index - 1].value);
+}
+
+bool WorkingSet::expire_if_due(std::string_view key, const StoredRecord& record) {
+  if (!state_.copy.is_over(record.expires_ms, now_) || !confirm_expired(key)) return false;
+  depend_on(expire(key).seq);
+  return true;
+}
+
+/// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing.
+bool WorkingSet::confirm_expired(std::string_view key) {
+  const auto checked = state_.copy.look_up(key, Store::Check::record);
+  return checked && state_.copy.is_over(checked->expires_ms, now_);
+}
+
+// ---- writes
+
+std::optional<Error> WorkingSet::refusal(bool adds_data) const {
+  if (auto error = journal_.backpressure()) return error;
+  return adds_data ? state_.copy.no_room_to_add() : std::nullopt;
+}
+
+Position WorkingSet::put(const RecordWrite& record) {
+  if (!record.content_type.empty()) {
+    state_.copy.expect_types();
+    const std::string_view key = keep(type_key(slot_of(record.key).value, record.key));
+    add({EventType::put, key, copy(record.content_type), record.expires_ms});
+  }
+  const Position version = add({EventType::put, record.key, record.value, record.expires_ms});
+  if (record.content_type.empty() && state_.copy.has_types()) remove_content_type(record.key);
+  depend_on(version.seq);
+  return version;
+}
+
+Position WorkingSet::remove(std::string_view key) {
+  const Position version = add({EventType::remove, key, {}});
+  if (state_.copy.has_types()) remove_content_type(key);
+  depend_on(version.seq);
+  return version;
+}
+
+Position WorkingSet::put_reserved(std::string_view key, std::string value, std::uint64_t expires_ms) {
+  const Position version = add({EventType::put, key, keep(std::move(value)), expires_ms});
+  depend_on(version.seq);
+  return version;
+}
+
+/// The type of an older version is ignored, but would stay on disk for ever.
+void WorkingSet::remove_content_type(std::string_view key) {
+  const std::string_view stale = keep(type_key(slot_of(key).value, key));
+  const auto found = look_up(stale, Store::Check::header);
+  if (found && found->version) add({EventType::remove, stale, {}});
+}
+
+std::uint64_t WorkingSet::expiry_of(const Ttl& ttl) const {
+  return ttl.kind == Ttl::Kind::limited ? std::min(state_.copy.wall_ms(now_) + ttl.ms, kMaxTimeMs) : 0;
+}
+
+// ---- the batch
+
+Position WorkingSet::add(const Event& event) {
+  batch_.add(event);
+  return version_at(batch_.events().size() - 1);
+}
+
+Position WorkingSet::version_at(std::size_t index) const {
+  return {state_.epoch, Seq{state_.head.seq.value + index + 1}};
+}
+
+void WorkingSet::append_each(Effects& out) {
+  for (auto left = batch_.events(); !left.empty();) {
+    const Event& event = left.front();
+    const bool is_typed_record = left.size() > 1 && is_content_type_put(event);
+    if (is_typed_record) {
+      journal_.append_atomically(left.first(2), out);
+    } else {
+      journal_.append(event, out);
+    }
+    left = left.subspan(is_typed_record ? 2 : 1);
+  }
+  batch_.clear();
+}
+
+void WorkingSet::flush_atomically(Effects& out) {
+  journal_.append_atomically(batch_.events(), out);
+  batch_.clear();
+}
+
+void WorkingSet::discard() {
+  batch_.clear();
+  depends_on_ = std::min(depends_on_, state_.head.seq);
+}
+
+}  // namespace dkv

@@ -1,0 +1,270 @@
+#include "actors/migration/migration_source.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/migration/moving_slots.hpp"
+#include "messages/limits.hpp"
+#include "messages/no_reply.hpp"
+
+namespace dkv {
+
+namespace {
+// Keys examined for one chunk, including those of other slots: about a millisecond.
+constexpr std::size_t kMaxKeysPerChunk = 5'000;
+// The approximate size of an event, apart from its key and value.
+constexpr std::size_t kEventBytes = 32;
+// How long the log is retained for a silent destination. After that it may have to restart.
+constexpr Duration kLogPinLifetime = 10s;
+// How long clients wait for a destination before the source tries to resume.
+constexpr Duration kMaxHold = 500ms;
+// The memory of a held request, apart from keys and values.
+constexpr std::size_t kHeldRequestBytes = 256;
+// The version of a forwarded delete. It hides the event from watches, and predates every topology.
+constexpr Position kForwardedDelete{Epoch{1}, {}};
+
+peer::SlotsReply slots_reply(const peer::SlotsRequest& request, peer::PullOutcome outcome) {
+  peer::SlotsReply reply;
+  reply.shard = request.taker;
+  reply.process = request.process;
+  reply.request = request.request;
+  reply.outcome = outcome;
+  return reply;
+}
+
+std::string finish_events(FramePacker& packer, const peer::SlotsReply& reply) {
+  return *packer.finish(reply.shard, reply.at.epoch, reply.at, {});
+}
+
+void send_to_destination(NodeId node, peer::SlotsReply reply, Effects& out) {
+  const Address to{node, Role::member, reply.shard};
+  out.send(to, std::move(reply));
+}
+}  // namespace
+
+// ---- requests from destinations
+
+void MigrationSource::on_request(NodeId node, peer::SlotsRequest request, bool may_hold, TimePoint now,
+                                 Effects& out) {
+  const ShardId destination = request.taker;
+  const std::uint64_t placement = state_.topology->placement;
+  if (placement == 0 || request.placement != placement || destination == state_.self.shard ||
+      count_slots_for(destination) == 0)
+    return refuse(node, request, out);
+  if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold)
+    hold_ = Hold{destination, placement, state_.shard->change, state_.head, now + kMaxHold};
+  log_pins_[destination] = {request.from == Position{} ? state_.head.seq : request.from.seq, now};
+  Fetch& fetch = fetches_[destination];
+  const bool is_repeat = fetch.node == node && fetch.request.process == request.process &&
+                         fetch.request.request == request.request;
+  if (!is_repeat) fetch = {node, std::move(request), 0, std::nullopt};
+}
+
+void MigrationSource::refuse(NodeId node, const peer::SlotsRequest& request, Effects& out) {
+  send_to_destination(node, slots_reply(request, peer::PullOutcome::refused), out);
+}
+
+void MigrationSource::tick(Position committed, TimePoint now, std::uint64_t& next_token, Effects& out) {
+  if (fetches_.empty() && log_pins_.empty()) return;
+  committed = sendable(committed);
+  std::erase_if(log_pins_, [&](const auto& pin) { return now - pin.second.renewed_at > kLogPinLifetime; });
+  bool has_read = false;  // one chunk per turn, since clients wait meanwhile
+  for (auto at = fetches_.begin(); at != fetches_.end();) {
+    Fetch& fetch = at->second;
+    if (fetch.request.wanted != peer::SlotsWanted::records) {
+      start_log_read(fetch, committed, next_token, out);
+    } else if (!fetch.chunk && !std::exchange(has_read, true)) {
+      fetch.chunk = read_chunk(fetch.request);
+    }
+    if (fetch.chunk && fetch.chunk->at.seq <= committed.seq) {
+      fetch.chunk->time_ms = state_.copy.wall_ms(now);
+      send_to_destination(fetch.node, std::move(*fetch.chunk), out);
+      at = fetches_.erase(at);
+    } else {
+      ++at;
+    }
+  }
+}
+
+Seq MigrationSource::log_needed_after() const {
+  Seq least{UINT64_MAX};
+  for (const auto& [destination, pin] : log_pins_) least = std::min(least, pin.after);
+  return least;
+}
+
+void MigrationSource::on_topology(const Topology& before, Effects& out) {
+  // M13: a reply would now cover other slots than the destination asked for.
+  if (before.placement != state_.topology->placement && rules_.same_placement) refuse_fetches(out);
+}
+
+void MigrationSource::abandon(const std::string& reason, Effects& out) {
+  refuse_fetches(out);
+  end_hold();
+  while (auto held = pop_held()) {
+    send_reply(state_.self.node, std::move(held->asker),
+               {held->request.request_id, Error{Errc::unavailable, reason}}, out);
+  }
+}
+
+void MigrationSource::refuse_fetches(Effects& out) {
+  for (const auto& [destination, fetch] : fetches_) refuse(fetch.node, fetch.request, out);
+  fetches_.clear();
+}
+
+std::uint64_t MigrationSource::count_slots_for(ShardId destination) const {
+  std::uint64_t count = 0;
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
+    count += is_slot_moving(*state_.topology, slot, state_.self.shard, destination) ? 1U : 0U;
+  return count;
+}
+
+bool MigrationSource::is_moving(std::string_view key, ShardId destination) const {
+  return is_record_moving(*state_.topology, key, state_.self.shard, destination);
+}
+
+// ---- records
+
+bool MigrationSource::has_chunk_to_read() const {
+  return std::any_of(fetches_.begin(), fetches_.end(), [](const auto& fetch) {
+    return fetch.second.request.wanted == peer::SlotsWanted::records && !fetch.second.chunk;
+  });
+}
+
+peer::SlotsReply MigrationSource::read_chunk(const peer::SlotsRequest& request) const {
+  peer::SlotsReply reply = slots_reply(request, peer::PullOutcome::ok);
+  reply.at = state_.head;
+  FramePacker packer;
+  std::size_t examined = 0;
+  const std::size_t max_bytes = std::min<std::size_t>(request.max_bytes, kSnapshotChunkBytes);
+  const auto count_key = [&](std::string_view key) {
+    if (++examined <= kMaxKeysPerChunk) return true;
+    reply.next_key = key;
+    return false;
+  };
+  const auto add_record = [&](const RecordView& record) {
+    const std::size_t bytes = record.key.size() + record.value.size() + kEventBytes;
+    if (packer.count() > 0 && packer.size() + bytes > max_bytes) {
+      reply.next_key = record.key;
+      return false;
+    }
+    if (!count_key(record.key)) return false;
+    packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
+    return true;
+  };
+  const auto scanned = state_.copy.scan(request.from_key, ShardCopy::Direction::up, add_record, count_key,
+                                        [&](std::string_view key) { return is_moving(key, request.taker); });
+  if (!scanned) return slots_reply(request, peer::PullOutcome::refused);
+  reply.records = estimate_records(request.taker);
+  reply.events = finish_events(packer, reply);
+  return reply;
+}
+
+/// Assumes that keys are spread evenly over slots.
+std::uint64_t MigrationSource::estimate_records(ShardId destination) const {
+  const auto& owners = state_.topology->slots;
+  const auto owned = static_cast<std::uint64_t>(std::count(owners.begin(), owners.end(), state_.self.shard));
+  return owned == 0 ? 0 : state_.copy.records() * count_slots_for(destination) / owned;
+}
+
+// ---- changes
+
+/// During a hold it waits until the last change is committed, so that one reply can carry them all.
+void MigrationSource::start_log_read(Fetch& fetch, Position committed, std::uint64_t& next_token,
+                                     Effects& out) const {
+  const Hold* hold = hold_for(fetch.request.taker);
+  if (fetch.token != 0 || (hold != nullptr && hold->last.seq > committed.seq)) return;
+  fetch.token = next_token++;
+  const auto max_bytes = std::clamp<std::uint64_t>(fetch.request.max_bytes, 1, kMaxPullBytes);
+  out.send(state_.log_address(), ReadLog{fetch.token, fetch.request.from, max_bytes, true});
+}
+
+MigrationSource::Fetches::iterator MigrationSource::find_fetch(std::uint64_t token) {
+  return std::find_if(fetches_.begin(), fetches_.end(),
+                      [&](const auto& fetch) { return fetch.second.token == token; });
+}
+
+bool MigrationSource::on_log_read(const LogRead& read, Position committed, TimePoint now, Effects& out) {
+  const auto fetch = find_fetch(read.token);
+  if (fetch == fetches_.end()) return false;
+  committed = sendable(committed);
+  const peer::SlotsRequest& request = fetch->second.request;
+  peer::SlotsReply reply = slots_reply(request, peer::outcome_of(read.reach));
+  reply.at = request.from;
+  reply.time_ms = state_.copy.wall_ms(now);
+  FramePacker packer;
+  for (std::string_view left = read.frames; !left.empty();) {
+    const std::size_t size = peek_frame_size(left, state_.self.shard);
+    const auto frame = decode_frame(left.substr(0, size));
+    DKV_ASSERT(frame.has_value());  // the log checks what it reads
+    if (frame->last().seq > committed.seq) break;
+    pack_changes(*frame, request, packer);
+    reply.at = frame->last();
+    left.remove_prefix(size);
+  }
+  reply.last = committed;
+  if (const Hold* hold = hold_for(request.taker)) {
+    reply.held = hold->change;
+    reply.last = hold->last;
+  }
+  reply.events = finish_events(packer, reply);
+  send_to_destination(fetch->second.node, std::move(reply), out);
+  fetches_.erase(fetch);
+  return true;
+}
+
+void MigrationSource::pack_changes(const FrameView& frame, const peer::SlotsRequest& request,
+                                   FramePacker& packer) const {
+  Position at{frame.epoch, frame.prev.seq};
+  for (const Event& event : frame.events) {
+    ++at.seq.value;
+    const bool is_new = at.seq > request.from.seq && event.type != EventType::epoch_start;
+    if (!is_new || !is_moving(event.key, request.taker)) continue;
+    const Position version = event.is_of_move() ? event.version : at;
+    packer.add({event.type, event.key, event.value, event.expires_ms,
+                event.type == EventType::put ? version : kForwardedDelete});
+  }
+}
+
+bool MigrationSource::on_log_read_failed(const LogReadFailed& failure, Effects& out) {
+  const auto fetch = find_fetch(failure.token);
+  if (fetch == fetches_.end()) return false;
+  refuse(fetch->second.node, fetch->second.request, out);
+  fetches_.erase(fetch);
+  return true;
+}
+
+// ---- the hold
+
+const MigrationSource::Hold* MigrationSource::hold_for(ShardId destination) const {
+  return hold_ && hold_->destination == destination ? &*hold_ : nullptr;
+}
+
+bool MigrationSource::touches_held_slots(const rpc::Request& request) const {
+  if (!rules_.hold_all && !rpc::has_writes(request)) return false;
+  return request.type == rpc::Type::scan ||
+         std::any_of(request.operations.begin(), request.operations.end(), [&](const Operation& operation) {
+           return is_moving(operation.key, hold_->destination);
+         });
+}
+
+void MigrationSource::hold(Asker asker, rpc::Request request) {
+  std::size_t bytes = kHeldRequestBytes;
+  for (const Operation& operation : request.operations)
+    bytes += operation.key.size() + operation.value.size();
+  held_bytes_ += bytes;
+  held_.push_back({std::move(asker), std::move(request), bytes});
+}
+
+bool MigrationSource::is_hold_settled() const {
+  return hold_ && (hold_->change != state_.shard->change || hold_->placement != state_.topology->placement);
+}
+
+std::optional<MigrationSource::HeldRequest> MigrationSource::pop_held() {
+  if (held_.empty()) return std::nullopt;
+  HeldRequest oldest = std::move(held_.front());
+  held_.pop_front();
+  held_bytes_ -= oldest.bytes;
+  return oldest;
+}
+
+}  // namespace dkv

@@ -1,0 +1,99 @@
+#include "actors/migration/slot_cleaner.hpp"
+
+#include <array>
+#include <xxhash.h>
+
+#include "actors/migration/moving_slots.hpp"
+#include "messages/reserved/values.hpp"
+
+namespace dkv {
+
+namespace {
+// These keep a step short and rare enough that clients hardly notice it.
+constexpr std::size_t kMaxExaminedPerStep = 2'000;
+constexpr std::size_t kMaxRemovedPerStep = 128;
+constexpr Duration kStepInterval = 15ms;
+constexpr Duration kPauseAfterReadError = 1s;
+}  // namespace
+
+SlotCleaner::SlotCleaner(PrimaryState& state, Journal& journal, SafetyRule empty_first)
+    : state_(state),
+      journal_(journal),
+      empty_first_(empty_first),
+      is_clean_(state.topology->placement == 0 || !empty_first || is_noted_clean()) {}
+
+void SlotCleaner::restart() {
+  is_clean_ = !empty_first_;
+  next_key_.clear();
+  invalidate_note();
+}
+
+void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
+  if (is_clean_ || now < next_step_at_) return;
+  auto step = find_foreign(source);
+  next_step_at_ = now + (step ? kStepInterval : kPauseAfterReadError);
+  if (!step) {
+    return state_.log(LogLevel::error, "what is no longer its own cannot be found: " + step.error().message,
+                      out);
+  }
+  if (!step->foreign_keys.empty() && state_.copy.moved_by() < state_.topology->version) {
+    invalidate_note();
+    write_note(false, out);
+  }
+  for (const std::string& key : step->foreign_keys) {
+    const auto found = state_.copy.look_up(key, Store::Check::header);
+    if (found && found->version) journal_.append(state_.foreign_removal(key), out);
+  }
+  next_key_ = std::move(step->next_key);
+  is_clean_ = next_key_.empty();
+}
+
+/// Reads no values. The keys found include some that are already deleted.
+Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) const {
+  const Topology& topology = *state_.topology;
+  const ShardId self = state_.self.shard;
+  const auto stays = [&](std::string_view key) {
+    return record_kind(key) == RecordKind::slots_note || topology.owner_of(key) == self ||
+           (source != ShardId{} && is_record_moving(topology, key, source, self));
+  };
+  Step step;
+  std::size_t examined = 0;
+  const auto examine = [&](std::string_view key) {
+    if (examined++ == kMaxExaminedPerStep || step.foreign_keys.size() == kMaxRemovedPerStep) {
+      step.next_key = key;
+      return false;
+    }
+    if (!stays(key)) step.foreign_keys.emplace_back(key);
+    return true;
+  };
+  const auto scanned = state_.copy.scan(
+      next_key_, ShardCopy::Direction::up, [](const RecordView&) { return true; }, examine,
+      [](std::string_view) { return false; });
+  if (!scanned) return scanned.error();
+  return step;
+}
+
+void SlotCleaner::write_note(bool has_only_own, Effects& out) {
+  if (noted_ == has_only_own) return;
+  noted_ = has_only_own;
+  const SlotsNote note = has_only_own ? SlotsNote{hash_of_own_slots(), state_.copy.moved_by()}
+                                      : SlotsNote{"", state_.topology->version};
+  const std::string text = note.text();
+  const auto stored = state_.copy.get(kSlotsKey);
+  if (text != (stored && *stored ? (*stored)->value : ""))
+    journal_.append({EventType::put, kSlotsKey, text}, out);
+}
+
+bool SlotCleaner::is_noted_clean() const {
+  const auto stored = state_.copy.get(kSlotsKey);
+  return stored && *stored && SlotsNote::of((*stored)->value).only == hash_of_own_slots();
+}
+
+std::string SlotCleaner::hash_of_own_slots() const {
+  std::array<bool, kSlotCount> is_own{};
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
+    is_own[slot] = state_.topology->slots[slot] == state_.self.shard;
+  return std::to_string(XXH3_64bits(is_own.data(), is_own.size()));
+}
+
+}  // namespace dkv

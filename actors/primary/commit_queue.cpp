@@ -1,0 +1,179 @@
+#include "actors/primary/commit_queue.hpp"
+
+#include <utility>
+
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+/// The first frame that ends after `seq`.
+template <class Frames>
+auto frame_after(Frames& frames, Seq seq) {
+  return std::upper_bound(frames.begin(), frames.end(), seq,
+                          [](Seq bound, const auto& frame) { return bound < frame.last.seq; });
+}
+}  // namespace
+
+CommitQueue::CommitQueue(PrimaryState& state, const PrimaryOptions& options, ReplyQueue& replies,
+                         ChangeFeed& changes, Position durable, Seq commit)
+    : state_(state),
+      options_(options),
+      replies_(replies),
+      changes_(changes),
+      sealed_(state.head),
+      published_(state.head),
+      durable_(durable),
+      commit_(commit) {}
+
+// ---- appending
+
+std::optional<Error> CommitQueue::backpressure() const {
+  const bool is_memory_full = state_.copy.full();
+  if (!log_problem_.empty() || (is_memory_full && state_.copy.disk_is_full()))
+    return Error{Errc::disk_full, "the disk is full: writes are refused until there is room"};
+  if (is_memory_full || in_flight_bytes_ + open_frame_.size() > options_.max_in_flight_bytes)
+    return Error{Errc::overloaded, "the disk is behind with writing: try again in a moment"};
+  return std::nullopt;
+}
+
+void CommitQueue::append(const Event& event, Effects& out) {
+  add(event);
+  if (open_frame_.size() >= kTargetFrameBytes) seal(out);
+}
+
+void CommitQueue::append_atomically(std::span<const Event> events, Effects& out) {
+  std::size_t bytes = 0;
+  for (const Event& event : events) bytes += event.key.size() + event.value.size();
+  if (open_frame_.size() + bytes > kTargetFrameBytes) seal(out);
+  for (const Event& event : events) {
+    add(event);
+    if (!options_.whole_batches) seal(out);
+  }
+  if (open_frame_.size() >= kTargetFrameBytes) seal(out);
+}
+
+void CommitQueue::begin_epoch(Epoch epoch, std::string_view value, Effects& out) {
+  DKV_ASSERT(open_frame_.count() == 0);
+  previous_epoch_ = std::exchange(state_.epoch, epoch);
+  append({EventType::epoch_start, {}, value}, out);
+  state_.epoch_start = state_.head.seq;
+}
+
+void CommitQueue::add(const Event& event) {
+  state_.head = {state_.epoch, Seq{state_.head.seq.value + 1}};
+  state_.copy.apply(event, state_.head);
+  open_frame_.add(event);
+}
+
+void CommitQueue::seal(Effects& out) {
+  if (open_frame_.count() == 0) return;
+  FrameBytes bytes = open_frame_.finish(state_.self.shard, state_.epoch, sealed_, commit_);
+  in_flight_bytes_ += bytes->size();
+  out.send(state_.log_address(), AppendFrame{bytes, state_.head});
+  frames_.push_back({sealed_, state_.head, std::move(bytes), std::exchange(open_waiters_, {})});
+  sealed_ = state_.head;
+  if (!options_.sync_first) durable_ = sealed_;
+}
+
+// ---- committing
+
+void CommitQueue::enqueue(PendingReply&& reply) {
+  replies_.charge(reply);
+  const Seq depends_on = reply.response.depends_on;
+  const bool is_local = reply.response.ack == AckMode::local;
+  if (depends_on <= (is_local ? durable_.seq : commit_)) return replies_.push(std::move(reply));
+  Waiters* waiters = &open_waiters_;
+  if (depends_on <= sealed_.seq) {
+    const auto frame = frame_after(frames_, Seq{depends_on.value - 1});
+    DKV_ASSERT(frame != frames_.end());
+    waiters = &frame->waiters;
+  }
+  (is_local ? waiters->for_durable : waiters->for_commit).push_back(std::move(reply));
+}
+
+void CommitQueue::advance(Seq replicated, TimePoint now, Effects& out) {
+  seal(out);
+  const Seq before = std::exchange(commit_, std::max(commit_, std::min(durable_.seq, replicated)));
+  if (!frames_.empty()) {
+    for (auto frame = frames_.rbegin(); frame != frames_.rend() && frame->sealed_at == TimePoint{}; ++frame)
+      frame->sealed_at = now;
+    publish(out);
+    release_durable(now);
+    release_committed(now);
+  }
+  if (frames_.empty() || commit_ > before) progressed_at_ = now;
+}
+
+/// Replicas sync a frame at the same time as this node. If this node crashes first, the next epoch decides
+/// whether the frame is kept.
+void CommitQueue::publish(Effects& out) {
+  for (auto frame = frame_after(frames_, published_.seq); frame != frames_.end(); ++frame) {
+    out.publish(frame->bytes);
+    published_ = frame->last;
+  }
+}
+
+void CommitQueue::release_durable(TimePoint now) {
+  for (auto frame = frame_after(frames_, released_durable_);
+       frame != frames_.end() && frame->last <= durable_; ++frame) {
+    if (!options_.committed_only) changes_.committed(frame->bytes, frame->last);
+    state_.copy.measures().on_disk.add(now - frame->sealed_at);
+    replies_.push_all(frame->waiters.for_durable);
+    released_durable_ = frame->last.seq;
+  }
+}
+
+void CommitQueue::release_committed(TimePoint now) {
+  for (; !frames_.empty() && frames_.front().last.seq <= commit_; frames_.pop_front()) {
+    Frame& frame = frames_.front();
+    replies_.push_all(frame.waiters.for_commit);
+    in_flight_bytes_ -= frame.bytes->size();
+    state_.copy.measures().committed.add(now - frame.sealed_at);
+    if (options_.committed_only) changes_.committed(frame.bytes, frame.last);
+  }
+}
+
+void CommitQueue::abandon(const std::string& reason, Effects& out) {
+  const auto fail = [&](Waiters& waiters) {
+    replies_.fail(waiters.for_durable, reason, out);
+    replies_.fail(waiters.for_commit, reason, out);
+  };
+  replies_.fail_queued(reason, out);
+  for (Frame& frame : frames_) fail(frame.waiters);
+  fail(open_waiters_);
+  frames_.clear();
+  in_flight_bytes_ = 0;
+}
+
+void CommitQueue::on_durable(Position last) {
+  durable_ = std::max(durable_, last);
+  log_problem_.clear();
+}
+
+void CommitQueue::on_log_blocked(const Error& error) {
+  log_problem_ = "the disk is full, writes are refused until there is room: " + error.message;
+}
+
+// ---- queries
+
+std::optional<std::string> CommitQueue::frames_after(Position from, std::size_t max_bytes) const {
+  auto frame = frame_after(frames_, from.seq);
+  if (from != (frame == frames_.end() ? published_ : frame->prev)) return std::nullopt;
+  std::string bytes;
+  for (; frame != frames_.end() && frame->last <= published_ && bytes.size() < max_bytes; ++frame)
+    bytes += *frame->bytes;
+  return bytes;
+}
+
+Position CommitQueue::visible() const {
+  if (!options_.committed_only) return durable_;
+  return {commit_ < state_.epoch_start ? previous_epoch_ : state_.epoch, commit_};
+}
+
+bool CommitQueue::is_drained() const {
+  if (!open_waiters_.for_commit.empty() || !open_waiters_.for_durable.empty()) return false;
+  return log_problem_.empty() ? frames_.empty() && commit_ == state_.head.seq : commit_ == durable_.seq;
+}
+
+}  // namespace dkv

@@ -1,0 +1,110 @@
+// A primary's uncommitted events, and the replies that wait for them.
+//
+// An event is applied at once and packed into the open frame. That frame is sealed at the end of the turn, or
+// when it is full, and the same bytes go to the log and to the replicas. A frame is committed once the local
+// log and every counted replica have synced it (R1). Then its replies move to the ReplyQueue, and the frame
+// to the ChangeFeed.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/execution/journal.hpp"
+#include "actors/execution/primary_state.hpp"
+#include "actors/primary/change_feed.hpp"
+#include "actors/primary/primary_options.hpp"
+#include "actors/primary/reply_queue.hpp"
+
+namespace dkv {
+
+class CommitQueue final : public Journal {
+ public:
+  /// The log has been given all events up to state.head, and has synced those up to `durable`. All references
+  /// must outlive the queue.
+  CommitQueue(PrimaryState& state, const PrimaryOptions& options, ReplyQueue& replies, ChangeFeed& changes,
+              Position durable, Seq commit);
+
+  std::optional<Error> backpressure() const override;
+  void append(const Event& event, Effects& out) override;
+  void append_atomically(std::span<const Event> events, Effects& out) override;
+  /// Appends the first event of `epoch`, with `value`. Requires a later epoch, and no open frame.
+  void begin_epoch(Epoch epoch, std::string_view value, Effects& out);
+  /// Sends the open frame, if there is one, to the log.
+  void seal(Effects& out);
+
+  /// Holds the reply until the event that it depends on is committed, or synced locally for ack=local.
+  void enqueue(PendingReply&& reply);
+  /// Ends a turn: seals and publishes the new frames, then commits. Every counted replica has synced the
+  /// events up to `replicated`.
+  void advance(Seq replicated, TimePoint now, Effects& out);
+  /// Fails every unsent reply, and drops the frames. Nobody here can tell whether they will be committed.
+  void abandon(const std::string& reason, Effects& out);
+
+  void on_durable(Position last);
+  /// The disk is full. Writes are refused until the next on_durable().
+  void on_log_blocked(const Error& error);
+  /// Empty unless the log is blocked.
+  const std::string& log_problem() const { return log_problem_; }
+
+  /// The published frames that follow `from`, up to the one that reaches `max_bytes`. Nothing if they are no
+  /// longer in memory, or `from` is not the end of a frame.
+  std::optional<std::string> frames_after(Position from, std::size_t max_bytes) const;
+
+  /// The last event on the local disk.
+  Position durable() const { return durable_; }
+  /// The last event sent to the replicas.
+  Position published() const { return published_; }
+  Seq commit() const { return commit_; }
+  /// The last event that watches and migration may see (R17). Once the primary serves, it ends a frame.
+  Position visible() const;
+  /// The size of the sealed, uncommitted frames.
+  std::size_t in_flight_bytes() const { return in_flight_bytes_; }
+  bool has_frames() const { return !frames_.empty(); }
+  /// Everything is committed, except what a full disk holds back, and no reply waits for the open frame.
+  bool is_drained() const;
+  /// When the commit position last rose, or nothing waited for it.
+  TimePoint progressed_at() const { return progressed_at_; }
+
+ private:
+  struct Waiters {
+    std::vector<PendingReply> for_durable;  // ack=local
+    std::vector<PendingReply> for_commit;
+  };
+  struct Frame {
+    Position prev;
+    Position last;
+    FrameBytes bytes;
+    Waiters waiters;
+    TimePoint sealed_at{};
+  };
+
+  void add(const Event& event);
+  void publish(Effects& out);
+  void release_durable(TimePoint now);
+  void release_committed(TimePoint now);
+
+  PrimaryState& state_;
+  const PrimaryOptions& options_;
+  ReplyQueue& replies_;
+  ChangeFeed& changes_;
+
+  FramePacker open_frame_;
+  Waiters open_waiters_;
+  std::deque<Frame> frames_;
+  std::size_t in_flight_bytes_ = 0;
+
+  Position sealed_;  // the last event in a sealed frame
+  Position published_;
+  Position durable_;
+  Seq released_durable_;  // replies with ack=local have been released up to here
+  Seq commit_;
+  Epoch previous_epoch_;  // if this primary led it too; otherwise 0
+  TimePoint progressed_at_{};
+  std::string log_problem_;
+};
+
+}  // namespace dkv

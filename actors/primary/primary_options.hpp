@@ -1,0 +1,36 @@
+// The limits and safety rules of a primary.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "actors/migration/move_rules.hpp"
+#include "actors/runtime/time.hpp"
+#include "actors/safety_rule.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+struct PrimaryOptions {
+  std::size_t max_value_bytes = std::size_t{16} << 20;
+  /// Uncommitted events. Beyond this, writes are refused as overloaded.
+  std::size_t max_in_flight_bytes = std::size_t{64} << 20;
+  /// Unsent replies, including their values. Beyond this, requests are refused as overloaded.
+  std::size_t max_owed_bytes = std::size_t{64} << 20;
+  /// Recent frames kept in memory for watches. Older ones are read from the log.
+  std::size_t max_recent_bytes = std::size_t{8} << 20;
+  /// How long retries of an idempotent write are recognized.
+  Duration keep_outcomes = 10min;
+  /// The size of the chunks that a migration's destination requests.
+  std::uint64_t slots_chunk_bytes = kSnapshotChunkBytes;
+
+  SafetyRule sync_first{};       // R2: a commit waits for the local disk
+  SafetyRule whole_batches{};    // an atomic batch is in one frame
+  SafetyRule scans_wait{};       // R1: a page is sent once all earlier events are committed
+  SafetyRule committed_only{};   // R17: watches see only committed events
+  SafetyRule outcomes_of_all{};  // R19: a failed idempotent write leaves an outcome too
+  SafetyRule ack_of_process{};   // R24: an acknowledgement counts only for the process that sent it
+  MoveRules moves{};
+};
+
+}  // namespace dkv

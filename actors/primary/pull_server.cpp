@@ -1,0 +1,72 @@
+#include "actors/primary/pull_server.hpp"
+
+#include <algorithm>
+
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+// Concurrent log reads. Each replica needs only one.
+constexpr std::size_t kMaxPulls = 64;
+}  // namespace
+
+void PullServer::on_request(const Address& from, const peer::PullRequest& request, std::uint64_t& next_token,
+                            Effects& out) {
+  if (request.from.epoch > state_.epoch || reading_.size() >= kMaxPulls) return refuse(from, request, out);
+  for (const auto& [token, pull] : reading_) {
+    if (pull.from == from && pull.request.process == request.process &&
+        pull.request.request == request.request)
+      return;
+  }
+  const auto max_bytes = std::min<std::uint64_t>(request.max_bytes, kMaxPullBytes);
+  if (auto frames = commits_.frames_after(request.from, max_bytes)) {  // the log may not have them yet
+    peer::PullReply reply = reply_to(request, peer::PullOutcome::ok);
+    reply.head = commits_.published();
+    reply.frames = std::move(*frames);
+    return out.send(from, std::move(reply));
+  }
+  const std::uint64_t token = next_token++;
+  reading_.emplace(token, Pull{from, request});
+  out.send(state_.log_address(), ReadLog{token, request.from, max_bytes});
+}
+
+bool PullServer::on_log_read(LogRead& read, Effects& out) {
+  const auto pull = reading_.extract(read.token);
+  if (!pull) return false;
+  peer::PullReply reply = reply_to(pull.mapped().request, peer::outcome_of(read.reach));
+  reply.head = read.head;
+  reply.frames = std::move(read.frames);
+  reply.epochs = std::move(read.epochs);
+  out.send(pull.mapped().from, std::move(reply));
+  return true;
+}
+
+bool PullServer::on_log_read_failed(const LogReadFailed& failure, Effects& out) {
+  const auto pull = reading_.extract(failure.token);
+  if (!pull) return false;
+  refuse(pull.mapped().from, pull.mapped().request, out);
+  return true;
+}
+
+void PullServer::refuse(const Address& from, const peer::PullRequest& request, Effects& out) const {
+  out.send(from, reply_to(request, peer::PullOutcome::refused));
+}
+
+void PullServer::refuse_all(Effects& out) {
+  for (const auto& [token, pull] : reading_) refuse(pull.from, pull.request, out);
+  reading_.clear();
+}
+
+peer::PullReply PullServer::reply_to(const peer::PullRequest& request, peer::PullOutcome outcome) const {
+  peer::PullReply reply;
+  reply.shard = state_.self.shard;
+  reply.process = request.process;
+  reply.request = request.request;
+  reply.outcome = outcome;
+  reply.epoch = state_.epoch;
+  reply.commit = commits_.commit();
+  return reply;
+}
+
+}  // namespace dkv

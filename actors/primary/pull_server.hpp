@@ -1,0 +1,42 @@
+// Answers replicas that have missed frames: from the commit queue if the frames are still there, and
+// otherwise from the log.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "actors/execution/primary_state.hpp"
+#include "actors/primary/commit_queue.hpp"
+#include "messages/peer/peer.hpp"
+
+namespace dkv {
+
+class PullServer {
+ public:
+  PullServer(const PrimaryState& state, const CommitQueue& commits) : state_(state), commits_(commits) {}
+
+  /// Ignores a repeat of a request that is being read. Refuses a replica that has seen a later epoch (R4),
+  /// and requests beyond the limit. `next_token` numbers all of the primary's log reads.
+  void on_request(const Address& from, const peer::PullRequest& request, std::uint64_t& next_token,
+                  Effects& out);
+  /// Both return false if the read was not started here.
+  bool on_log_read(LogRead& read, Effects& out);
+  bool on_log_read_failed(const LogReadFailed& failure, Effects& out);
+
+  void refuse(const Address& from, const peer::PullRequest& request, Effects& out) const;
+  void refuse_all(Effects& out);
+
+ private:
+  struct Pull {
+    Address from;
+    peer::PullRequest request;
+  };
+
+  peer::PullReply reply_to(const peer::PullRequest& request, peer::PullOutcome outcome) const;
+
+  const PrimaryState& state_;
+  const CommitQueue& commits_;
+  std::map<std::uint64_t, Pull> reading_;  // by token
+};
+
+}  // namespace dkv

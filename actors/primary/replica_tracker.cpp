@@ -1,0 +1,79 @@
+#include "actors/primary/replica_tracker.hpp"
+
+#include <algorithm>
+
+#include "topology/members.hpp"
+
+namespace dkv {
+
+namespace {
+// A replica that keeps acknowledging for this long without another report has enough room again.
+constexpr Duration kRoomReportLifetime = 2s;
+}  // namespace
+
+void ReplicaTracker::on_ack(NodeId node, const peer::ReplicaAck& ack, Position published, TimePoint now) {
+  Progress& replica = progress_[node];
+  replica.heard_at = now;
+  if (ack.epoch != state_.epoch || ack.durable > published) return;
+  // Older releases do not identify their process.
+  const bool names_process = (ack.process & peer::kProcessBit) != 0 && ack_of_process_;
+  if (names_process && ack.process != replica.process) {
+    if (ack.process == replica.previous_process) return;
+    replica = {Seq{}, now, ack.process, replica.process, std::max(replica.previous_durable, replica.durable)};
+  }
+  replica.durable = std::max(replica.durable, ack.durable.seq);
+}
+
+void ReplicaTracker::on_snapshot_request(NodeId node, TimePoint now) {
+  Progress& replica = progress_[node];
+  replica.durable = {};
+  replica.heard_at = now;
+}
+
+Seq ReplicaTracker::durable_on(NodeId node) const {
+  const auto replica = progress_.find(node);
+  return replica == progress_.end() ? Seq{} : replica->second.durable;
+}
+
+Seq ReplicaTracker::replicated() const {
+  Seq least{UINT64_MAX};
+  for (const NodeId node : counted_) least = std::min(least, durable_on(node));
+  return least;
+}
+
+bool ReplicaTracker::went_back(NodeId node, Seq commit) const {
+  const auto replica = progress_.find(node);
+  return replica != progress_.end() &&
+         replica->second.durable < std::min(replica->second.previous_durable, commit);
+}
+
+NodeId ReplicaTracker::replica_without_room(std::uint64_t bytes) const {
+  for (const NodeId node : state_.shard->replicas) {
+    const auto room = rooms_.find(node);
+    if (room == rooms_.end() || room->second.bytes > bytes) continue;
+    const auto replica = progress_.find(node);
+    if (replica == progress_.end() || replica->second.heard_at < room->second.heard_at + kRoomReportLifetime)
+      return node;
+  }
+  return {};
+}
+
+std::vector<ReplicaStatus> ReplicaTracker::status(TimePoint now) const {
+  std::vector<ReplicaStatus> replicas;
+  for (const NodeId node : state_.shard->replicas) {
+    ReplicaStatus& replica = replicas.emplace_back();
+    replica.node = state_.topology->find_node(node)->name;
+    replica.in_sync = contains(state_.shard->in_sync, node);
+    replica.counted = contains(counted_, node);
+    const auto progress = progress_.find(node);
+    replica.heard = progress != progress_.end();
+    if (replica.heard) {
+      replica.durable = progress->second.durable;
+      replica.silent_ms = in_ms(now - progress->second.heard_at);
+    }
+    replica.lag_events = state_.head.seq.value - std::min(state_.head.seq, replica.durable).value;
+  }
+  return replicas;
+}
+
+}  // namespace dkv

@@ -1,0 +1,64 @@
+#include "actors/primary/reply_queue.hpp"
+
+#include <iterator>
+
+namespace dkv {
+
+void ReplyQueue::push_all(std::vector<PendingReply>& replies) {
+  for (PendingReply& reply : replies) ready_.push_back(std::move(reply));
+  replies.clear();
+}
+
+void ReplyQueue::send(TimePoint now, bool is_checkpointing, Effects& out) {
+  if (is_checkpointing || !paced_.empty()) pace(now, is_checkpointing);
+  send_all(ready_, out);
+}
+
+/// Leaves in ready_ what is due, and in paced_ what is not.
+void ReplyQueue::pace(TimePoint now, bool is_checkpointing) {
+  const auto is_due = [&](const PendingReply& reply) {
+    return reply.response.not_before <= now || !is_checkpointing;
+  };
+  std::vector<PendingReply> due;
+  for (; !paced_.empty() && is_due(paced_.front()); paced_.pop_front())
+    due.push_back(std::move(paced_.front()));
+  for (PendingReply& reply : ready_) {
+    const bool would_overtake = reply.response.not_before != TimePoint{} && !paced_.empty();
+    if (is_due(reply) && !would_overtake) {
+      due.push_back(std::move(reply));
+    } else {
+      paced_.push_back(std::move(reply));
+    }
+  }
+  ready_ = std::move(due);
+}
+
+void ReplyQueue::suspend() {
+  ready_.insert(ready_.begin(), std::move_iterator(paced_.begin()), std::move_iterator(paced_.end()));
+  paced_.clear();
+}
+
+void ReplyQueue::fail_queued(const std::string& reason, Effects& out) {
+  suspend();
+  fail(ready_, reason, out);
+}
+
+void ReplyQueue::fail(std::vector<PendingReply>& replies, const std::string& reason, Effects& out) {
+  for (PendingReply& reply : replies) {
+    reply.response.reply.body =
+        reply.response.has_writes
+            ? Error{Errc::unknown_outcome, "the write may have happened or not: " + reason}
+            : Error{Errc::unavailable, reason};
+  }
+  send_all(replies, out);
+}
+
+void ReplyQueue::send_all(std::vector<PendingReply>& replies, Effects& out) {
+  for (PendingReply& reply : replies) {
+    bytes_ -= reply.response.bytes;
+    send_reply(node_, std::move(reply.asker), std::move(reply.response.reply), out);
+  }
+  replies.clear();
+}
+
+}  // namespace dkv

@@ -1,0 +1,86 @@
+#include "actors/snapshot/snapshot_source.hpp"
+
+#include <algorithm>
+
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+// Chunks that are requested or unsent. Each destination needs one, which may be as large as the largest
+// value.
+constexpr std::size_t kMaxChunks = 4;
+// The approximate size of a record in a chunk, apart from its key and value.
+constexpr std::size_t kRecordBytes = 24;
+
+peer::SnapshotReply snapshot_reply(const peer::SnapshotRequest& request, peer::SnapshotOutcome outcome) {
+  peer::SnapshotReply reply;
+  reply.shard = request.shard;
+  reply.process = request.process;
+  reply.request = request.request;
+  reply.outcome = outcome;
+  return reply;
+}
+}  // namespace
+
+void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest request, Effects& out) {
+  for (const Chunk& chunk : chunks_) {
+    if (chunk.to == from && chunk.reply.process == request.process && chunk.reply.request == request.request)
+      return;
+  }
+  for (Request& earlier : requests_) {
+    if (earlier.from != from) continue;
+    earlier.request = std::move(request);
+    return;
+  }
+  if (requests_.size() + chunks_.size() >= kMaxChunks) return refuse(from, request, out);
+  requests_.push_back({from, std::move(request)});
+}
+
+void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out) {
+  const Request oldest = std::move(requests_.front());
+  requests_.pop_front();
+  const std::size_t max_bytes = std::min<std::size_t>(oldest.request.max_bytes, kSnapshotChunkBytes);
+  Chunk chunk{oldest.from, snapshot_reply(oldest.request, peer::SnapshotOutcome::ok)};
+  chunk.reply.epoch = epoch;
+  chunk.reply.at = head;
+  RecordPacker packer;
+  const auto scanned = copy.scan(oldest.request.from_key, [&](const RecordView& record) {
+    const std::size_t bytes = record.key.size() + record.value.size() + kRecordBytes;
+    if (packer.count() > 0 && packer.size() + bytes > max_bytes) {
+      chunk.reply.next_key = record.key;
+      return false;
+    }
+    packer.add(record);
+    return true;
+  });
+  if (!scanned) {
+    out.log(LogLevel::error, "a snapshot cannot be read: " + scanned.error().message);
+    return refuse(oldest.from, oldest.request, out);
+  }
+  chunk.reply.records = packer.finish();
+  bytes_ += chunk.reply.records.size();
+  chunks_.push_back(std::move(chunk));
+}
+
+void SnapshotSource::send_committed(Seq commit, Effects& out) {
+  std::erase_if(chunks_, [&](Chunk& chunk) {
+    if (chunk.reply.at.seq > commit) return false;
+    bytes_ -= chunk.reply.records.size();
+    out.send(chunk.to, std::move(chunk.reply));
+    return true;
+  });
+}
+
+void SnapshotSource::refuse(const Address& from, const peer::SnapshotRequest& request, Effects& out) {
+  out.send(from, snapshot_reply(request, peer::SnapshotOutcome::refused));
+}
+
+void SnapshotSource::refuse_all(Effects& out) {
+  for (const Request& unread : requests_) refuse(unread.from, unread.request, out);
+  requests_.clear();
+  chunks_.clear();
+  bytes_ = 0;
+}
+
+}  // namespace dkv

@@ -1,0 +1,46 @@
+// The primary's end of a snapshot. It reads one chunk per turn from the newest state, so that clients never
+// wait for more, and sends it once its contents are committed (R17). No read of the store outlives its turn,
+// so a slow destination costs nothing.
+#pragma once
+
+#include <deque>
+#include <vector>
+
+#include "actors/runtime/actor.hpp"
+#include "actors/store/shard_copy.hpp"
+
+namespace dkv {
+
+class SnapshotSource {
+ public:
+  /// Ignores a repeat, and lets any other request replace the sender's unread one. Refuses requests beyond
+  /// the limit.
+  void on_request(const Address& from, peer::SnapshotRequest request, Effects& out);
+  bool has_requests() const { return !requests_.empty(); }
+  /// Reads the chunk for the oldest request. Requires has_requests(), and that `head`, the last event in
+  /// `copy`, ends a frame.
+  void read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out);
+  void send_committed(Seq commit, Effects& out);
+  /// The size of the chunks that wait for their commit.
+  std::size_t bytes() const { return bytes_; }
+
+  static void refuse(const Address& from, const peer::SnapshotRequest& request, Effects& out);
+  /// Refuses the unread requests, and drops the unsent chunks.
+  void refuse_all(Effects& out);
+
+ private:
+  struct Request {
+    Address from;
+    peer::SnapshotRequest request;
+  };
+  struct Chunk {
+    Address to;
+    peer::SnapshotReply reply;
+  };
+
+  std::deque<Request> requests_;
+  std::vector<Chunk> chunks_;
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace dkv

@@ -1,4 +1,0 @@
-// Forwards to the new location.
-#pragma once
-
-#include "messages/reserved/values.hpp"
