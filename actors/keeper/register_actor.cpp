@@ -260,8 +260,10 @@ void RegisterActor::finish_round(Effects& out) {
 
 void RegisterActor::give_up_round(TimePoint now, Effects& out) {
   if (round_->may_begin_anew(true) || !round_->newest()) seeks_all_ = true;
-  if (seeks_all_ && !round_->accepting() && failures_ > 2 && !std::exchange(said_waiting_, true)) {
-    out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + awaited());
+  if (seeks_all_ && !round_->accepting() && failures_ > 2 && !said_waiting_) {
+    const std::string nodes = awaited();  // none, if the round lost to another node's
+    said_waiting_ = !nodes.empty();
+    if (said_waiting_) out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + nodes);
   }
   round_.reset();
   ++failures_;
