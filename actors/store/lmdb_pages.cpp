@@ -1,7 +1,6 @@
 #include "actors/store/lmdb_pages.hpp"
 
 #include <algorithm>
-#include <bit>
 
 #include "actors/store/lmdb_layout.hpp"
 #include "messages/codec/little_endian.hpp"
@@ -12,18 +11,13 @@ namespace {
 
 using namespace lmdb_layout;
 
-constexpr std::uint32_t kMagic = 0xBEEFC0DE;
-constexpr std::uint32_t kVersion = 1;
 constexpr std::uint64_t kNoPage = UINT64_MAX;
-constexpr std::uint64_t kMinPageBytes = 512;
 
 constexpr std::uint16_t kValueInOverflowPages = 1;
 constexpr std::uint16_t kValueIsTree = 2;
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
 // In a meta page.
-constexpr std::size_t kMagicAt = 16;
-constexpr std::size_t kVersionAt = 20;
 constexpr std::size_t kFreeAt = 40;
 constexpr std::size_t kNamesAt = 88;
 constexpr std::size_t kLastPageAt = 136;
@@ -93,14 +87,17 @@ std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uin
     add(at, "the meta page is damaged: " + what);
     return std::nullopt;
   };
-  if (get_little_endian<std::uint32_t>(*bytes, kMagicAt) != kMagic) return refuse("this is no LMDB file");
-  if (const auto version = get_little_endian<std::uint32_t>(*bytes, kVersionAt); version != kVersion) {
-    return refuse("its format has version " + std::to_string(version));
-  }
+  const auto unknown = [&](const std::string& why) {
+    add(at, "the meta page is damaged, or its format is unsupported: " + why);
+    return std::nullopt;
+  };
+  if (get_little_endian<std::uint32_t>(*bytes, kMagicAt) != kMagic)
+    return unknown("not a 64-bit little-endian LMDB file");
+  if (const auto version = get_little_endian<std::uint32_t>(*bytes, kVersionAt); version != kDataVersion)
+    return unknown("LMDB data version " + std::to_string(version) + ", expected 1");
   if (u64(*bytes, 0) != page || u16(*bytes, kFlagsAt) != kMetaPage) return refuse("it has a wrong header");
   const std::uint64_t size = get_little_endian<std::uint32_t>(*bytes, kPageBytesAt);
-  if (!std::has_single_bit(size) || size < kMinPageBytes || size > kMaxPageBytes ||
-      (page_bytes != 0 && size != page_bytes)) {
+  if (!is_page_size(size) || (page_bytes != 0 && size != page_bytes)) {
     return refuse("pages of " + std::to_string(size) + " bytes");
   }
   page_bytes_ = size;

@@ -6,12 +6,14 @@
 // - a second open in one process breaks its locks: the data folder's exclusive lock is the node's duty;
 // - an I/O error on its meta page makes the environment unusable: it is closed and opened anew;
 // - the file never shrinks: the pages that removals have freed count as room.
-// Format: store_format.hpp.
+// Format: store_format.hpp. lmdb::Environment keeps the file open and mapped; this class holds the records.
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "actors/store/lmdb_layout.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {
@@ -22,6 +24,8 @@ struct LmdbOptions {
   std::size_t transaction_bytes = std::size_t{64} << 20;
   /// The address space to reserve at least. 0: a share of what the process has.
   std::size_t min_map_bytes = 0;
+  /// For tests: assume this build of LMDB instead of the one that is loaded.
+  std::optional<lmdb_layout::Library> library{};
 };
 
 class LmdbStore : public Store {
@@ -53,15 +57,15 @@ class LmdbStore : public Store {
   std::optional<Import> importing() const override;
 
  private:
-  struct Environment;
+  struct Databases;
   class RecordWriter;
-  LmdbStore(std::unique_ptr<Environment> environment, LmdbOptions options);
+  LmdbStore(std::unique_ptr<Databases> databases, LmdbOptions options);
 
   /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
   Result<std::string_view> find(std::string_view key);
   Result<void> scan(std::string_view from, int first, int next, const Chooser& choose, const Visitor& visit);
 
-  std::unique_ptr<Environment> environment_;
+  std::unique_ptr<Databases> databases_;
   LmdbOptions options_;
 };
 

@@ -242,6 +242,40 @@ TEST_F(StoreCheck, TheStoreNamesTheSameFileAndOffset) {
   }
 }
 
+TEST_F(StoreCheck, WithAnUnknownLibraryTheStoreNamesNoOffset) {
+  write(*open(), {{"a", "a value that is easy to find"}});
+  std::string bytes = file();
+  bytes[bytes.find("a value that is easy")] ^= 1;
+  replace_file(bytes);
+  const auto found = (*LmdbStore::open(path_, kSurveyed, {.library = lmdb_layout::Library{1, 0}}))->get("a");
+  ASSERT_FALSE(found.has_value());
+  EXPECT_EQ(found.error().code, Errc::corrupt);
+  EXPECT_TRUE(found.error().message.starts_with("store: data.mdb: ")) << found.error().message;
+}
+
+TEST_F(StoreCheck, AFileOfAnUnknownFormatIsNeitherParsedNorChanged) {
+  write(*open(), {{"a", "1"}});
+  const std::string known = file();
+  ASSERT_EQ(lmdb_layout::known_page_bytes(known), kPageBytes);
+  EXPECT_EQ(lmdb_layout::meta_pages_bytes(known), 2 * kPageBytes);
+  std::string newer = known;
+  newer[lmdb_layout::kVersionAt] = 3;
+  std::string big_endian = known;
+  big_endian.replace(lmdb_layout::kMagicAt, 4, "\xbe\xef\xc0\xde");
+  const std::string narrow = known.substr(4);  // as with page numbers of 32 bits
+  for (const std::string& bytes : {newer, big_endian, narrow}) {
+    EXPECT_FALSE(lmdb_layout::known_page_bytes(bytes));
+    EXPECT_GE(lmdb_layout::meta_pages_bytes(bytes), 2 * lmdb_layout::kMaxPageBytes);
+    const auto survey = check(bytes);
+    ASSERT_EQ(survey.problems.count, 1U) << text(survey.problems);
+    EXPECT_NE(survey.problems.first[0].what.find("format is unsupported"), std::string::npos);
+    EXPECT_EQ(survey.records, 0U);
+    replace_file(bytes);
+    EXPECT_FALSE(LmdbStore::open(path_, kSurveyed).has_value());
+    EXPECT_TRUE(file() == bytes);
+  }
+}
+
 TEST_F(StoreCheck, AFileThatWasCutShortIsFoundWhereverItEnds) {
   make_large();
   const std::string whole = file();

@@ -385,6 +385,21 @@ TEST_F(Prefetch, ReachesEveryRecordAndNoOtherInTreesOfAnyDepth) {
   EXPECT_EQ(kind_.make()->prefetch(keys()), keys_.size());
 }
 
+TEST_F(Prefetch, IsOffWithAnUnknownLibrary) {
+  add(100);
+  using lmdb_layout::Library;
+  for (const Library library :
+       {Library{1, 0}, Library{0, 10}, Library{0, 9, 4}, Library{0, 9, 8, std::endian::big}}) {
+    store_.reset();
+    store_ = std::move(*LmdbStore::open(kind_.folder.path(), ShardId{1}, {.library = library}));
+    add(10);
+    EXPECT_EQ(store_->prefetch(keys()), 0U);
+    for (const std::string& key : keys_) ASSERT_TRUE(store_->get(key)->has_value());
+  }
+  store_.reset();
+  EXPECT_EQ(kind_.make()->prefetch(keys()), keys_.size());
+}
+
 TEST_F(Prefetch, StaysInTheSnapshotOfItsBatch) {
   add(500);
   ASSERT_EQ(store_->prefetch(keys()), 500U);

@@ -1,0 +1,225 @@
+#include "actors/store/lmdb_environment.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <sys/auxv.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+
+#include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb_handles.hpp"
+#include "actors/store/lmdb_layout.hpp"
+
+namespace dkv::lmdb {
+
+namespace {
+
+// A new map takes this part of the address space, so the 1,024 shards of the largest cluster take half.
+constexpr std::uint64_t kAddressSpaceShare = 2048;
+constexpr std::uint64_t kSmallestMapBytes = std::uint64_t{1} << 20;
+// If the reader's batch takes longer, the map stays as it is and the caller retries its write later.
+constexpr std::chrono::seconds kGrowthPatience{1};
+constexpr unsigned kNamedDatabases = 8;
+// LMDB writes at most this much at once, so a disk with less room counts as full.
+constexpr std::uint64_t kFullDiskBytes = std::uint64_t{1} << 20;
+// Disk space kept for deletes: the smaller of this size and this part of the disk. A checkpoint writes new
+// pages before it frees old ones, and as much log precedes it.
+constexpr std::uint64_t kMostReservedBytes = std::uint64_t{64} << 20;
+constexpr std::uint64_t kReservedShare = 16;
+// Pages that a transaction frees become reusable two transactions later. So each may take only this part of
+// the free space, but at least this many pages.
+constexpr std::uint64_t kTransactionShare = 4;
+constexpr std::uint64_t kLeastTransactionPages = 64;
+
+struct DiskRoom {
+  std::uint64_t free = UINT64_MAX;  // if unknown
+  std::uint64_t reserved = 0;
+};
+
+DiskRoom disk_room(const std::string& path) {
+  struct statvfs about {};
+  if (::statvfs(path.c_str(), &about) != 0) return {};
+  const std::uint64_t all = std::uint64_t{about.f_blocks} * about.f_frsize;
+  return {std::uint64_t{about.f_bavail} * about.f_frsize, std::min(kMostReservedBytes, all / kReservedShare)};
+}
+
+/// 64 GiB on x86-64, 256 MiB with 39 address bits.
+std::size_t default_map_bytes() {
+  // AT_RANDOM points into the initial stack, which is at the top of the address space.
+  std::uint64_t space = std::bit_ceil(::getauxval(AT_RANDOM));
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_AS, &limit) == 0) space = std::min<std::uint64_t>(space, limit.rlim_cur);
+  return std::max(std::bit_floor(space / kAddressSpaceShare), kSmallestMapBytes);
+}
+
+/// The file's size plus room for the commit that opens it, or `least` if that is more.
+std::size_t first_map_bytes(const std::string& folder, std::size_t least) {
+  std::error_code missing;
+  const std::uint64_t size = std::filesystem::file_size(folder + "/data.mdb", missing);
+  return missing ? least : std::max<std::size_t>(least, (size / kSmallestMapBytes + 2) * kSmallestMapBytes);
+}
+
+/// Creates the file durably, or rewrites and syncs its meta pages. A failed or interrupted commit may have
+/// left its meta page only in the page cache, marked clean. LMDB would trust it, and the log would be trimmed
+/// to it.
+Result<void> settle_file(const std::string& folder) {
+  const auto file = PosixDisk(folder).open("data.mdb", true);
+  if (!file) return file.error();
+  const auto head = (*file)->read(0, lmdb_layout::kFormatBytes);
+  if (!head) return head.error();
+  const auto metas = (*file)->read(0, lmdb_layout::meta_pages_bytes(*head));
+  if (!metas) return metas.error();
+  if (auto written = (*file)->write(0, {*metas}); !written) return written;
+  return (*file)->sync();
+}
+
+/// The length of an entry of the free list, which is an array of words that starts with its length. 0 if the
+/// entry has another shape.
+std::size_t free_list_length(const MDB_val& list) {
+  std::size_t length = 0;
+  if (list.mv_size < sizeof length) return 0;
+  std::memcpy(&length, list.mv_data, sizeof length);
+  return length < list.mv_size / sizeof length ? length : 0;
+}
+
+}  // namespace
+
+Environment::Environment(std::string folder, std::size_t min_map_bytes, OnOpen on_open)
+    : path_(std::move(folder)),
+      on_open_(std::move(on_open)),
+      map_bytes_(first_map_bytes(path_, min_map_bytes != 0 ? min_map_bytes : default_map_bytes())) {}
+
+Result<void> Environment::open() {
+  if (auto opened = open_files(); !opened) return opened;
+  count_free_pages();
+  return {};
+}
+
+Result<void> Environment::open_files() {
+  if (auto settled = settle_file(path_); !settled) return settled;
+  int code = mdb_env_create(&env_);
+  if (code == 0) code = mdb_env_set_mapsize(env_, map_bytes_);
+  if (code == 0) code = mdb_env_set_maxdbs(env_, kNamedDatabases);
+  // NOTLS: a read transaction belongs to its object, not to the thread. NORDAHEAD: reads are random.
+  if (code == 0) code = mdb_env_open(env_, path_.c_str(), MDB_NOTLS | MDB_NORDAHEAD, 0640);
+  if (code != 0) return failure("cannot open " + path_, code);
+  MDB_stat about{};
+  mdb_env_stat(env_, &about);
+  page_bytes_ = about.ms_psize;
+  // Frees the slots of readers that died with an earlier process.
+  mdb_reader_check(env_, nullptr);
+  return on_open_();
+}
+
+void Environment::close() {
+  if (reader_ != nullptr) mdb_txn_abort(std::exchange(reader_, nullptr));
+  if (env_ != nullptr) mdb_env_close(std::exchange(env_, nullptr));
+}
+
+/// A process must not open the file twice, so this waits for the end of the reader's batch.
+Result<void> Environment::reopen() {
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [&] { return !reader_live_; });
+  close();
+  auto opened = open_files();
+  if (!opened) close();
+  changed_.notify_all();
+  if (opened) return {};
+  return Error{Errc::unavailable, "store: cannot reopen after an error: " + opened.error().message};
+}
+
+/// Doubles the map, or adds less if address space is short. Reopens the environment, because a failed
+/// mdb_env_set_mapsize() leaves it without a map.
+bool Environment::grow_map() {
+  std::unique_lock lock(mutex_);
+  const std::size_t before = map_bytes_;
+  map_grows_ = true;
+  if (changed_.wait_for(lock, kGrowthPatience, [&] { return !reader_live_; })) {
+    close();
+    for (const std::size_t more : {before, std::bit_floor(before / 8), std::size_t{0}}) {
+      map_bytes_ = before + more;
+      if (open_files()) break;
+      close();
+    }
+  }
+  map_grows_ = false;
+  changed_.notify_all();
+  return map_bytes_ > before;
+}
+
+Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
+  if (env_ == nullptr) {
+    if (auto opened = reopen(); !opened) return opened;
+  }
+  Result<void> written = write();
+  while (std::exchange(map_is_full_, false) && grow_map()) written = write();
+  if (written) count_free_pages();
+  // An I/O error on a meta page leaves the environment in MDB_PANIC.
+  if (written || (env_ != nullptr && Transaction(env_, MDB_RDONLY).code() != MDB_PANIC)) return written;
+  const auto opened = reopen();
+  return opened ? written : opened;
+}
+
+/// LMDB reports a write that a full disk cut short as EIO.
+Error Environment::write_failure(const std::string& what, int code) {
+  map_is_full_ = code == MDB_MAP_FULL;
+  const bool is_full = disk_room(path_).free < kFullDiskBytes;
+  return failure(what, code == EIO && is_full ? ENOSPC : code);
+}
+
+/// Counts only when the disk is nearly full, because it reads one list per commit that freed pages.
+void Environment::count_free_pages() {
+  const DiskRoom disk = disk_room(path_);
+  std::uint64_t pages = 0;
+  if (disk.free < 4 * disk.reserved) {
+    constexpr MDB_dbi kFreePages = 0;
+    const Transaction txn(env_, MDB_RDONLY);
+    if (txn.code() != 0) return;
+    const Cursor lists(txn.get(), kFreePages);
+    MDB_val commit;
+    MDB_val list;
+    while (lists.code() == 0 && mdb_cursor_get(lists.get(), &commit, &list, MDB_NEXT) == 0)
+      pages += free_list_length(list);
+  }
+  free_bytes_ = pages * page_bytes_;
+}
+
+std::uint64_t Environment::room() const {
+  const DiskRoom disk = disk_room(path_);
+  const auto above = [](std::uint64_t all, std::uint64_t kept) { return all - std::min(all, kept); };
+  if (disk.free == UINT64_MAX) return UINT64_MAX;
+  // The log cannot use free pages inside the store's file.
+  return std::min(above(disk.free + free_bytes_, disk.reserved), above(disk.free, disk.reserved / 4));
+}
+
+std::uint64_t Environment::transaction_room() const {
+  return std::max(disk_room(path_).free / kTransactionShare, kLeastTransactionPages * page_bytes_);
+}
+
+Result<MDB_txn*> Environment::begin_reading() {
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [&] { return !map_grows_; });
+  const auto begin = [&] {
+    if (env_ == nullptr) return EIO;
+    return reader_ == nullptr ? mdb_txn_begin(env_, nullptr, MDB_RDONLY, &reader_) : mdb_txn_renew(reader_);
+  };
+  int code = begin();
+  // The writer is about to reopen.
+  for (; code == MDB_PANIC; code = begin()) changed_.wait(lock);
+  if (code != 0) return failure("cannot start a read transaction", code);
+  reader_live_ = true;
+  return reader_;
+}
+
+void Environment::end_reading() {
+  if (!reader_live_) return;
+  mdb_txn_reset(reader_);
+  const std::lock_guard lock(mutex_);
+  reader_live_ = false;
+  changed_.notify_all();
+}
+
+}  // namespace dkv::lmdb

@@ -1,0 +1,62 @@
+// Owners of LMDB's handles, and conversions to and from its types. Private to the LMDB store.
+#pragma once
+
+#include <cerrno>
+#include <lmdb.h>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "messages/result.hpp"
+
+namespace dkv::lmdb {
+
+inline MDB_val to_val(std::string_view bytes) { return {bytes.size(), const_cast<char*>(bytes.data())}; }
+inline std::string_view to_view(const MDB_val& val) {
+  return {static_cast<const char*>(val.mv_data), val.mv_size};
+}
+
+/// The Error for LMDB's result `code`: disk_full or io_error.
+inline Error failure(const std::string& what, int code) {
+  const Errc errc =
+      code == ENOSPC || code == EDQUOT || code == MDB_MAP_FULL ? Errc::disk_full : Errc::io_error;
+  return {errc, "store: " + what + ": " + mdb_strerror(code)};
+}
+
+/// A transaction that is aborted unless committed. Usable only if code() is 0.
+class Transaction {
+ public:
+  Transaction(MDB_env* env, unsigned flags) : code_(mdb_txn_begin(env, nullptr, flags, &txn_)) {}
+  ~Transaction() {
+    if (txn_ != nullptr) mdb_txn_abort(txn_);
+  }
+  Transaction(const Transaction&) = delete;
+  Transaction& operator=(const Transaction&) = delete;
+  int code() const { return code_; }
+  MDB_txn* get() const { return txn_; }
+  int commit() { return mdb_txn_commit(std::exchange(txn_, nullptr)); }
+
+ private:
+  MDB_txn* txn_ = nullptr;
+  int code_;
+};
+
+/// A cursor finds ascending keys without descending the tree again. Usable only if code() is 0, and must be
+/// destroyed before its transaction commits.
+class Cursor {
+ public:
+  Cursor(MDB_txn* txn, MDB_dbi database) : code_(mdb_cursor_open(txn, database, &cursor_)) {}
+  ~Cursor() {
+    if (cursor_ != nullptr) mdb_cursor_close(cursor_);
+  }
+  Cursor(const Cursor&) = delete;
+  Cursor& operator=(const Cursor&) = delete;
+  int code() const { return code_; }
+  MDB_cursor* get() const { return cursor_; }
+
+ private:
+  MDB_cursor* cursor_ = nullptr;
+  int code_;
+};
+
+}  // namespace dkv::lmdb

@@ -1,0 +1,55 @@
+// Direct access to LMDB's memory map, for prefetching, readahead and file offsets in error messages. It
+// relies on LMDB's private page format, so it turns itself off for any other format. No result depends on it.
+#pragma once
+
+#include <cstdint>
+#include <lmdb.h>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "actors/store/lmdb_layout.hpp"
+#include "actors/store/lmdb_prefetch.hpp"
+
+namespace dkv::lmdb {
+
+/// Valid until its environment is closed. All values passed in must come from a live transaction of it.
+class Map {
+ public:
+  /// Turned off.
+  Map() = default;
+  /// Turned off unless lmdb_layout describes both `library` and the file of the open environment `env`.
+  Map(MDB_env* env, const lmdb_layout::Library& library);
+
+  /// Finds the map's address, which LMDB does not report, from two values on different pages. It stays
+  /// unknown if they disagree, because a page number is damaged.
+  void locate(std::string_view first, std::string_view second);
+
+  /// The whole map. Empty if turned off or not located.
+  std::span<char> bytes() const { return bytes_; }
+  /// The file offset of a value. Nothing if turned off.
+  std::optional<std::uint64_t> offset_of(std::string_view value) const;
+  /// The tree of a named database, given its entry in the main database. Nothing if bytes() is empty.
+  std::optional<MappedTree> tree(std::string_view entry) const;
+
+ private:
+  MDB_env* env_ = nullptr;  // null if turned off
+  std::size_t page_bytes_ = 0;
+  std::span<char> bytes_;
+};
+
+/// Turns on kernel readahead for `map`, which may be empty, during its lifetime.
+class ReadAhead {
+ public:
+  explicit ReadAhead(std::span<char> map);
+  ~ReadAhead();
+  ReadAhead(const ReadAhead&) = delete;
+  ReadAhead& operator=(const ReadAhead&) = delete;
+
+ private:
+  void advise(int advice) const;
+
+  std::span<char> map_;
+};
+
+}  // namespace dkv::lmdb
