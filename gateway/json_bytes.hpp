@@ -42,7 +42,7 @@ Result<std::optional<std::string>> take_bytes(Json& json, const std::string& nam
   if (!field->is_string()) return Error{Errc::bad_request, "'" + field.key() + "' must be a string"};
   auto bytes = std::optional(std::move(field->template get_ref<std::string&>()));
   if (field == encoded) bytes = from_base64(*bytes);
-  if (!bytes) return Error{Errc::bad_request, "'" + field.key() + "' is no base64 with padding"};
+  if (!bytes) return Error{Errc::bad_request, "'" + field.key() + "' must be base64 with padding"};
   json.erase(field);
   return bytes;
 }

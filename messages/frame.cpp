@@ -64,14 +64,14 @@ std::size_t peek_frame_size(std::string_view bytes, ShardId shard) {
 }
 
 Result<FrameView> decode_frame(std::string_view bytes) {
-  if (bytes.size() > kMaxFrameBytes) return Error{Errc::too_large, "a frame of more than the allowed size"};
+  if (bytes.size() > kMaxFrameBytes) return Error{Errc::too_large, "the frame exceeds the maximum size"};
   if (bytes.size() < kFrameHeaderBytes || bytes.substr(0, kMagic.size()) != kMagic) {
-    return Error{Errc::corrupt, "not a frame"};
+    return Error{Errc::corrupt, "invalid frame header"};
   }
   if (kFrameHeaderBytes + body_size_of(bytes) != bytes.size()) {
-    return Error{Errc::corrupt, "a frame whose length is not what its header says"};
+    return Error{Errc::corrupt, "the frame's length does not match its header"};
   }
-  if (!checksum_holds(bytes)) return Error{Errc::corrupt, "a frame whose checksum does not hold"};
+  if (!checksum_holds(bytes)) return Error{Errc::corrupt, "frame checksum mismatch"};
 
   FrameView frame;
   for (std::size_t i = kMagic.size(); i < kTopicBytes; ++i) {
@@ -89,7 +89,7 @@ Result<FrameView> decode_frame(std::string_view bytes) {
   frame.events.reserve(count);
   for (std::size_t i = 0; i < count && in.ok(); ++i) frame.events.push_back(read_event(in));
   if (frame.prev.epoch > frame.epoch) in.fail();
-  if (!in.done()) return Error{Errc::bad_request, "a frame whose content makes no sense"};
+  if (!in.done()) return Error{Errc::bad_request, "the frame is malformed"};
   return frame;
 }
 

@@ -22,7 +22,7 @@ const std::vector<OpCode>& all_operations() {
 }
 
 OperationResult aborted() {
-  return OperationResult::failed(Errc::aborted, "another operation of the batch was not done: nothing was");
+  return OperationResult::failed(Errc::aborted, "batch aborted; nothing was written");
 }
 
 OperationResult too_large_for_one_reply() {
@@ -37,26 +37,25 @@ Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
                  "the key has " + std::to_string(operation.key.size()) + " bytes: at most 480 are allowed"};
   }
   if (is_reserved(operation.key)) {
-    return Error{
-        Errc::bad_request,
-        "a key cannot begin with the bytes ff ff 64 6b 76 ff: they mark records that are not a user's"};
+    return Error{Errc::bad_request, "keys that begin with the bytes ff ff 64 6b 76 ff are reserved"};
   }
   if (operation.value.size() > max_value_bytes) {
     return Error{Errc::too_large, "the value has " + std::to_string(operation.value.size()) +
                                       " bytes: at most " + std::to_string(max_value_bytes) + " are allowed"};
   }
   if (kind_of(operation.code).needs_record && operation.condition.kind == Condition::Kind::missing) {
-    return Error{Errc::bad_request, "a key that must be missing cannot be removed or touched"};
+    return Error{Errc::bad_request, "delete and touch cannot require the key to be missing"};
   }
   if (!operation.content_type.empty() && !is_content_type(operation.content_type)) {
-    return Error{Errc::bad_request,
-                 "the Content-Type must be a type/subtype, perhaps with parameters, of at most 255 printable "
-                 "ASCII characters"};
+    return Error{
+        Errc::bad_request,
+        "the Content-Type must be a type/subtype, optionally with parameters, of at most 255 printable "
+        "ASCII characters"};
   }
   if (operation.ttl.kind == Ttl::Kind::limited && (operation.ttl.ms == 0 || operation.ttl.ms > kMaxTtlMs))
-    return Error{Errc::bad_request, "a time to live is from 1 ms to 100 years"};
+    return Error{Errc::bad_request, "the TTL must be between 1 ms and 100 years"};
   if (kind_of(operation.code).needs_ttl && operation.ttl.kind == Ttl::Kind::keep)
-    return Error{Errc::bad_request, "a touch gives another time to live, or 'forever'"};
+    return Error{Errc::bad_request, "touch requires a new TTL, or 'forever'"};
   return {};
 }
 
@@ -72,10 +71,9 @@ Result<Ttl> parse_ttl(std::string_view text) {
                                  [&](const auto& one) { return one.first == std::string_view(at, end); });
   if (error == std::errc() && unit != std::end(kUnits) && count > 0 && count <= kMaxTtlMs / unit->second)
     return Ttl{Ttl::Kind::limited, count * unit->second};
-  return Error{
-      Errc::bad_request,
-      "a time to live is a whole number with ms, s, m, h or d, at most 100 years, like 30s; or forever, "
-      "or keep"};
+  return Error{Errc::bad_request,
+               "the TTL must be 'forever', 'keep', or a whole number with ms, s, m, h or d, such as 30s, of "
+               "at most 100 years"};
 }
 
 std::optional<Position> parse_position(std::string_view text) {

@@ -216,18 +216,18 @@ Result<void> read_envelope(Unpacker& in, std::size_t fields, std::uint64_t& requ
   const auto id = in.uint_at(2);
   request_id = id.value_or(0);
   if (version && id && *version != kVersion) {
-    return Error{Errc::wrong_version, "protocol version " + std::to_string(*version) +
-                                          " is not spoken here: this node speaks version 1"};
+    return Error{Errc::wrong_version,
+                 "protocol version " + std::to_string(*version) + " is not supported; use version 1"};
   }
   const std::size_t count = in.array();
   in.uint();
   const std::uint64_t type_number = in.uint();
   in.uint();
   if (!in.ok()) {
-    return Error{
-        Errc::bad_request,
-        "the message is no msgpack, has no rpc envelope, or holds what no message does: a map, a nil, "
-        "a float, a negative number or an extension"};
+    return Error{Errc::bad_request,
+                 "the message is not valid msgpack, lacks the rpc envelope, or contains an unsupported type: "
+                 "a map, a nil, "
+                 "a float, a negative number or an extension"};
   }
   has_session = count == fields + 1;
   if ((count != fields && !has_session) || type_number > static_cast<std::uint64_t>(Type::scan)) {
@@ -537,7 +537,7 @@ Result<std::uint64_t> peek_request_id(std::string_view reply_bytes) {
   if (is_reply && take_uint(reply_bytes) && take_uint(reply_bytes)) {
     if (const auto id = take_uint(reply_bytes)) return *id;
   }
-  return Error{Errc::bad_request, "not an rpc reply"};
+  return Error{Errc::bad_request, "the message is not an rpc reply"};
 }
 
 Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& asked) {

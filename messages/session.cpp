@@ -17,7 +17,7 @@ std::string to_string(const ShardPositions& positions) {
 }
 
 Result<ShardPositions> parse_positions(std::string_view text) {
-  const Error wrong{Errc::bad_request, "no places of shards: they read SHARD:EPOCH-SEQ,..."};
+  const Error wrong{Errc::bad_request, "invalid resume token; expected SHARD:EPOCH-SEQ,..."};
   ShardPositions positions;
   while (!text.empty()) {
     const std::string_view one = text.substr(0, text.find(','));
@@ -67,7 +67,7 @@ Result<Session> parse_session(std::string_view text) {
   const auto [at, error] = std::from_chars(text.data(), end, session.topology_version);
   auto seen = error == std::errc() && at != end && *at == ';' ? parse_positions({at + 1, end})
                                                               : Error{Errc::bad_request, {}};
-  if (!seen) return Error{Errc::bad_request, "no session that a node has given: VERSION;SHARD:EPOCH-SEQ,..."};
+  if (!seen) return Error{Errc::bad_request, "invalid session token; expected VERSION;SHARD:EPOCH-SEQ,..."};
   session.seen = std::move(*seen);
   return session;
 }

@@ -28,9 +28,7 @@ Error at_offset(Errc code, const std::string& file, std::uint64_t offset, const 
   return {code, "log: " + file + " at offset " + std::to_string(offset) + ": " + what};
 }
 
-Error not_in_the_log(Position at) {
-  return {Errc::bad_request, "log: no frame of it ends at " + to_string(at)};
-}
+Error not_in_the_log(Position at) { return {Errc::bad_request, "log: no frame ends at " + to_string(at)}; }
 
 /// Says where; an io_error names its file already.
 Error at_offset(const Error& error, const std::string& file, std::uint64_t offset) {
@@ -113,7 +111,7 @@ Result<void> Log::open_segments() {
     if (!segment) return at_offset(segment.error(), segment_name(names->segments.back()), 0);
     if (segment->header.shard != options_.shard) {
       return at_offset(Errc::in_use, segment->name, 0,
-                       "it belongs to shard number " + std::to_string(segment->header.shard.value));
+                       "the segment belongs to shard number " + std::to_string(segment->header.shard.value));
     }
     names->segments.pop_back();
     if (is_cut_off(*segment)) {
@@ -240,7 +238,7 @@ Result<bool> Log::read_turn(Segment& segment, SegmentReader& reader, Seq upto, c
     if (!found) return found.error();
     if (*found == SegmentReader::Found::end) return true;
     if (*found == SegmentReader::Found::bad || reader.frame().prev != head_) {
-      return Error{Errc::corrupt, "what stands here was synced, but does not follow " + to_string(head_)};
+      return Error{Errc::corrupt, "a synced frame is damaged or does not follow " + to_string(head_)};
     }
     note(segment, head_, reader.offset());
     head_ = reader.frame().last();
@@ -284,7 +282,7 @@ Result<void> Log::check_begin(Position applied) const {
 /// Whether it ends there, or later.
 Result<void> Log::check_reach(Position applied) const {
   if (head_.seq >= applied.seq) return {};
-  return Error{Errc::corrupt, "it ends at " + to_string(head_) + ", before the checkpoint at " +
+  return Error{Errc::corrupt, "the log ends at " + to_string(head_) + ", before the checkpoint at " +
                                   to_string(applied) + ": log files are missing"};
 }
 
@@ -314,13 +312,13 @@ Result<void> Log::check_end(const Segment* next, SegmentReader& reader) const {
   auto lost = next == nullptr ? reader.marker_follows() : Result<bool>(next->header.prev != head_);
   if (!lost) return lost.error();
   if (!*lost) return {};
-  return Error{Errc::corrupt,
-               next == nullptr
-                   ? "what had been synced does not read back; the disk may be failing. Restore this "
-                     "copy from a replica"
-                   : "what was synced up to " + to_string(next->header.prev) +
-                         " does not read back, or a file is missing; the disk may be failing. "
-                         "Restore this copy from a replica"};
+  return Error{
+      Errc::corrupt,
+      next == nullptr
+          ? "synced data is unreadable; the disk may be failing. Restore this shard from another node"
+          : "data synced up to " + to_string(next->header.prev) +
+                " is unreadable, or a file is missing; the disk may be failing. "
+                "Restore this shard from another node"};
 }
 
 Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
@@ -365,7 +363,7 @@ Result<std::uint64_t> Log::find_end(Segment& segment, Position at) {
     const auto found = reader.next();
     if (!found) return found.error();
     if (*found != SegmentReader::Found::frame) {
-      return at_offset(Errc::corrupt, segment.name, reader.offset(), "a frame does not read back");
+      return at_offset(Errc::corrupt, segment.name, reader.offset(), "a frame is damaged");
     }
     const Position last = reader.frame().last();
     if (last == at) return reader.offset() + reader.frame_bytes().size();
@@ -516,7 +514,7 @@ Result<void> Log::read_segment(Segment& segment, Seq last, Position& from, std::
     if (!found) return found.error();
     if (*found == SegmentReader::Found::end) break;
     if (*found == SegmentReader::Found::bad) {
-      return at_offset(Errc::corrupt, segment.name, reader.offset(), "a frame does not read back");
+      return at_offset(Errc::corrupt, segment.name, reader.offset(), "a frame is damaged");
     }
     const FrameView& frame = reader.frame();
     note(segment, frame.prev, reader.offset());

@@ -11,7 +11,7 @@ constexpr int kRecoveryWindow = 2;
 // How soon room on a full disk is noticed.
 constexpr Duration kRetryInterval = 500ms;
 
-Error being_changed() { return {Errc::unavailable, "log: it begins anew, or is being cut"}; }
+Error being_changed() { return {Errc::unavailable, "the log is being reset or truncated; retry"}; }
 }  // namespace
 
 LogActor::LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options)
@@ -51,7 +51,7 @@ void LogActor::recover(Effects& out) {
   if (*more) return;
   if (log_.head() < must_reach_) {
     return fail(
-        {Errc::corrupt, "log: it ends at " + to_string(log_.head()) + ", but the store has events up to " +
+        {Errc::corrupt, "the log ends at " + to_string(log_.head()) + ", but the store has events up to " +
                             to_string(must_reach_) + ": log files are missing"},
         out);
   }
@@ -141,8 +141,8 @@ bool LogActor::reset_log(TimePoint now, Effects& out) {
 bool LogActor::cut_log(Batch& batch, TimePoint now, Effects& out) {
   const Position at = *batch.cut_at;
   // R5: what is in the store is committed, and could not be taken out of it.
-  const Error below_store{Errc::bad_request, "log: it is not cut at " + to_string(at) +
-                                                 ", for the store may " + "have events up to " +
+  const Error below_store{Errc::bad_request, "log: cannot truncate at " + to_string(at) +
+                                                 ": the store may have events up to " +
                                                  std::to_string(store_reach_.value)};
   const auto cut = at.seq < store_reach_ ? Result<void>(below_store) : log_.cut(at);
   if (!cut) {
@@ -174,7 +174,8 @@ void LogActor::stop_or_retry(const Error& error, TimePoint now, Effects& out) {
     if (auto trimmed = log_.trim(trimmed_upto_, true); !trimmed) {
       out.log(LogLevel::warning, trimmed.error().message);
     }
-    out.log(LogLevel::error, "the disk is full: " + error.message);
+    out.log(LogLevel::error,
+            "log: the disk is full; writes are paused until space is freed: " + error.message);
     out.send(member_, LogBlocked{error});
   }
   retry_at_ = now + kRetryInterval;
@@ -183,7 +184,7 @@ void LogActor::stop_or_retry(const Error& error, TimePoint now, Effects& out) {
 void LogActor::go_on(Effects& out) {
   if (retry_at_ == kNever) return;
   retry_at_ = kNever;
-  out.log(LogLevel::info, "the disk has room again: writing goes on");
+  out.log(LogLevel::info, "log: disk space is available again; writes resume");
 }
 
 void LogActor::fail(const Error& error, Effects& out) {

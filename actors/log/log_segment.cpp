@@ -64,7 +64,7 @@ std::string encode_segment_header(const SegmentHeader& header) {
 }
 
 Result<SegmentHeader> decode_segment_header(std::string_view bytes) {
-  const Error unreadable{Errc::corrupt, "not the header of a log segment that this program can read"};
+  const Error unreadable{Errc::corrupt, "the segment header is damaged or has an unsupported format"};
   if (bytes.size() < kSegmentHeaderBytes || bytes.substr(0, kSegmentMagic.size()) != kSegmentMagic ||
       get_little_endian<std::uint64_t>(bytes, kSegmentHeaderBytes - 8) !=
           checksum(bytes.substr(0, kSegmentHeaderBytes - 8))) {

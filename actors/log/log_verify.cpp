@@ -20,7 +20,7 @@ std::size_t Log::open_readable(std::vector<std::uint64_t> numbers, LogSurvey& su
     if (!survey.shard) survey.shard = segment->header.shard;
     if (segment->header.shard != *survey.shard) {
       survey.problems.add(
-          {name, 0, "it belongs to shard number " + std::to_string(segment->header.shard.value)});
+          {name, 0, "the segment belongs to shard number " + std::to_string(segment->header.shard.value)});
       continue;
     }
     if (is_cut_off(*segment)) {
@@ -110,11 +110,11 @@ void Log::check_fit(const StoreReach& store, bool same_history, LogSurvey& surve
   }
   const std::string last = segments_.empty() ? "" : segments_.back().name;
   if (auto reaches = check_reach(std::max(applied, store.reached)); !reaches) {
-    survey.problems.add({last, std::nullopt, "the log: " + reaches.error().message});
+    survey.problems.add({last, std::nullopt, reaches.error().message});
   } else if (!same_history) {
     survey.problems.add({last, std::nullopt,
                          "the checkpoint ends at " + to_string(applied) +
-                             ", but in the log that event is of another epoch: they do not belong together"});
+                             ", but the log has another epoch there: the log and the store do not match"});
   }
 }
 

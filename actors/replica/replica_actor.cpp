@@ -105,7 +105,7 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
 Inheritance ReplicaActor::hand_over(Effects& out) {
   DKV_ASSERT(can_lead());
   for (Parked& parked : parked_) {
-    const Error refusal{Errc::unavailable, "the shard is changing hands: try again in a moment"};
+    const Error refusal{Errc::unavailable, "the shard is changing its primary: try again in a moment"};
     send_reply(self_.node, std::move(parked.asker), {parked.request.request_id, refusal}, out);
   }
   parked_.clear();
@@ -281,14 +281,13 @@ void ReplicaActor::handle(peer::PullReply message, const Address&, TimePoint now
   heard_once_ = true;
   if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
   if (message.outcome == peer::PullOutcome::too_old) {
-    return take_snapshot("the primary's log no longer holds what follows " + to_string(head_), now, out);
+    return take_snapshot("the primary's log no longer holds the events after " + to_string(head_), now, out);
   }
   if (message.outcome == peer::PullOutcome::diverged) return find_common(std::move(message.epochs), out);
   if (taker_.is_filling() && message.epoch > taker_.progress().until.epoch) {
     // What began this epoch must be known here, to say whether the chunks are of its history.
     if (topology_->find_shard(self_.shard)->epoch != message.epoch) return want_pull();
-    if (!copy_counts())
-      return take_snapshot("what was copied so far is of a history that counts no more", now, out);
+    if (!copy_counts()) return take_snapshot("the partial snapshot belongs to a discarded history", now, out);
   }
   // R3: what was found in the primary's log must be the head that we have now.
   if (message.epoch != aligned_epoch_ && pull_from_ != head_ && options_.rules.cut_safe) return want_pull();
@@ -328,7 +327,8 @@ void ReplicaActor::handle(LogEpochs message, const Address&, TimePoint now, Effe
   const bool lacks_committed = !common && (theirs.empty() || theirs.back().last < commit_);
   if (!common && (!lacks_committed || !options_.rules.keep_committed)) {
     return take_snapshot(
-        "the primary's log and this one, up to " + to_string(head_) + ", have no event in common", now, out);
+        "the local log, which ends at " + to_string(head_) + ", shares no event with the primary's", now,
+        out);
   }
   if (lacks_committed || common->seq < std::min(commit_, message.epochs.back().last)) {
     // What began the primary's epoch may have left this folder out: the topology, which comes later than the
@@ -337,11 +337,10 @@ void ReplicaActor::handle(LogEpochs message, const Address&, TimePoint now, Effe
     if (counts()) return diverge(now, out);
     foreign_ = true;
     out.log(LogLevel::warning, "replica of shard " + topology_->find_shard(self_.shard)->name +
-                                   ": its history, up to " + to_string(head_) +
-                                   ", was given up: this copy was not in sync when another one was made "
-                                   "primary, by force or because "
-                                   "none was left");
-    return take_snapshot("the primary's history is another one", now, out);
+                                   ": discarding its history up to " + to_string(head_) +
+                                   ": it was not in sync when another replica became primary, by force or "
+                                   "because no in-sync replica was left");
+    return take_snapshot("the primary has a different history", now, out);
   }
   out.send({self_.node, Role::log, self_.shard}, CutLog{*common});
 }
@@ -381,9 +380,9 @@ void ReplicaActor::tail_was_cut(Position head) {
 
 void ReplicaActor::diverge(TimePoint now, Effects& out) {
   if (problem_.empty()) {  // else it is said already
-    problem_ = "this copy's history, up to " + to_string(head_) +
-               ", is not in the primary's log: one of the two data folders is old or was emptied. Find out "
-               "which one is right; if it is the primary's, stop this node and empty this shard's folder";
+    problem_ = "this replica's history, up to " + to_string(head_) +
+               ", is not in the primary's log: one of the two data folders is outdated or was emptied. Check "
+               "which one is correct; if it is the primary's, stop this node and empty this shard's folder";
     out.log(LogLevel::error,
             "replica of shard " + topology_->find_shard(self_.shard)->name + ": " + problem_);
   }
@@ -446,7 +445,7 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
 /// What we have stays until the first chunk comes.
 void ReplicaActor::take_snapshot(const std::string& why, TimePoint now, Effects& out) {
   out.log(LogLevel::info, "replica of shard " + topology_->find_shard(self_.shard)->name + ": " + why +
-                              "; taking a copy of the whole shard");
+                              "; fetching a snapshot");
   state_ = State::following;
   problem_.clear();
   aligned_epoch_ = Epoch{};
@@ -514,7 +513,7 @@ void ReplicaActor::handle(RecordsImported message, const Address&, TimePoint now
 void ReplicaActor::say_copied(Effects& out) {
   copy_.read_note();
   out.log(LogLevel::info, "replica of shard " + topology_->find_shard(self_.shard)->name +
-                              ": the copy is complete, up to " + to_string(copy_.store_applied()));
+                              ": the snapshot is complete, up to " + to_string(copy_.store_applied()));
 }
 
 void ReplicaActor::handle(ImportFailed message, const Address&, TimePoint now, Effects&) {
@@ -547,7 +546,7 @@ void ReplicaActor::report_room(TimePoint now, Effects& out) {
 // ---- what can fail
 
 void ReplicaActor::handle(LogBlocked message, const Address&, TimePoint, Effects&) {
-  blocked_ = "the disk is full, nothing more is copied until there is room: " + message.error.message;
+  blocked_ = "the disk is full; replication is paused until space is freed: " + message.error.message;
 }
 
 void ReplicaActor::handle(LogFailed message, const Address&, TimePoint, Effects& out) {
@@ -558,7 +557,10 @@ void ReplicaActor::stop(const std::string& problem, Effects& out) {
   if (state_ == State::failed) return;
   state_ = State::failed;
   problem_ = problem;
-  out.log(LogLevel::error, "a replica has stopped: " + problem_);
+  const std::string shard =
+      topology_ ? topology_->find_shard(self_.shard)->name : std::to_string(self_.shard.value);
+  out.log(LogLevel::error,
+          "replica of shard " + shard + " has stopped; fix the cause and restart the node: " + problem_);
 }
 
 void ReplicaActor::handle(CheckpointWritten message, const Address&, TimePoint, Effects& out) {
@@ -630,12 +632,13 @@ rpc::Reply ReplicaActor::send_to_primary(const rpc::Request& request) const {
 rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
   rpc::Reply reply{request.request_id, {}};
   if (state_ == State::resetting || taker_.store_is_partial()) {
-    reply.body = Error{Errc::unavailable, "this replica is being copied from its primary: try again later"};
+    reply.body = Error{Errc::unavailable,
+                       "this replica is receiving a snapshot; retry later, or read from the primary"};
     return reply;
   }
   if (!answers_reads()) {
     reply.body = Error{Errc::unavailable, problem_.empty() ? "this replica is starting: try again in a moment"
-                                                           : "this replica does not answer: " + problem_};
+                                                           : "this replica is unavailable: " + problem_};
     return reply;
   }
   if (request.session) {
@@ -710,7 +713,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
     status.problem = std::move(paused);
   if (state_ == State::following && heard_once_ && now - heard_ >= kSilenceLimit) {
     status.state = "primary_silent";
-    status.problem = "nothing heard from the primary for more than a second: is its node running?";
+    status.problem = "no heartbeat from the primary for more than a second; check that its node is running";
   }
   status.is_volatile = is_volatile();
   status.epoch = highest_epoch_;

@@ -100,7 +100,7 @@ bool ReplicaActor::reads_ahead(const peer::PullReply& reply, TimePoint now, Effe
   backlog_->take(reply, copy_, now);
   // Those events were committed without this replica, so no commit depends on what it gives up.
   if (backlog_->shrinks_copy() && (is_checkpointed() || copy_.disk_is_full()))
-    take_snapshot("the disk has no room for the missing events, but the shard has shrunk", now, out);
+    take_snapshot("the disk has no space for the missing events, but the shard has shrunk", now, out);
   return true;
 }
 

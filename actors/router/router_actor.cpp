@@ -270,7 +270,7 @@ std::optional<Error> RouterActor::why_not(const rpc::Control& control) const {
   if (shard == nullptr) return Error{Errc::bad_request, "there is no shard \"" + control.shard + '"'};
   const NodeInfo* named = control.node.empty() ? nullptr : topology_->find_node(control.node);
   if (!control.node.empty() && (named == nullptr || !is_member(*shard, named->id)))
-    return Error{Errc::bad_request, "no node \"" + control.node + "\" has a copy of shard " + shard->name};
+    return Error{Errc::bad_request, "no node \"" + control.node + "\" has a replica of shard " + shard->name};
   const bool is_promotion = control.action != rpc::ControlAction::hand_over;
   const NodeInfo* right = is_promotion ? named : topology_->find_node(shard->primary);
   if (right->id != self_.node) {

@@ -71,8 +71,7 @@ std::optional<std::string> LmdbPages::read(std::uint64_t offset, std::uint64_t b
     return std::nullopt;
   }
   if (read->size() < bytes) {
-    add(offset,
-        "the file ends here, at " + std::to_string(offset + read->size()) + " bytes: it was cut short");
+    add(offset, "the file is truncated at " + std::to_string(offset + read->size()) + " bytes");
     return std::nullopt;
   }
   progress_(bytes);
@@ -95,10 +94,10 @@ std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uin
     return unknown("not a 64-bit little-endian LMDB file");
   if (const auto version = get_little_endian<std::uint32_t>(*bytes, kVersionAt); version != kDataVersion)
     return unknown("LMDB data version " + std::to_string(version) + ", expected 1");
-  if (u64(*bytes, 0) != page || u16(*bytes, kFlagsAt) != kMetaPage) return refuse("it has a wrong header");
+  if (u64(*bytes, 0) != page || u16(*bytes, kFlagsAt) != kMetaPage) return refuse("invalid header");
   const std::uint64_t size = get_little_endian<std::uint32_t>(*bytes, kPageBytesAt);
   if (!is_page_size(size) || (page_bytes != 0 && size != page_bytes)) {
-    return refuse("pages of " + std::to_string(size) + " bytes");
+    return refuse("invalid page size " + std::to_string(size));
   }
   page_bytes_ = size;
   Meta meta;
@@ -106,7 +105,7 @@ std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uin
   meta.names = decode_tree(std::string_view(*bytes).substr(kNamesAt), at + kNamesAt);
   meta.last_page = u64(*bytes, kLastPageAt);
   meta.transaction = u64(*bytes, kTransactionAt);
-  if (meta.free.flags != kKeysAreNumbers || meta.names.flags != 0) return refuse("it has wrong flags");
+  if (meta.free.flags != kKeysAreNumbers || meta.names.flags != 0) return refuse("invalid flags");
   return meta;
 }
 
@@ -120,7 +119,7 @@ bool LmdbPages::open() {
   const bool follow = newer - older == 1 && first->transaction % 2 == 0;
   if (!follow && newer != 0) {
     add(kTransactionAt, "the meta pages are damaged: transactions " + std::to_string(first->transaction) +
-                            " and " + std::to_string(second->transaction) + " cannot be the last two");
+                            " and " + std::to_string(second->transaction) + " cannot be the two most recent");
     return false;
   }
   const Meta& meta = first->transaction < second->transaction ? *second : *first;
@@ -129,12 +128,12 @@ bool LmdbPages::open() {
   last_page_ = meta.last_page;
   // So that no sum of page numbers overflows.
   if (last_page_ > UINT64_MAX / page_bytes_ / 2) {
-    add(kLastPageAt, "the meta page is damaged: it has " + std::to_string(last_page_) + " pages");
+    add(kLastPageAt, "the meta page is damaged: invalid page count " + std::to_string(last_page_));
     return false;
   }
   claimed_.assign(file_.size() / page_bytes_, false);
   if (claimed_.size() < 2) {
-    add(file_.size(), "the file ends in its second page: it was cut short");
+    add(file_.size(), "the file is truncated within its second page");
     return false;
   }
   claimed_[0] = claimed_[1] = true;
@@ -144,18 +143,19 @@ bool LmdbPages::open() {
 /// Whether the pages may be read: each belongs to one place only. `named_at`: who says that they are here.
 bool LmdbPages::claim(std::uint64_t first, std::uint64_t count, std::uint64_t named_at) {
   if (first > last_page_ || count > last_page_ - first + 1) {
-    add(named_at, "it leads to " + page_text(first) + ", behind the last one, " + std::to_string(last_page_));
+    add(named_at,
+        "invalid reference to " + page_text(first) + ": the last page is " + std::to_string(last_page_));
     return false;
   }
   if (first + count > claimed_.size()) {
-    add(first * page_bytes_, page_text(first) + " is missing: the file was cut short at " +
+    add(first * page_bytes_, page_text(first) + " is missing: the file is truncated at " +
                                  std::to_string(file_.size()) + " bytes");
     return false;
   }
   const auto begin = claimed_.begin() + static_cast<std::ptrdiff_t>(first);
   const auto end = begin + static_cast<std::ptrdiff_t>(count);
   if (std::find(begin, end, true) != end) {
-    add(named_at, "it leads to " + page_text(first) + ", which is in use elsewhere");
+    add(named_at, "invalid reference to " + page_text(first) + ", which is in use elsewhere");
     return false;
   }
   std::fill(begin, end, true);
@@ -168,7 +168,7 @@ void LmdbPages::walk(const Tree& tree, const std::string& what, const Visit& vis
   if (tree.root != kNoPage) {
     if (tree.depth == 0 || tree.depth > kMaxDepth) {
       return add(tree.described_at,
-                 "the root of " + what + " is damaged: a depth of " + std::to_string(tree.depth));
+                 "the root of " + what + " is damaged: invalid depth " + std::to_string(tree.depth));
     }
     walk_page(walk, tree.root, tree.described_at, 1, {});
   }
@@ -188,8 +188,8 @@ void LmdbPages::check_counts(const Walk& walk) {
            std::to_string(of.leaf_pages) + " leaf and " + std::to_string(of.overflow_pages) +
            " overflow pages";
   };
-  add(tree.described_at,
-      "the root of " + walk.what + " does not fit: it tells of " + text(tree) + ", there are " + text(found));
+  add(tree.described_at, "the root of " + walk.what + " has wrong counts: it records " + text(tree) +
+                             ", but there are " + text(found));
 }
 
 void LmdbPages::walk_page(Walk& walk, std::uint64_t number, std::uint64_t named_at, std::uint16_t depth,
@@ -204,15 +204,14 @@ void LmdbPages::walk_page(Walk& walk, std::uint64_t number, std::uint64_t named_
   const bool is_leaf = depth == walk.tree.depth;
   if (page.bytes.find_first_not_of('\0') == std::string::npos) return refuse("it is all zeros");
   if (const std::uint64_t says = u64(page.bytes, 0); says != number) {
-    return refuse("it says that it is " + page_text(says));
+    return refuse("its header identifies it as " + page_text(says));
   }
-  if (u16(page.bytes, kFlagsAt) != (is_leaf ? kLeafPage : kBranchPage))
-    return refuse("it is of another kind");
+  if (u16(page.bytes, kFlagsAt) != (is_leaf ? kLeafPage : kBranchPage)) return refuse("wrong page type");
   const std::size_t lower = u16(page.bytes, kLowerAt);
   const std::size_t upper = u16(page.bytes, kUpperAt);
   const std::size_t least = kPageHeaderBytes + (is_leaf ? 2 : 4);
   if (lower < least || lower % 2 != 0 || upper < lower || upper > page_bytes_) {
-    return refuse("it has wrong bounds");
+    return refuse("invalid bounds");
   }
   ++(is_leaf ? walk.found.leaf_pages : walk.found.branch_pages);
   walk_nodes(walk, page, depth, range);
@@ -254,7 +253,7 @@ void LmdbPages::walk_nodes(Walk& walk, const Page& page, std::uint16_t depth, co
   std::size_t length = 0;
   for (std::size_t at = kPageHeaderBytes; at < u16(bytes, kLowerAt); at += 2) {
     const auto node = node_at(bytes, u16(bytes, at), upper, is_leaf);
-    if (!node) return refuse(at, "an entry is not readable");
+    if (!node) return refuse(at, "an entry is unreadable");
     length += even(node->length);
     // The first key of a branch stands for all that are lower, whatever it is.
     if (is_leaf || !nodes.empty()) {
@@ -267,7 +266,7 @@ void LmdbPages::walk_nodes(Walk& walk, const Page& page, std::uint16_t depth, co
     }
     nodes.push_back(*node);
   }
-  if (length != page_bytes_ - upper) return refuse(kUpperAt, "its entries do not fill their part of it");
+  if (length != page_bytes_ - upper) return refuse(kUpperAt, "the entry sizes do not match the used space");
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (is_leaf) {
       visit_value(walk, page, nodes[i]);
@@ -285,7 +284,7 @@ void LmdbPages::visit_value(Walk& walk, const Page& page, const Node& node) {
   ++walk.found.entries;
   if (value.is_tree && &walk.tree != &names_) {
     return add(value.offset,
-               page_text(page.number) + " of " + walk.what + " is damaged: an entry is of a wrong kind");
+               page_text(page.number) + " of " + walk.what + " is damaged: an entry has the wrong type");
   }
   if (node.flags != kValueInOverflowPages) return walk.visit(node.key, value);
 
@@ -324,8 +323,8 @@ void LmdbPages::walk_free() {
   // LMDB makes its file longer only by what it writes there.
   if (free_beyond_end_ < last_page_ + 1 - claimed_.size()) {
     add(kLastPageAt, "pages up to number " + std::to_string(last_page_) +
-                         " should be there, but the file ends at " + std::to_string(file_.size()) +
-                         " bytes: it was cut short, or this number is damaged");
+                         " are expected, but the file ends at " + std::to_string(file_.size()) +
+                         " bytes: it is truncated, or the page count is damaged");
   }
 }
 
@@ -341,8 +340,8 @@ void LmdbPages::take_free(std::string_view key, const Value& value) {
     const std::uint64_t at = i * sizeof(std::uint64_t);
     const std::uint64_t page = u64(value.bytes, at);
     if (page >= std::exchange(last, page) || page > last_page_) {
-      return add(value.offset + at,
-                 "the list of free pages is damaged: " + page_text(page) + " cannot stand here");
+      return add(value.offset + at, "the list of free pages is damaged: " + page_text(page) +
+                                        " is out of order or out of range");
     }
     if (page >= claimed_.size()) {
       ++free_beyond_end_;

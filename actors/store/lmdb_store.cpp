@@ -179,19 +179,20 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
   if (code == MDB_NOTFOUND) {
     code = insert("format", kStoreFormat);
     if (code == 0) code = insert("shard", own_shard);
-    if (code != 0) return failure("cannot write its description", code);
+    if (code != 0) return failure("cannot write metadata", code);
     return {};
   }
-  if (code != 0) return failure("cannot read its description", code);
+  if (code != 0) return failure("cannot read metadata", code);
   if (found != kStoreFormat) {
-    return Error{Errc::wrong_version, "store: its format is version " + std::string(found) +
-                                          ", this program reads version " + std::string(kStoreFormat)};
+    return Error{Errc::wrong_version, "store: format version " + std::string(found) +
+                                          " is not supported; this release reads version " +
+                                          std::string(kStoreFormat)};
   }
   if (lookup("shard", found) != 0 || found != own_shard) {
     return Error{Errc::in_use,
-                 "store: it belongs to shard number " + std::string(found) + ", not " + own_shard};
+                 "store: data.mdb belongs to shard number " + std::string(found) + ", not " + own_shard};
   }
-  const Error unreadable{Errc::corrupt, "store: its applied position is not readable"};
+  const Error unreadable{Errc::corrupt, "store: the checkpoint position is damaged; run distrikv check"};
   if (lookup("applied", found) == 0) {
     const auto position = decode_position(found);
     if (!position) return unreadable;
@@ -205,7 +206,7 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
   import.reset();
   if (lookup("import", found) == 0) {
     import = decode_import(found);
-    if (!import) return Error{Errc::corrupt, "store: how far it has been filled is not readable"};
+    if (!import) return Error{Errc::corrupt, "store: the snapshot progress is damaged; run distrikv check"};
   }
   return {};
 }
@@ -213,12 +214,12 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
 Result<void> LmdbStore::Databases::open() {
   map = {};
   lmdb::Transaction txn(env.get(), 0);
-  if (txn.code() != 0) return failure("cannot begin writing", txn.code());
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
   int code = mdb_dbi_open(txn.get(), "records", MDB_CREATE, &records);
   if (code == 0) code = mdb_dbi_open(txn.get(), "expiry", MDB_CREATE, &expiry);
   if (code == 0) code = mdb_dbi_open(txn.get(), "meta", MDB_CREATE, &meta);
   if (code == 0) code = mdb_dbi_open(txn.get(), nullptr, 0, &names);
-  if (code != 0) return failure("cannot open its databases", code);
+  if (code != 0) return failure("cannot open the databases", code);
   if (auto checked = check_meta(txn.get()); !checked) return checked;
   code = txn.commit();
   if (code != 0) return failure("cannot commit", code);
@@ -387,7 +388,7 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
   auto at = memtable.seek();
   do {
     lmdb::Transaction txn(env.get(), 0);
-    if (txn.code() != 0) return failure("cannot begin writing", txn.code());
+    if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
     const std::uint64_t fits = env.transaction_room();
     if (auto written = write_some(txn.get(), at, std::min(bytes, fits)); !written) return written;
     if (!at.at_end() && reached < upto) {
@@ -424,13 +425,13 @@ std::uint64_t LmdbStore::shared_pages() {
 
 Result<void> LmdbStore::Databases::begin_import(Position at) {
   lmdb::Transaction txn(env.get(), 0);
-  if (txn.code() != 0) return failure("cannot begin writing", txn.code());
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
   for (const MDB_dbi database : {records, expiry}) {
     if (const int code = mdb_drop(txn.get(), database, 0); code != 0)
-      return env.write_failure("cannot be emptied", code);
+      return env.write_failure("cannot delete all records", code);
   }
   if (const int code = put_position(txn.get(), "reached", at); code != 0)
-    return env.write_failure("cannot be emptied", code);
+    return env.write_failure("cannot delete all records", code);
   reached = at;
   return commit(txn, at, Import::starting_at(at));
 }
@@ -445,7 +446,7 @@ Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chun
   if (!import) return {};
   DKV_ASSERT(at >= applied());
   lmdb::Transaction txn(env.get(), 0);
-  if (txn.code() != 0) return failure("cannot begin writing", txn.code());
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
   if (auto written = write_all(txn.get(), chunk); !written) return written;
   Import taken = *import;
   taken.add(chunk, next_key, at);

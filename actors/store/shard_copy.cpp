@@ -153,7 +153,8 @@ Result<std::shared_ptr<const std::string>> ShardCopy::type_of(std::string_view k
 
 OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, TimePoint now, bool* expired) {
   if (operation.code != OpCode::get)
-    return OperationResult::failed(Errc::bad_request, "only reads are answered here");
+    return OperationResult::failed(Errc::bad_request,
+                                   "a replica serves only reads; send writes to the primary");
   auto found = get(operation.key, room);
   if (!found) return OperationResult::failed(found.error().code, found.error().message);
   if (!found->has_value()) {
@@ -450,8 +451,8 @@ void ShardCopy::look_for_room(TimePoint now) {
 std::optional<Error> ShardCopy::no_room_to_add() const {
   if (!is_short_of_room()) return std::nullopt;
   if (disk_is_full())
-    return Error{Errc::disk_full, "the disk is full: only deletes are taken until there is room"};
-  return Error{Errc::overloaded, "the disk is nearly full, and room is being made: try again in a moment"};
+    return Error{Errc::disk_full, "the disk is full: only deletes are accepted until space is freed"};
+  return Error{Errc::overloaded, "the disk is nearly full, and space is being reclaimed; retry shortly"};
 }
 
 /// A record needs room in both the log and the store. At half of the room end_turn() starts a checkpoint,

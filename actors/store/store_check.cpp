@@ -49,29 +49,29 @@ void read_description(const Entries& entries, StoreSurvey& survey) {
   };
   const auto format = entries.find("format");
   if (format == entries.end()) {
-    return survey.problems.add({kFile, std::nullopt, "the store does not say what its format is"});
+    return survey.problems.add({kFile, std::nullopt, "the store's format version is missing"});
   }
   survey.format = format->second.bytes;
   if (survey.format != kStoreFormat) {
-    return refuse(format->second, "the store's format is '" + survey.format + "', this program reads '" +
+    return refuse(format->second, "the store's format is '" + survey.format + "', but this release reads '" +
                                       std::string(kStoreFormat) +
-                                      "': if no other version wrote it, it is damaged");
+                                      "': it is damaged, or another release wrote it");
   }
   for (const auto& [name, entry] : entries) {
     if (name == "shard") {
       survey.shard = decode_shard(entry.bytes);
-      if (!survey.shard) refuse(entry, "the shard's number is damaged");
+      if (!survey.shard) refuse(entry, "the shard number is damaged");
     } else if (name == "applied") {
       survey.applied = decode_position(entry.bytes);
-      if (!survey.applied) refuse(entry, "the position of the checkpoint is damaged");
+      if (!survey.applied) refuse(entry, "the checkpoint position is damaged");
     } else if (name == "reached") {
       survey.reached = decode_position(entry.bytes);
-      if (!survey.reached) refuse(entry, "the position of a checkpoint under way is damaged");
+      if (!survey.reached) refuse(entry, "the position of an unfinished checkpoint is damaged");
     } else if (name == "import") {
       survey.import = decode_import(entry.bytes);
-      if (!survey.import) refuse(entry, "how far the copy had come is damaged");
+      if (!survey.import) refuse(entry, "the snapshot progress is damaged");
     } else if (name != "format") {
-      refuse(entry, "an entry of the store's description has a name that is none");
+      refuse(entry, "the store's metadata has an unknown entry");
     }
   }
 }
@@ -106,7 +106,7 @@ void check_file(const File& file, const CheckProgress& progress, StoreSurvey& su
   pages.walk_free();
   if (survey.problems.count == 0 && of_records != of_expiry) {
     survey.problems.add({kFile, std::nullopt,
-                         "'expiry' does not say when the records expire: some will stay, or go too early"});
+                         "the expiry index does not match the records: some may not be deleted on time"});
   }
   if (trees.contains("meta")) read_description(entries, survey);
   // Where nothing is damaged and it does not say, there has been no checkpoint.

@@ -74,7 +74,7 @@ std::size_t value_size(std::string_view stored) {
 Result<RecordView> decode_record(std::string_view key, std::string_view stored) {
   const auto corrupt = [&](const char* what) {
     return Error{Errc::corrupt,
-                 "the record of a " + std::to_string(key.size()) + "-byte key fails its check: " + what};
+                 "the record of a " + std::to_string(key.size()) + "-byte key is damaged: " + what};
   };
   if (stored.size() < kRecordHeaderBytes) return corrupt("too short");
   if (static_cast<std::uint8_t>(stored[0]) != kRecordVersion) return corrupt("unknown version");

@@ -695,25 +695,25 @@ std::string encode(const Message& message) {
 }
 
 Result<Message> decode(std::string_view bytes) {
-  if (bytes.size() < kChecksumBytes) return Error{Errc::bad_request, "a peer message without a checksum"};
+  if (bytes.size() < kChecksumBytes) return Error{Errc::bad_request, "the peer message is truncated"};
   const std::size_t size = bytes.size() - kChecksumBytes;
   if (get_little_endian<std::uint64_t>(bytes, size) != checksum_of(bytes.substr(0, size)))
-    return Error{Errc::bad_request, "a peer message that was damaged on its way"};
+    return Error{Errc::bad_request, "peer message checksum mismatch"};
   bytes = bytes.substr(0, size);
   thread_local Unpacker in;
   in.parse(bytes, kMaxTokens);
   if (in.array() == 0) in.fail();
   const std::uint64_t version = in.uint();
   if (in.ok() && version != kVersion) {
-    return Error{Errc::wrong_version, "a peer message of version " + std::to_string(version) +
-                                          ": this node speaks " + std::to_string(kVersion)};
+    return Error{Errc::wrong_version, "unsupported peer protocol version " + std::to_string(version) +
+                                          "; this node supports version " + std::to_string(kVersion)};
   }
   const auto type = static_cast<Type>(in.uint(UINT8_MAX));
   Message message;
   message.from = NodeId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
   message.topology_id = in.uint();
   message.body = read_body(type, in);
-  if (!in.done()) return Error{Errc::bad_request, "a peer message that makes no sense"};
+  if (!in.done()) return Error{Errc::bad_request, "the peer message is malformed"};
   return message;
 }
 

@@ -42,10 +42,10 @@ std::string RecordPacker::finish() {
 }
 
 Result<std::vector<RecordView>> decode_records(std::string_view bytes) {
-  if (bytes.size() < kChecksumBytes) return Error{Errc::corrupt, "records: too short"};
+  if (bytes.size() < kChecksumBytes) return Error{Errc::corrupt, "the record chunk is truncated"};
   const std::string_view body = bytes.substr(kChecksumBytes);
   if (get_little_endian<std::uint64_t>(bytes) != XXH3_64bits(body.data(), body.size())) {
-    return Error{Errc::corrupt, "records: their checksum does not hold"};
+    return Error{Errc::corrupt, "record chunk checksum mismatch"};
   }
   thread_local Unpacker in;
   in.parse(body, 1 + body.size() / kMinRecordBytes * kTokensPerRecord);
@@ -64,7 +64,7 @@ Result<std::vector<RecordView>> decode_records(std::string_view bytes) {
     if (record.key.empty() || (i > 0 && record.key <= records.back().key)) in.fail();
     records.push_back(record);
   }
-  if (!in.done()) return Error{Errc::bad_request, "records that make no sense"};
+  if (!in.done()) return Error{Errc::bad_request, "the record chunk is malformed"};
   return records;
 }
 

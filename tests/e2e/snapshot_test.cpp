@@ -22,8 +22,8 @@ TEST_F(Snapshot, BringsAnEmptiedReplicaBackWhenTheLogHasBeenTrimmed) {
   cluster_.wipe(emptied);
   cluster_.start({emptied});
   expect_on_both("second ");
-  EXPECT_TRUE(has_logged(emptied, "taking a copy of the whole shard"));
-  EXPECT_TRUE(has_logged(emptied, "the copy is complete"));
+  EXPECT_TRUE(has_logged(emptied, "fetching a snapshot"));
+  EXPECT_TRUE(has_logged(emptied, "the snapshot is complete"));
   write_all("third ");
   expect_on_both("third ");
 }
@@ -40,7 +40,7 @@ TEST_F(Snapshot, ReplacesWhatAReplicaHadThatWasAwayForLong) {
   cluster_.start({away});
   expect_on_both("later ");
   EXPECT_EQ(read(away, gone).status, 404);
-  EXPECT_TRUE(has_logged(away, "taking a copy of the whole shard"));
+  EXPECT_TRUE(has_logged(away, "fetching a snapshot"));
   // What it has is on its disk: once it is in sync, it is enough.
   ASSERT_TRUE(becomes_in_sync());
   cluster_.kill(primary());

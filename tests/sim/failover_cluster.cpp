@@ -56,7 +56,7 @@ bool is_expected(const std::string& alarm) {
       "has lost its folder",               // wipes
       "restarting it empty",               // crashes of all members of a volatile shard
       "forced promotion",                  // asked for
-      "was given up: this copy",           // after either
+      "discarding its history",            // after either
       "keepers have lost their",           // all of them, or most
       "another replica has a longer log",  // its last one was not level when the others were lost
       "ignored a damaged message"          // corruption

@@ -222,7 +222,7 @@ class CheckTest(unittest.TestCase):
     def test_a_byte_in_a_turn_of_the_log(self):
         segment = self.segments[1]
         self.flip(segment, 5000)
-        report = self.expect_problem(os.path.basename(segment), word="does not read back")
+        report = self.expect_problem(os.path.basename(segment), word="is unreadable")
         self.assertLessEqual(report["problems"][0]["offset"], 5000)
 
     def test_a_byte_in_a_segments_header(self):
@@ -309,7 +309,7 @@ class CheckTest(unittest.TestCase):
         for size in (1, 100, PAGE, 2 * PAGE, 3 * PAGE + 5, len(whole) // 2, len(whole) // 2 + 77):
             self.edit(self.store, lambda _, size=size: whole[:size])
             report = self.check(1)
-            self.assertIn("cut short", json.dumps(report["problems"]), size)
+            self.assertIn("truncated", json.dumps(report["problems"]), size)
 
     def test_a_store_that_is_gone_where_the_log_does_not_reach_back(self):
         os.remove(self.segments[0])
