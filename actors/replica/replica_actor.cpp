@@ -4,6 +4,7 @@
 
 #include "actors/log/epoch_history.hpp"
 #include "actors/store/scan_page.hpp"
+#include "messages/compat.hpp"
 #include "messages/limits.hpp"
 #include "topology/members.hpp"
 
@@ -682,10 +683,10 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
   status.problem = !problem_.empty() ? problem_ : !blocked_.empty() ? blocked_ : copy_.problem();
   switch (state_) {
     case State::waiting:
-      status.state = "starting";
+      compat::set_state(status, compat::State::starting);
       break;
     case State::opening:
-      status.state = "recovering";
+      compat::set_state(status, compat::State::recovering);
       if (status.problem.empty()) status.problem = recovery_.text();
       break;
     case State::following:
@@ -700,11 +701,11 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
       status.state = "diverged";
       break;
     case State::failed:
-      status.state = "failed";
+      compat::set_state(status, compat::State::failed);
       break;
   }
   if ((state_ == State::following && taker_.active()) || state_ == State::resetting) {
-    status.state = "copying";
+    compat::set_state(status, compat::State::copying);
     status.copied_records = taker_.progress().records;
     status.copied_bytes = taker_.progress().bytes;
     if (!taker_.problem().empty()) status.problem = taker_.problem();
