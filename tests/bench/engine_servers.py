@@ -128,8 +128,12 @@ class Redis(Peer):
             return False
 
     def fill(self, keys: int) -> None:
+        """Ends with a rewrite of the append-only file, so that every round starts equally far from the next one."""
+        self.ask("CONFIG", "SET", "appendonly", "no")
         super().fill(keys)
-        while "aof_rewrite_in_progress:0" not in self.ask("INFO", "persistence"):
+        self.ask("CONFIG", "SET", "appendonly", "yes")
+        done = {"aof_enabled:1", "aof_rewrite_scheduled:0", "aof_rewrite_in_progress:0"}
+        while not done <= set(self.ask("INFO", "persistence").split()):
             time.sleep(0.1)
 
     @staticmethod
