@@ -8,6 +8,15 @@
 #include <limits>
 #include <thread>
 
+namespace {
+
+struct Server : httplib::Server {
+  /// With the library's backlog of 5, connections that open together wait a second for a retransmission.
+  void raise_backlog() { ::listen(svr_sock_, SOMAXCONN); }
+};
+
+}  // namespace
+
 int main(int argc, char** argv) {
   if (argc != 3) {
     std::fprintf(stderr, "usage: http_floor HOST PORT\n");
@@ -21,7 +30,7 @@ int main(int argc, char** argv) {
   pthread_sigmask(SIG_BLOCK, &ends, nullptr);
 
   constexpr std::size_t kThreads = 64;
-  httplib::Server server;
+  Server server;
   server.set_tcp_nodelay(true);
   server.set_keep_alive_max_count(std::numeric_limits<std::size_t>::max());
   server.new_task_queue = [] { return new httplib::ThreadPool(kThreads); };  // httplib deletes it
@@ -31,6 +40,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "http_floor: cannot listen on %s:%s\n", argv[1], argv[2]);
     return 1;
   }
+  server.raise_backlog();
   std::thread serving([&] { server.listen_after_bind(); });
   std::printf("listening on %s:%s\n", argv[1], argv[2]);
   std::fflush(stdout);
