@@ -15,11 +15,6 @@ class Histogram {
     total_ += times;
   }
 
-  void merge(const Histogram& other) {
-    for (std::size_t i = 0; i < counts_.size(); ++i) counts_[i] += other.counts_[i];
-    total_ += other.total_;
-  }
-
   /// The latency in milliseconds that `share` of them did not pass; 0 without any.
   double percentile_ms(double share) const {
     auto left = static_cast<std::uint64_t>(share * static_cast<double>(total_));

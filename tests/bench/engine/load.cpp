@@ -122,17 +122,36 @@ Result<Outcome> run_shared(const Load& load, const std::atomic<bool>& stop) {
   return driver.run(load.callers, [&] { return stop ? std::span<const Operation>{} : feed.random(); });
 }
 
-/// One caller with its own client, until `stop`.
+/// A client for each caller, until `stop`. It waits for them in turn, as replies come in about that order.
 Result<Outcome> run_separate(const Load& load, const std::atomic<bool>& stop) {
+  struct Caller {
+    Client client;
+    Ticket ticket{};
+    Clock::time_point start{};
+  };
   Feed feed(load.space, load.mix, load.batch, std::random_device{}());
-  Client client(options_for(load.endpoint, load.ack, load.exactly_once));
-  Outcome outcome;
-  while (!stop) {
+  const auto send = [&](Caller& caller) {
     const std::span<const Operation> operations = feed.random();
-    const auto start = Clock::now();
-    const auto results = client.execute(operations);
-    outcome.add(results.size(), Clock::now() - start);
-    if (auto good = check_results(results, load.mix, load.space.value_bytes); !good) return good.error();
+    caller.start = Clock::now();
+    caller.ticket = caller.client.submit(operations);
+    caller.client.flush();
+  };
+  std::vector<Caller> callers;
+  while (callers.size() < load.callers) {
+    callers.push_back({Client(options_for(load.endpoint, load.ack, load.exactly_once))});
+    send(callers.back());
+  }
+  Outcome outcome;
+  for (bool more = true; more;) {
+    more = !stop;
+    for (Caller& caller : callers) {
+      const auto done = caller.client.wait(caller.ticket);
+      if (!done) return done.error();
+      outcome.add(done->results.size(), Clock::now() - caller.start);
+      if (auto good = check_results(done->results, load.mix, load.space.value_bytes); !good)
+        return good.error();
+      if (more) send(caller);
+    }
   }
   return outcome;
 }
@@ -189,26 +208,18 @@ std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& failed) {
 Result<Outcome> run_load(const Load& load) {
   std::atomic<bool> stop = false;
   std::atomic<bool> failed = false;
-  std::vector<Result<Outcome>> parts(load.separate ? load.callers : 1, Outcome{});
-  std::vector<std::thread> threads;
+  Result<Outcome> outcome = Outcome{};
   const Meter meter;
-  for (Result<Outcome>& part : parts) {
-    threads.emplace_back([&] {
-      part = load.separate ? run_separate(load, stop) : run_shared(load, stop);
-      if (!part) failed = true;
-    });
-  }
-  Outcome outcome;
-  outcome.checkpoints = wait_for_end(load, failed);
+  std::thread callers([&] {
+    outcome = load.separate ? run_separate(load, stop) : run_shared(load, stop);
+    if (!outcome) failed = true;
+  });
+  const std::uint64_t checkpoints = wait_for_end(load, failed);
   stop = true;
-  for (std::thread& thread : threads) thread.join();
-  meter.finish(outcome);
-  for (Result<Outcome>& part : parts) {
-    if (!part) return part.error();
-    outcome.ops += part->ops;
-    outcome.latency.merge(part->latency);
-    outcome.course = std::move(part->course);
-  }
+  callers.join();
+  if (!outcome) return outcome;
+  meter.finish(*outcome);
+  outcome->checkpoints = checkpoints;
   return outcome;
 }
 

@@ -1,7 +1,6 @@
 // The load on a cluster, through the shipped client. Each caller has one batch in flight.
 //
-// Callers either share one client, which a single thread drives with submit() and wait_any(), or each has
-// its own thread and client and calls execute().
+// Callers share one client or have one each. A single thread drives them all, as it does for other stores.
 #pragma once
 
 #include <string>
@@ -19,7 +18,7 @@ struct Load {
   Mix mix = Mix::puts;
   AckMode ack = AckMode::committed;
   bool exactly_once = false;
-  bool separate = false;  // a client and a thread per caller
+  bool separate = false;  // a client per caller
   std::size_t callers = 32;
   std::size_t batch = 1;  // operations in a frame
   double seconds = 60;

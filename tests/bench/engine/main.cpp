@@ -88,7 +88,7 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
   loads.add_option("--ack", load.ack, "Acknowledgement mode: committed or local")
       ->transform(CLI::CheckedTransformer(
           std::map<std::string, AckMode>{{"committed", AckMode::committed}, {"local", AckMode::local}}));
-  CLI::Option* separate = loads.add_flag("--separate", load.separate, "A client and a thread per caller");
+  CLI::Option* separate = loads.add_flag("--separate", load.separate, "A client per caller");
   add_count(loads, "--callers", load.callers, "Concurrent callers");
   add_count(loads, "--batch", load.batch, "Operations per call");
   add_seconds(loads, load.seconds);
