@@ -10,7 +10,7 @@ from pathlib import Path
 
 from rounds import RATE, SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, summarize, turns
 from servers import Failed, machine, own_network, run
-from session import conduct, parser_of, say
+from session import add_baseline, conduct, parser_of, say
 from swarm import Swarm
 from tables import aligned, goal_text
 
@@ -77,10 +77,8 @@ def table(report: Figures) -> str:
 
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench cities", arguments, rounds=(5, 1))
-    parser.add_argument("--baseline", type=lambda text: Path(text).resolve(), help="folder with the distrikvd of another build")
+    add_baseline(parser)
     options = parser.parse_args(arguments)
-    if options.baseline and not (options.baseline / "distrikvd").is_file():
-        parser.error(f"--baseline: there is no distrikvd in {options.baseline}")
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from cluster import RING, Cluster
 from servers import machine
-from session import conduct, parser_of, say
+from session import add_baseline, conduct, parser_of, say
 from tables import aligned, verdict
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -69,9 +69,7 @@ def roll(cluster: Cluster, rounds: int) -> dict[str, Any]:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
-    programs = {"this build": options.programs}
-    if not options.quick:
-        programs |= {node.parent.name: node.parent for node in sorted(ROOT.parent.glob("shared/released/*/distrikvd"))}
+    programs = {"this build": options.programs} | ({"baseline": options.baseline} if options.baseline else {})
     results = {}
     for name, folder in programs.items():
         say(f"restarting the nodes of {name}")
@@ -90,7 +88,9 @@ def table(report: dict[str, Any]) -> str:
 
 
 def main() -> int:
-    options = parser_of("scripts/bench restart", sys.argv[1:], rounds=(5, 1)).parse_args()
+    parser = parser_of("scripts/bench restart", sys.argv[1:], rounds=(5, 1))
+    add_baseline(parser)
+    options = parser.parse_args()
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

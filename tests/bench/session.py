@@ -53,6 +53,14 @@ def add_keys(parser: argparse.ArgumentParser, arguments: list[str]) -> None:
     parser.add_argument("--keys", type=positive(int), default=20_000 if is_quick(arguments) else 1_000_000, help="number of keys")
 
 
+def add_baseline(parser: argparse.ArgumentParser) -> None:
+    def folder(text: str) -> Path:
+        if not Path(text, "distrikvd").is_file():
+            raise argparse.ArgumentTypeError(f"there is no distrikvd in {text}")
+        return Path(text).resolve()
+    parser.add_argument("--baseline", type=folder, help="folder with the distrikvd of another build")
+
+
 def conduct(options, folders: tuple[str, ...], measure: Callable[[Path], dict], table: Callable[[dict], str]) -> int:
     """Measures in the run folder, of which the named folders are this program's, and prints the table. Returns the
     exit code."""
