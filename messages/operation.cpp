@@ -67,8 +67,9 @@ Result<Ttl> parse_ttl(std::string_view text) {
   std::uint64_t count = 0;
   const char* const end = text.data() + text.size();
   const auto [at, error] = std::from_chars(text.data(), end, count);
+  const std::string_view suffix(at, end);
   const auto unit = std::find_if(std::begin(kUnits), std::end(kUnits),
-                                 [&](const auto& one) { return one.first == std::string_view(at, end); });
+                                 [&](const auto& one) { return one.first == suffix; });
   if (error == std::errc() && unit != std::end(kUnits) && count > 0 && count <= kMaxTtlMs / unit->second)
     return Ttl{Ttl::Kind::limited, count * unit->second};
   return Error{Errc::bad_request,

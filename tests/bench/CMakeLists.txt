@@ -1,4 +1,8 @@
 dkv_program(http_floor SOURCES http_floor.cpp USES PkgConfig::httplib)
+# The inline thread pool of newer cpp-httplib calls OpenSSL, which its pkg-config file lists only as private.
+if("crypto" IN_LIST httplib_STATIC_LIBRARIES)
+  target_link_libraries(http_floor PRIVATE crypto)
+endif()
 dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors dkv_http CLI11::CLI11)
 dkv_program(distrikv-load
   SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp

@@ -30,7 +30,7 @@ TEST(Vectors, OfRequestsAgreeBothWays) {
   for_each("rpc_requests", [](const json& vector, const std::string& bytes) {
     std::deque<std::string> storage;
     const rpc::Request wanted = request_of(vector.at("request"), storage);
-    EXPECT_EQ(to_hex(rpc::encode(wanted)), vector.at("hex"));
+    EXPECT_EQ(to_hex(rpc::encode(wanted)), vector.at("hex").get<std::string>());
     std::uint64_t request_id = 0;
     const auto decoded = rpc::decode_request(bytes, request_id);
     ASSERT_TRUE(decoded) << decoded.error().message;
@@ -76,7 +76,7 @@ TEST(Vectors, OfRequestsInOtherFormsMeanTheSame) {
 TEST(Vectors, OfRepliesAgreeBothWays) {
   for_each("rpc_replies", [](const json& vector, const std::string& bytes) {
     const rpc::Reply wanted = reply_of(vector.at("reply"));
-    EXPECT_EQ(to_hex(rpc::encode(wanted)), vector.at("hex"));
+    EXPECT_EQ(to_hex(rpc::encode(wanted)), vector.at("hex").get<std::string>());
     const auto decoded = rpc::decode_reply(bytes, asked_of(vector.at("asked")));
     ASSERT_TRUE(decoded) << decoded.error().message;
     expect_equal(*decoded, wanted);
@@ -110,7 +110,7 @@ TEST(Vectors, OfFramesAgreeBothWays) {
     FramePacker packer;
     for (const Event& event : wanted.events) packer.add(event);
     EXPECT_EQ(to_hex(*packer.finish(wanted.shard, wanted.epoch, wanted.prev, wanted.commit)),
-              vector.at("hex"));
+              vector.at("hex").get<std::string>());
     const auto decoded = decode_frame(bytes);
     ASSERT_TRUE(decoded) << decoded.error().message;
     expect_equal(*decoded, wanted);
@@ -128,7 +128,7 @@ TEST(Vectors, OfBadFramesAreRefusedWithTheirCode) {
 TEST(Vectors, OfPeerMessagesAgreeBothWays) {
   for_each("peer", [](const json& vector, const std::string& bytes) {
     const peer::Message wanted = peer_message_of(vector.at("peer"));
-    EXPECT_EQ(to_hex(peer::encode(wanted)), vector.at("hex"));
+    EXPECT_EQ(to_hex(peer::encode(wanted)), vector.at("hex").get<std::string>());
     const auto decoded = peer::decode(bytes);
     ASSERT_TRUE(decoded) << decoded.error().message;
     EXPECT_EQ(decoded->from, wanted.from);
@@ -154,14 +154,14 @@ TEST(Vectors, OfRecordsAgreeBothWays) {
     for (std::size_t i = 0; i < decoded->size(); ++i) {
       const json& wanted = vector.at("records").at(i);
       const RecordView& record = (*decoded)[i];
-      EXPECT_EQ(to_hex(record.key), wanted.at("key_hex"));
+      EXPECT_EQ(to_hex(record.key), wanted.at("key_hex").get<std::string>());
       EXPECT_EQ(record.version.epoch.value, wanted.at("epoch"));
       EXPECT_EQ(record.version.seq.value, wanted.at("seq"));
-      EXPECT_EQ(to_hex(record.value), wanted.at("value_hex"));
+      EXPECT_EQ(to_hex(record.value), wanted.at("value_hex").get<std::string>());
       EXPECT_EQ(record.expires_ms, wanted.value("expires_ms", std::uint64_t{0}));
       packer.add(record);
     }
-    EXPECT_EQ(to_hex(packer.finish()), vector.at("hex"));
+    EXPECT_EQ(to_hex(packer.finish()), vector.at("hex").get<std::string>());
   });
 }
 
