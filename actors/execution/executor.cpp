@@ -146,7 +146,7 @@ Executor::Plan Executor::plan(Operations operations) {
     OperationResult result = run_operation(operation, records_, options_.max_value_bytes, room);
     // The request's size is no bound, since a touch logs a value that the request does not contain.
     if (is_answer(result.code) && records_.batch().frame_bytes() > kMaxRequestBytes)
-      result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB");
+      result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB; split it");
     if (!is_answer(result.code)) {
       records_.discard();
       planned.failure = result.code;

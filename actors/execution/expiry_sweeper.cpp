@@ -20,7 +20,8 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
     return true;
   });
   if (!finished) {
-    state_.log(LogLevel::error, "expired records cannot be found: " + finished.error().message, out);
+    state_.log(LogLevel::error, "cannot scan for expired records; retrying: " + finished.error().message,
+               out);
   } else if (!*finished) {
     not_before_ = now;
   }

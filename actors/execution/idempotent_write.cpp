@@ -27,10 +27,14 @@ std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& reco
   if (!*found || state_.copy.is_over((*found)->expires_ms, now_)) return std::nullopt;
   records.depend_on((*found)->version);
   auto outcome = decode_outcome((*found)->value);
-  if (!outcome) return fail_all({Errc::corrupt, "the first outcome of this write is not readable"});
+  if (!outcome)
+    return fail_all({Errc::corrupt,
+                     "the stored result of this idempotent write is damaged; read the key to see whether it "
+                     "was applied"});
   if (outcome->fingerprint != fingerprint(operations_) || outcome->results.size() != operations_.size()) {
-    return fail_all(
-        {Errc::reused, "another write was sent by this name (Idempotency-Key, or client id and number)"});
+    return fail_all({Errc::reused,
+                     "this Idempotency-Key (or client id and number) was already used for a different write; "
+                     "use a new one"});
   }
   return as_requested(std::move(outcome->results));
 }

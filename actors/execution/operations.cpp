@@ -140,7 +140,7 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
     case OpCode::touch:
       return run_touch(operation, records);
   }
-  return OperationResult::failed(Errc::bad_request, "there is no such write");
+  return OperationResult::failed(Errc::bad_request, "unknown operation");
 }
 
 }  // namespace dkv

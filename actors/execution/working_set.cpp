@@ -21,7 +21,8 @@ OperationResult WorkingSet::get(const Operation& operation, std::size_t& room) {
       pending ? get_pending(operation, *pending, room) : state_.copy.read(operation, room, now_, &is_expired);
   if (is_expired) {
     if (!confirm_expired(operation.key)) {
-      result = OperationResult::failed(Errc::corrupt, "the record fails its check");
+      result = OperationResult::failed(
+          Errc::corrupt, "the record is damaged (checksum mismatch); overwrite or delete the key");
     } else if (const auto error = journal_.backpressure()) {
       result = failed_result(*error);
     } else {

@@ -112,10 +112,10 @@ void Migrator::on_reply(const peer::SlotsReply& reply, TimePoint now, Effects& o
     case MigrationDestination::Action::ignore:
       return;
     case MigrationDestination::Action::restart:
-      state_.log(LogLevel::info,
-                 "slots that it takes are copied anew: the log of their shard no longer reaches back to what "
-                 "was copied first",
-                 out);
+      state_.log(
+          LogLevel::info,
+          "restarting migration: the source shard's log no longer holds the changes to the copied records",
+          out);
       return discard_copy();
     case MigrationDestination::Action::log_events:
       for (Event event : frame->events) {
@@ -130,8 +130,8 @@ std::string Migrator::problem(TimePoint now) const {
   if (next_source_ == ShardId{} || now < had_room_at_ + kReportPauseAfter) return {};
   const NodeId node = node_without_room_(needed_bytes_);
   if (node == NodeId{}) return {};
-  return "the move to this shard is paused: the disk of node " + state_.topology->find_node(node)->name +
-         " is nearly full. Free some space there, or cancel the move with `distrikv rebalance --stop`";
+  return "migration to this shard is paused: the disk of node " + state_.topology->find_node(node)->name +
+         " is nearly full. Free some space there, or cancel the migration with `distrikv rebalance --stop`";
 }
 
 }  // namespace dkv

@@ -33,7 +33,8 @@ void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
   auto step = find_foreign(source);
   next_step_at_ = now + (step ? kStepInterval : kPauseAfterReadError);
   if (!step) {
-    return state_.log(LogLevel::error, "what is no longer its own cannot be found: " + step.error().message,
+    return state_.log(LogLevel::error,
+                      "cannot scan for records left over from a migration; retrying: " + step.error().message,
                       out);
   }
   if (!step->foreign_keys.empty() && state_.copy.moved_by() < state_.topology->version) {

@@ -31,9 +31,9 @@ CommitQueue::CommitQueue(PrimaryState& state, const PrimaryOptions& options, Rep
 std::optional<Error> CommitQueue::backpressure() const {
   const bool is_memory_full = state_.copy.full();
   if (!log_problem_.empty() || (is_memory_full && state_.copy.disk_is_full()))
-    return Error{Errc::disk_full, "the disk is full: writes are refused until there is room"};
+    return Error{Errc::disk_full, "the disk is full; writes are refused until space is freed"};
   if (is_memory_full || in_flight_bytes_ + open_frame_.size() > options_.max_in_flight_bytes)
-    return Error{Errc::overloaded, "the disk is behind with writing: try again in a moment"};
+    return Error{Errc::overloaded, "too many writes are waiting for a disk or a replica; retry shortly"};
   return std::nullopt;
 }
 
@@ -152,7 +152,7 @@ void CommitQueue::on_durable(Position last) {
 }
 
 void CommitQueue::on_log_blocked(const Error& error) {
-  log_problem_ = "the disk is full, writes are refused until there is room: " + error.message;
+  log_problem_ = "the disk is full; writes are refused until space is freed: " + error.message;
 }
 
 // ---- queries

@@ -57,9 +57,9 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
 void PrimaryActor::begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out) {
   trim_log(false, out);  // a log without room for the next event must know what it may delete
   if (epoch <= state_.head.epoch) {
-    return fail("the data in this folder is of a newer epoch, " + std::to_string(state_.head.epoch.value) +
-                    ", than the cluster's register gives it, " + std::to_string(epoch.value) +
-                    ": it belongs to another cluster, or the keepers' folders are old",
+    return fail("the data folder has reached epoch " + std::to_string(state_.head.epoch.value) +
+                    ", but the keepers assigned epoch " + std::to_string(epoch.value) +
+                    "; the folder belongs to another cluster, or the keepers' folders are out of date",
                 out);
   }
   const bool has_gained = shard.gained != Epoch{};
@@ -83,8 +83,8 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
   if (phase_ == Phase::failed) return;
   phase_ = Phase::failed;
   problem_ = problem;
-  out.log(LogLevel::error, "shard " + state_.shard->name + " has stopped: " + problem);
-  abandon_pending("the shard has stopped: " + problem, out);
+  state_.log(LogLevel::error, "the primary has stopped; fix the cause and restart the node: " + problem, out);
+  abandon_pending("the shard's primary has stopped: " + problem, out);
 }
 
 void PrimaryActor::abandon_pending(const std::string& reason, Effects& out) {
@@ -172,10 +172,9 @@ void PrimaryActor::serve(Asker&& asker, rpc::Request& request, TimePoint now, Ef
   const auto refuse = [&](Errc code, std::string text) {
     send_reply(state_.self.node, std::move(asker), {request.request_id, Error{code, std::move(text)}}, out);
   };
-  if (has_failed()) return refuse(Errc::unavailable, "the shard has stopped: " + problem_);
-  if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting: try again in a moment");
-  if (is_overloaded())
-    return refuse(Errc::overloaded, "too many replies are waiting to leave: try again in a moment");
+  if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
+  if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
+  if (is_overloaded()) return refuse(Errc::overloaded, "too many replies are pending; retry shortly");
   if (migration_source_.must_hold(request))
     return migration_source_.hold(std::move(asker), std::move(request));
   if (request.atomic) {
@@ -217,7 +216,9 @@ void PrimaryActor::handle(LogRead& message, const Address&, TimePoint now, Effec
 void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Effects& out) {
   if (migration_source_.on_log_read_failed(message, out)) return;
   if (!changes_.take(message, commits_.visible(), out) && !pulls_.on_log_read_failed(message, out)) return;
-  if (problem_ != message.error.message) out.log(LogLevel::error, message.error.message);
+  if (problem_ != message.error.message)
+    state_.log(LogLevel::error, "cannot read the log for a replica or a watch: " + message.error.message,
+               out);
   problem_ = message.error.message;
 }
 
@@ -351,12 +352,12 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
   };
   if (handing_over_) {
     return not_ready("handing_over",
-                     "it hands over to a replica: requests are refused until the register has decided");
+                     "handing over to a replica; requests are refused until the keepers confirm it");
   }
   if (!status.leased) {
     return not_ready("no_lease",
-                     "a replica that counts gives no lease: nothing is answered until it does, or a majority "
-                     "of the keepers has dropped it");
+                     "no lease from an in-sync replica; requests wait until it responds or is dropped. If "
+                     "this lasts, check that a majority of the keepers is running");
   }
   auto refusal = commits_.backpressure();
   if (!refusal) refusal = state_.copy.no_room_to_add();

@@ -47,7 +47,7 @@ void ReplyQueue::fail(std::vector<PendingReply>& replies, const std::string& rea
   for (PendingReply& reply : replies) {
     reply.response.reply.body =
         reply.response.has_writes
-            ? Error{Errc::unknown_outcome, "the write may have happened or not: " + reason}
+            ? Error{Errc::unknown_outcome, "the write may or may not have been applied: " + reason}
             : Error{Errc::unavailable, reason};
   }
   send_all(replies, out);

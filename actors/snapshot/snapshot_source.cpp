@@ -55,7 +55,8 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
     return true;
   });
   if (!scanned) {
-    out.log(LogLevel::error, "a snapshot cannot be read: " + scanned.error().message);
+    out.log(LogLevel::error,
+            "cannot read a snapshot chunk for a replica; check this node's disk: " + scanned.error().message);
     return refuse(oldest.from, oldest.request, out);
   }
   chunk.reply.records = packer.finish();
