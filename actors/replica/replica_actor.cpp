@@ -48,7 +48,7 @@ ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptio
     : self_(self),
       options_(options),
       copy_(self, store, copy_options),
-      taker_(self, options.process, options.snapshot_chunk_bytes, store->importing()),
+      snapshot_(self, options.process, options.snapshot_chunk_bytes, store->importing()),
       store_(std::move(store)) {}
 
 void ReplicaActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
@@ -60,7 +60,7 @@ TimePoint ReplicaActor::wake_at() const {
   if (!parked_.empty()) wake = std::min(wake, parked_.front().until);
   if (backlog_) wake = std::min(wake, backlog_->due_at());
   if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
-    wake = std::min(wake, taker_.wake_at());
+    wake = std::min(wake, snapshot_.wake_at());
   if (state_ != State::following && state_ != State::diverged) return wake;
   if (may_pull()) wake = std::min(wake, pull_due_at_);
   return std::min(wake, acknowledges_at());
@@ -82,7 +82,7 @@ void ReplicaActor::handle(TopologyChanged message, const Address&, TimePoint now
   highest_epoch_ = shard->epoch;
   state_ = State::opening;
   const Address log{self_.node, Role::log, self_.shard};
-  if (taker_.store_is_partial() && !taker_.progress().begun) {
+  if (snapshot_.store_is_partial() && !snapshot_.progress().begun) {
     // The crash may have come between emptying the store and resetting the log.
     out.send(log, ResetLog{copy_.store_applied()});
   } else {
@@ -174,10 +174,10 @@ void ReplicaActor::raise_epoch(Epoch epoch, TimePoint now) {
   stash_.clear();
   stash_bytes_ = 0;
   pull_due_at_ = now;
-  if (taker_.waits_for_first() && !taker_.store_is_partial()) {
+  if (snapshot_.waits_for_first() && !snapshot_.store_is_partial()) {
     // That our history is in its log, though too old, only its predecessor has said. This one's may be
     // another, or its log may still reach back to ours.
-    taker_.give_up();
+    snapshot_.give_up();
     want_pull();
   }
 }
@@ -189,7 +189,7 @@ void ReplicaActor::take_live(FrameBytes bytes, const FrameView& frame, Effects& 
     return;
   }
   if (frame.last() <= head_) return;  // seen before
-  if (log_pause_ || (taker_.active() && !events_fit(bytes->size()))) return want_pull();
+  if (log_pause_ || (snapshot_.active() && !events_fit(bytes->size()))) return want_pull();
   if (frame.prev == head_ || !options_.rules.detect_gaps) return append(std::move(bytes), frame, out);
   if (stash_.empty()) ++gaps_repaired_;
   want_pull();
@@ -285,7 +285,7 @@ void ReplicaActor::handle(peer::PullReply message, const Address&, TimePoint now
     return take_snapshot("the primary's log no longer holds the events after " + to_string(head_), now, out);
   }
   if (message.outcome == peer::PullOutcome::diverged) return find_common(std::move(message.epochs), out);
-  if (taker_.is_filling() && message.epoch > taker_.progress().until.epoch) {
+  if (snapshot_.is_filling() && message.epoch > snapshot_.progress().until.epoch) {
     // What began this epoch must be known here, to say whether the chunks are of its history.
     if (topology_->find_shard(self_.shard)->epoch != message.epoch) return want_pull();
     if (!copy_counts()) return take_snapshot("the partial snapshot belongs to a discarded history", now, out);
@@ -413,7 +413,7 @@ void ReplicaActor::append_pulled(std::string_view frames, Effects& out) {
 }
 
 bool ReplicaActor::may_pull() const {
-  return (pull_wanted_ || pull_request_ != 0) && has_room() && !taker_.waits_for_first() && !log_pause_ &&
+  return (pull_wanted_ || pull_request_ != 0) && has_room() && !snapshot_.waits_for_first() && !log_pause_ &&
          primary_.node != self_.node;
 }
 
@@ -421,7 +421,8 @@ bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows = state_ == State::following || state_ == State::cutting || state_ == State::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
   if (follows && copy_.disk_is_tight() && !reached_head_ && !is_in_sync()) return false;
-  return follows && !taker_.active() && blocked_.empty() && !log_pause_ && now - log_moved_at_ < kLogPatience;
+  return follows && !snapshot_.active() && blocked_.empty() && !log_pause_ &&
+         now - log_moved_at_ < kLogPatience;
 }
 
 void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
@@ -433,10 +434,10 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
     if (acknowledge_wanted_ || now >= acknowledges_at()) acknowledge(now, out);
   }
   if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
-    taker_.end_turn(primary_, now, out);
+    snapshot_.end_turn(primary_, now, out);
   if (!parked_.empty()) answer_parked(now, out);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.
-  const bool completes_copy = taker_.has_all_chunks() && copy_.last() >= taker_.until();
+  const bool completes_copy = snapshot_.has_all_chunks() && copy_.last() >= snapshot_.until();
   // A checkpoint frees the log and the space of deleted records, which may end a pause.
   copy_.end_turn(commit_, now, out, completes_copy || log_pause_ || chunk_pause_);
 }
@@ -452,7 +453,7 @@ void ReplicaActor::take_snapshot(const std::string& why, TimePoint now, Effects&
   aligned_epoch_ = Epoch{};
   resume_log();
   chunk_pause_.reset();
-  taker_.begin(now);
+  snapshot_.begin(now);
 }
 
 /// Watchers ask primaries: this one knows of another.
@@ -468,12 +469,12 @@ void ReplicaActor::handle(peer::SnapshotReply message, const Address&, TimePoint
     heard_ = now;
     heard_once_ = true;
     // A new primary's: whether it goes on with the copy that has begun, a pull shows.
-    const bool is_news = taker_.is_filling() && message.epoch > taker_.progress().until.epoch;
+    const bool is_news = snapshot_.is_filling() && message.epoch > snapshot_.progress().until.epoch;
     if (is_news && aligned_epoch_ != message.epoch) return want_pull();
     if (pauses_for(message, now)) return;
   }
   if (message.outcome == peer::SnapshotOutcome::ok) copied_from_ = primary_.node;
-  if (taker_.take(std::move(message), copy_.store_will_have(), now, out)) forget(out);
+  if (snapshot_.take(std::move(message), copy_.store_will_have(), now, out)) forget(out);
 }
 
 /// The store is being emptied: what is in memory and in the log has no place any more.
@@ -491,7 +492,7 @@ bool ReplicaActor::is_volatile() const {
 }
 
 void ReplicaActor::handle(ImportBegun message, const Address&, TimePoint, Effects& out) {
-  if (state_ != State::resetting || !taker_.emptied(message)) return;
+  if (state_ != State::resetting || !snapshot_.emptied(message)) return;
   out.send({self_.node, Role::log, self_.shard}, ResetLog{message.at});
 }
 
@@ -503,12 +504,12 @@ void ReplicaActor::begin_anew(Position at, Effects& out) {
   commit_ = primary_head_ = at.seq;
   reached_head_ = false;
   want_pull();
-  taker_.log_was_reset(out);
+  snapshot_.log_was_reset(out);
 }
 
 void ReplicaActor::handle(RecordsImported message, const Address&, TimePoint now, Effects& out) {
-  taker_.handle(message, now);
-  if (!taker_.active()) say_copied(out);
+  snapshot_.handle(message, now);
+  if (!snapshot_.active()) say_copied(out);
 }
 
 void ReplicaActor::say_copied(Effects& out) {
@@ -518,14 +519,14 @@ void ReplicaActor::say_copied(Effects& out) {
 }
 
 void ReplicaActor::handle(ImportFailed message, const Address&, TimePoint now, Effects&) {
-  taker_.handle(message, now);
+  snapshot_.handle(message, now);
 }
 
 void ReplicaActor::acknowledge(TimePoint now, Effects& out) {
   acknowledged_at_ = now;
   acknowledge_wanted_ = false;
   if (aligned_epoch_ == Epoch{} || aligned_epoch_ != highest_epoch_) return;  // R3, R4
-  if (taker_.store_is_partial()) return;  // what is on this disk is no copy of the shard
+  if (snapshot_.store_is_partial()) return;  // what is on this disk is no copy of the shard
   const peer::ReplicaAck ack{self_.shard, aligned_epoch_, options_.rules.sync_first ? durable_ : head_,
                              options_.process | peer::kProcessBit, options_.incarnation};
   is_repeated_ = ack == std::exchange(acknowledged_, ack);
@@ -567,7 +568,7 @@ void ReplicaActor::stop(const std::string& problem, Effects& out) {
 void ReplicaActor::handle(CheckpointWritten message, const Address&, TimePoint, Effects& out) {
   copy_.handle(message, out);
   if (state_ == State::resetting) return;
-  if (taker_.checkpointed(message.applied)) say_copied(out);
+  if (snapshot_.checkpointed(message.applied)) say_copied(out);
   out.send({self_.node, Role::log, self_.shard}, TrimLog{message.applied.seq, copy_.disk_is_tight()});
 }
 
@@ -632,7 +633,7 @@ rpc::Reply ReplicaActor::send_to_primary(const rpc::Request& request) const {
 
 rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
   rpc::Reply reply{request.request_id, {}};
-  if (state_ == State::resetting || taker_.store_is_partial()) {
+  if (state_ == State::resetting || snapshot_.store_is_partial()) {
     reply.body = Error{Errc::unavailable,
                        "this replica is receiving a snapshot; retry later, or read from the primary"};
     return reply;
@@ -666,7 +667,7 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
 // ---- status
 
 bool ReplicaActor::caught_up(TimePoint now) const {
-  return state_ == State::following && !taker_.active() && blocked_.empty() && !log_pause_ &&
+  return state_ == State::following && !snapshot_.active() && blocked_.empty() && !log_pause_ &&
          aligned_epoch_ == highest_epoch_ && reached_head_ && now - heard_ < kSilenceLimit &&
          primary_head_.value - std::min(primary_head_, head_.seq).value < kCaughtUpLag;
 }
@@ -704,11 +705,11 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
       compat::set_state(status, compat::State::failed);
       break;
   }
-  if ((state_ == State::following && taker_.active()) || state_ == State::resetting) {
+  if ((state_ == State::following && snapshot_.active()) || state_ == State::resetting) {
     compat::set_state(status, compat::State::copying);
-    status.copied_records = taker_.progress().records;
-    status.copied_bytes = taker_.progress().bytes;
-    if (!taker_.problem().empty()) status.problem = taker_.problem();
+    status.copied_records = snapshot_.progress().records;
+    status.copied_bytes = snapshot_.progress().bytes;
+    if (!snapshot_.problem().empty()) status.problem = snapshot_.problem();
   }
   if (auto paused = pause_problem(now); state_ == State::following && !paused.empty())
     status.problem = std::move(paused);

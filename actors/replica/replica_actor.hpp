@@ -58,7 +58,7 @@ class ReplicaActor : public Actor {
 
   /// It has opened its log, and what it has is a whole copy: it could be primary.
   bool can_lead() const {
-    return (state_ == State::following || state_ == State::diverged) && !taker_.store_is_partial() &&
+    return (state_ == State::following || state_ == State::diverged) && !snapshot_.store_is_partial() &&
            !foreign_;
   }
   /// Since it began this process it has been level with the primary of the newest epoch that it knows.
@@ -68,8 +68,8 @@ class ReplicaActor : public Actor {
   /// Its history counts no more: it will be replaced.
   bool is_foreign() const { return foreign_; }
   /// It is being copied from another one, up to there so far: it is no state of the shard.
-  bool is_partial() const { return taker_.store_is_partial(); }
-  Position copied_upto() const { return taker_.progress().until; }
+  bool is_partial() const { return snapshot_.store_is_partial(); }
+  Position copied_upto() const { return snapshot_.progress().until; }
   /// R23: it knows events to be committed that its primary lacks.
   bool is_contradicted() const { return state_ == State::diverged && !problem_.empty(); }
   MemberStatus status(TimePoint now) const;
@@ -86,7 +86,7 @@ class ReplicaActor : public Actor {
   /// What it knows to be committed.
   Seq commit() const { return commit_; }
   bool answers_reads() const {
-    return state_ == State::following && !taker_.store_is_partial() && !foreign_ && is_known_;
+    return state_ == State::following && !snapshot_.store_is_partial() && !foreign_ && is_known_;
   }
   std::uint64_t gaps_repaired() const { return gaps_repaired_; }
 
@@ -184,7 +184,7 @@ class ReplicaActor : public Actor {
   Address primary_;
   ReplicaOptions options_;
   ShardCopy copy_;
-  SnapshotDestination taker_;
+  SnapshotDestination snapshot_;
   std::shared_ptr<Store> store_;
   TopologyPtr topology_;
   State state_ = State::waiting;

@@ -59,7 +59,7 @@ bool ReplicaActor::pauses_for(const peer::PullReply& reply, TimePoint now) {
   if (reply.frames.empty() || events_fit(reply.frames.size())) return false;
   const Pulled pulled = summary_of(reply);
   const bool is_last_step = pulled.last >= reply.commit && reply.frames.size() <= kMaxPullBytes &&
-                            (!taker_.active() || taker_.has_all_chunks());
+                            (!snapshot_.active() || snapshot_.has_all_chunks());
   const std::size_t bytes = pulled.has_puts ? reply.frames.size() : 0;
   if (is_last_step || events_fit(bytes)) return false;
   log_pause_ = Pause{bytes, now};
@@ -68,8 +68,8 @@ bool ReplicaActor::pauses_for(const peer::PullReply& reply, TimePoint now) {
 }
 
 bool ReplicaActor::pauses_for(const peer::SnapshotReply& reply, TimePoint now) {
-  const bool frees_store = taker_.waits_for_first() && head_ != Position{};
-  if (!taker_.awaits(reply) || reply.records.empty() || frees_store || chunk_fits(reply.records.size()))
+  const bool frees_store = snapshot_.waits_for_first() && head_ != Position{};
+  if (!snapshot_.awaits(reply) || reply.records.empty() || frees_store || chunk_fits(reply.records.size()))
     return false;
   chunk_pause_ = Pause{reply.records.size(), now};
   return true;
@@ -81,7 +81,7 @@ void ReplicaActor::resume_log() {
 }
 
 void ReplicaActor::tend_pauses(TimePoint now, Effects& out) {
-  if (chunk_pause_ && (!taker_.active() || chunk_fits(chunk_pause_->bytes))) chunk_pause_.reset();
+  if (chunk_pause_ && (!snapshot_.active() || chunk_fits(chunk_pause_->bytes))) chunk_pause_.reset();
   if (!log_pause_ || !backlog_) return;
   if (state_ != State::following || aligned_epoch_ != highest_epoch_ || events_fit(log_pause_->bytes))
     return resume_log();
