@@ -10,10 +10,6 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 # A project that takes this one in, by FetchContent or add_subdirectory, gets distrikv::client; the rest if it asks.
 option(DKV_PROGRAMS "Build distrikvd, distrikv and the load programs" ${PROJECT_IS_TOP_LEVEL})
 option(DKV_TESTS "Build the tests, and with them the programs" ${PROJECT_IS_TOP_LEVEL})
-# A folder that was configured before the option existed has -Werror. It keeps it, and needs no rebuild.
-if(DEFINED CACHE{DKV_SANITIZE} AND DEFINED CACHE{CMAKE_CACHE_MAJOR_VERSION} AND NOT DEFINED CACHE{DKV_STRICT})
-  set(DKV_STRICT ON CACHE BOOL "")
-endif()
 option(DKV_STRICT "Treat compiler warnings and linter findings as errors" OFF)
 set(DKV_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize= takes them")
 if(DKV_TESTS)
