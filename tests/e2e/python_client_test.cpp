@@ -17,7 +17,8 @@ TEST(PythonClient, PassesItsTestsAgainstALiveCluster) {
            DKV_SOURCE "/tests/gateway/python", "--pattern", "test_*.py"},
           {.input = "",
            .environment = {"DISTRIKV_NODES=" + nodes, "PYTHONDONTWRITEBYTECODE=1",
-                           "PYTHONPATH=" DKV_SOURCE "/gateway/python"}});
+                           "PYTHONPATH=" DKV_SOURCE "/gateway/python"},
+           .timeout = 300s});
   EXPECT_EQ(tests.code, 0) << tests.out << tests.err;
   EXPECT_EQ(tests.err.find("skipped"), std::string::npos)
       << "nothing is skipped when a cluster runs: " << tests.err;

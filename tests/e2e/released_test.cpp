@@ -143,7 +143,8 @@ TEST(ReleasedData, OpensWholeAfterARebalance) {
     const Finished inside =
         run({"unshare", "--net", "--map-root-user", "sh", "-c",
              "ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec \"$@\"", "sh", program("e2e_test"),
-             "--gtest_filter=ReleasedData.OpensWholeAfterARebalance"});
+             "--gtest_filter=ReleasedData.OpensWholeAfterARebalance"},
+            {.input = "", .environment = {}, .timeout = 300s});
     EXPECT_EQ(inside.code, 0) << inside.out << inside.err;
     return;
   }

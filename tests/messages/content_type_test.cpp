@@ -39,7 +39,7 @@ TEST(ContentType, TravelsAsAnOperationThatOlderNodesRefuse) {
   const TypedPlaces typed = part_types(operations);
   EXPECT_EQ(typed, (TypedPlaces{1, 2, 4}));
   ASSERT_EQ(operations.size(), 8U);
-  for (const std::size_t i : {2, 4, 7}) {
+  for (const std::size_t i : {2U, 4U, 7U}) {
     EXPECT_EQ(check(operations[i], kMaxValueBytes).error().code, Errc::bad_request);
     EXPECT_EQ(operations[i].code, operations[i - 1].code);
     EXPECT_EQ(operations[i].number, operations[i - 1].number);
@@ -62,7 +62,7 @@ TEST(ContentType, WhatBelongsToNoOperationIsRefused) {
   std::vector<Operation> stray = {of_type, get("a", false), of_type, parted[0], of_type, of_type};
   EXPECT_EQ(join_types(stray), TypedPlaces{3});
   ASSERT_EQ(stray.size(), 5U);
-  for (const std::size_t i : {0, 2, 4})
+  for (const std::size_t i : {0U, 2U, 4U})
     EXPECT_EQ(check(stray[i], kMaxValueBytes).error().code, Errc::bad_request);
 }
 
