@@ -85,8 +85,9 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
   const Address steward{node, Role::steward, {}};
-  actors.push_back(
-      {"main", steward, std::make_unique<StewardActor>(steward, options.process, options.register_rules)});
+  actors.push_back({"main", steward,
+                    std::make_unique<StewardActor>(steward, options.process, options.register_rules,
+                                                   options.user_policy)});
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, node)) continue;
     auto copy = assemble_copy(shard, node, options, open_storage);

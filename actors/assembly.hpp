@@ -15,6 +15,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/disk.hpp"
 #include "actors/safety_rule.hpp"
+#include "actors/steward/user_policy.hpp"
 
 namespace dkv {
 
@@ -42,6 +43,7 @@ struct NodeOptions {
   /// At its start: what the clocks of volatile shards begin with.
   MachineTime machine;
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
+  UserPolicy user_policy{};
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
 

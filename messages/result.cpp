@@ -43,6 +43,10 @@ std::string_view name_of(Errc code) {
       return "aborted";
     case Errc::reused:
       return "reused";
+    case Errc::unauthenticated:
+      return "unauthenticated";
+    case Errc::forbidden:
+      return "forbidden";
   }
   return "unknown_error";
 }

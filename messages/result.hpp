@@ -30,7 +30,10 @@ enum class Errc : std::uint16_t {
   not_a_counter = 15,     ///< an increment of what is no number, or beyond 64 bits: nothing was done
   aborted = 16,           ///< another operation of an atomic batch was not done: nothing of it was
   reused = 17,  ///< another write was sent by the same name for once (messages/once.hpp): nothing was done
+  unauthenticated = 18,  ///< the credentials are missing, wrong or revoked: nothing was done
+  forbidden = 19,        ///< the user lacks a grant or role: nothing was done
 };
+inline constexpr Errc kLastErrc = Errc::forbidden;
 
 /// Done; or a missing key, which is an answer too: nothing stood in the way.
 inline bool is_answer(Errc code) { return code == Errc::ok || code == Errc::not_found; }

@@ -46,6 +46,8 @@ constexpr Verdict judge(Errc code, Repeatable repeatable) {
     case Errc::corrupt:
     case Errc::in_use:
     case Errc::internal:
+    case Errc::unauthenticated:
+    case Errc::forbidden:
       break;
   }
   // It speaks of this attempt, and not of those before; so does a code that is not known.

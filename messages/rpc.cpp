@@ -5,6 +5,7 @@
 #include "messages/codec/pack.hpp"
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/pack_position.hpp"
+#include "messages/codec/pack_user.hpp"
 #include "messages/codec/unpack.hpp"
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
@@ -119,13 +120,17 @@ MemberStatus read_member(Unpacker& in) {
 }
 
 void pack_body(Packer& out, const NodeStatus& status) {
-  out.array(8).text(status.node).text(status.version).uint(status.topology_version);
+  out.array(status.security ? 9 : 8).text(status.node).text(status.version).uint(status.topology_version);
   out.uint(status.topology_change).boolean(status.ready).boolean(status.isolated);
   out.array(status.keepers.size());
   for (const KeeperStatus& keeper : status.keepers)
     out.array(3).text(keeper.node).boolean(keeper.reached).uint(keeper.silent_ms);
   out.array(status.members.size());
   for (const MemberStatus& member : status.members) pack_member(out, member);
+  if (!status.security) return;
+  out.array(3).text(status.security->mode).array(status.security->open_ports.size());
+  for (const std::string& port : status.security->open_ports) out.text(port);
+  out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(status.security->certificate_expires, 0)));
 }
 
 void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
@@ -183,9 +188,22 @@ KeeperStatus read_keeper(Unpacker& in) {
   return keeper;
 }
 
+SecurityStatus read_security(Unpacker& in) {
+  SecurityStatus security;
+  in.array(3);
+  security.mode = std::string(in.bytes(kMaxNameBytes));
+  const std::size_t ports = in.array();
+  if (ports > kNodeAddresses) in.fail();
+  for (std::size_t i = 0; i < ports && in.ok(); ++i)
+    security.open_ports.emplace_back(in.bytes(kMaxNameBytes));
+  security.certificate_expires = static_cast<std::int64_t>(in.uint(INT64_MAX));
+  return security;
+}
+
 NodeStatus read_status(Unpacker& in) {
   NodeStatus status;
-  in.array(8);
+  const std::size_t fields = in.array();
+  if (fields != 8 && fields != 9) in.fail();
   status.node = std::string(in.bytes(kMaxNameBytes));
   status.version = std::string(in.bytes(kMaxNameBytes));
   status.topology_version = in.uint();
@@ -198,6 +216,7 @@ NodeStatus read_status(Unpacker& in) {
   const std::size_t members = in.array();
   for (std::size_t i = 0; i < members && i < kMaxMembers && in.ok(); ++i)
     status.members.push_back(read_member(in));
+  if (fields == 9) status.security = read_security(in);
   return status;
 }
 
@@ -346,19 +365,28 @@ bool is_complete(const Control& control) {
     case ControlAction::limit_moves:
     case ControlAction::stop_moves:
       return true;
+    case ControlAction::add_user:
+    case ControlAction::grant:
+    case ControlAction::revoke:
+    case ControlAction::rotate_token:
+    case ControlAction::remove_user:
+      return !control.user.name.empty() && !has_shard && !has_node;
   }
   return false;
+}
+
+std::size_t control_fields(ControlAction action) {
+  return concerns_users(action) ? 7 : concerns_layout(action) ? 6 : 3;
 }
 
 void read_control(Unpacker& in, Request& request) {
   auto control = std::make_shared<Control>();
   const std::size_t fields = in.array();
-  control->action =
-      static_cast<ControlAction>(in.uint(static_cast<std::uint64_t>(ControlAction::stop_moves)));
+  control->action = static_cast<ControlAction>(in.uint(static_cast<std::uint64_t>(kLastControlAction)));
   control->shard = std::string(in.bytes(kMaxNameBytes));
   control->node = std::string(in.bytes(kMaxNameBytes));
-  if (fields != (concerns_layout(control->action) ? 6 : 3)) in.fail();
-  if (in.ok() && fields == 6) {
+  if (fields != control_fields(control->action)) in.fail();
+  if (in.ok() && fields >= 6) {
     const std::size_t names = in.array();
     if (names > kMaxControlNames) in.fail();
     for (std::size_t i = 0; i < names && in.ok(); ++i)
@@ -366,6 +394,7 @@ void read_control(Unpacker& in, Request& request) {
     control->amount = in.uint();
     control->only_tells = in.boolean();
   }
+  if (fields == 7) control->user = unpack_user(in);
   if (!is_complete(*control)) in.fail();
   request.control = std::move(control);
 }
@@ -407,13 +436,13 @@ void pack_scan(Packer& out, const Request& request) {
 void pack_control(Packer& out, const Request& request) {
   DKV_ASSERT(request.control != nullptr);
   const Control& control = *request.control;
-  const bool has_more = concerns_layout(control.action);
-  out.array(has_more ? 6 : 3).uint(static_cast<std::uint64_t>(control.action));
+  out.array(control_fields(control.action)).uint(static_cast<std::uint64_t>(control.action));
   out.text(control.shard).text(control.node);
-  if (!has_more) return;
+  if (!concerns_layout(control.action)) return;
   out.array(control.names.size());
   for (const std::string& name : control.names) out.text(name);
   out.uint(control.amount).boolean(control.only_tells);
+  if (concerns_users(control.action)) pack_user(out, control.user);
 }
 
 }  // namespace
@@ -443,6 +472,7 @@ std::string encode(const Request& request) {
       pack_scan(out, request);
       break;
     case Type::topology:
+    case Type::status:
       out.array(request.whole ? 1 : 0);
       if (request.whole) out.boolean(true);
       break;
@@ -468,15 +498,13 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
     case Type::operations:
       read_operations(in, request);
       break;
-    case Type::topology: {
+    case Type::topology:
+    case Type::status: {
       const std::size_t fields = in.array();
       request.whole = fields == 1 && in.boolean();
       if (fields != (request.whole ? 1 : 0)) in.fail();
       break;
     }
-    case Type::status:
-      in.array(0);
-      break;
     case Type::control:
       read_control(in, request);
       break;

@@ -13,6 +13,7 @@
 #include "messages/operation.hpp"
 #include "messages/session.hpp"
 #include "messages/status.hpp"
+#include "messages/user.hpp"
 
 namespace dkv::rpc {
 
@@ -71,7 +72,13 @@ enum class ControlAction : std::uint8_t {
   await_moves = 14,   ///< nothing but to wait until slots are where they are to be
   limit_moves = 15,   ///< they are to move no faster than that; or not at all for now
   stop_moves = 16,    ///< those that are on their way are to stay where they are
+  add_user = 17,      ///< `user`, with all its fields
+  grant = 18,         ///< gives `user` its grants, and at least its role
+  revoke = 19,        ///< removes the role of `user`, and all grants that start with its grants' prefixes
+  rotate_token = 20,  ///< replaces the token hash and public key of `user`
+  remove_user = 21,
 };
+inline constexpr ControlAction kLastControlAction = ControlAction::remove_user;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -89,11 +96,15 @@ struct Control {
   /// that takes any.
   std::uint64_t amount = 0;
   bool only_tells = false;  // nothing is changed: the answer says what would be first
+  User user{};              // the argument of the actions from add_user on
   bool operator==(const Control&) const = default;
 };
 
 constexpr bool concerns_layout(ControlAction action) { return action >= ControlAction::add_node; }
-constexpr bool concerns_slots(ControlAction action) { return action >= ControlAction::add_shard; }
+constexpr bool concerns_users(ControlAction action) { return action >= ControlAction::add_user; }
+constexpr bool concerns_slots(ControlAction action) {
+  return action >= ControlAction::add_shard && !concerns_users(action);
+}
 
 /// A request. `operations` hold views into the bytes it was decoded from; whoever hands the request on
 /// to another thread sets `owner` to what keeps them alive.
@@ -109,6 +120,7 @@ struct Request {
   /// All of the operations are done, as one step, or none. Their keys share a slot.
   bool atomic = false;
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
+  /// Of the status: with its `security`. Older releases refuse such a status request.
   bool whole = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
@@ -118,6 +130,8 @@ struct Request {
   /// scans.
   std::shared_ptr<const Session> session;
   std::shared_ptr<const void> owner;
+  /// Not on the wire: the port that authenticated the sender sets it, and the router authorizes it.
+  Caller caller{};
 };
 
 struct TopologyReply {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -55,6 +56,16 @@ struct KeeperStatus {
   bool operator==(const KeeperStatus&) const = default;
 };
 
+struct SecurityStatus {
+  std::string mode;                      // "off", or the value of --security
+  std::vector<std::string> open_ports;   // that serve callers without credentials
+  std::int64_t certificate_expires = 0;  // Unix time; 0: the node has no certificate
+  bool operator==(const SecurityStatus&) const = default;
+};
+
+/// Of a node without credentials.
+inline SecurityStatus open_node_status() { return {"off", {"http", "rpc", "events", "peer", "watch"}, 0}; }
+
 struct NodeStatus {
   std::string node;
   std::string version;  // of the program
@@ -64,6 +75,7 @@ struct NodeStatus {
   bool isolated = false;  // it does not reach a majority of the keepers: what it knows may be old
   std::vector<KeeperStatus> keepers;
   std::vector<MemberStatus> members;
+  std::optional<SecurityStatus> security{};  // over rpc, only with Request::whole
   bool operator==(const NodeStatus&) const = default;
 };
 

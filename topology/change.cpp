@@ -34,6 +34,7 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
 Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t change) {
   next.nodes = edit.nodes;
   next.leaving = edit.leaving;
+  if (edit.users) next.users = *edit.users;
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};
     if (!seat.from) {

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 
+#include "messages/limits.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/placement.hpp"
 
@@ -109,6 +110,31 @@ Result<void> check_keepers(const Topology& topology) {
   return {};
 }
 
+Result<void> check_users(const Topology& topology) {
+  const std::vector<User>& users = topology.users;
+  if (!users.empty() && topology.layout == 0) return broken("users require a layout id");
+  if (users.size() > kMaxUsers) return broken("a cluster can have at most 1,000 users");
+  std::set<std::string_view> secrets;
+  std::size_t prefix_bytes = 0;
+  for (std::size_t i = 0; i < users.size(); ++i) {
+    const User& user = users[i];
+    if (!is_name(user.name) || (i > 0 && user.name <= users[i - 1].name))
+      return broken("user names must be valid, unique and ordered");
+    if (user.token_hash.size() != kTokenHashBytes || user.public_key.size() != kCurveKeyBytes ||
+        !secrets.insert(user.token_hash).second || !secrets.insert(user.public_key).second)
+      return broken("each user needs a token of its own");
+    if (user.grants.size() > kMaxGrants) return broken("a user can have at most 64 grants");
+    for (std::size_t k = 0; k < user.grants.size(); ++k) {
+      const std::string& prefix = user.grants[k].prefix;
+      if (prefix.size() > kMaxKeyBytes) return broken("a prefix can have at most 480 bytes");
+      if (k > 0 && prefix <= user.grants[k - 1].prefix) return broken("grants must be unique and ordered");
+      prefix_bytes += prefix.size();
+    }
+  }
+  if (prefix_bytes > kMaxGrantBytes) return broken("the prefixes of all grants can total at most 256 KiB");
+  return {};
+}
+
 Result<void> check_layout(const Topology& topology) {
   if (topology.change == 0 && topology.layout != 0) return broken("a layout id requires a change id");
   if (topology.layout == 0 && !topology.leaving.empty()) return broken("leaving nodes require a layout id");
@@ -180,6 +206,7 @@ Result<void> check(const Topology& topology) {
   if (auto shards = check_shards(topology); !shards) return shards;
   if (auto keepers = check_keepers(topology); !keepers) return keepers;
   if (auto layout = check_layout(topology); !layout) return layout;
+  if (auto users = check_users(topology); !users) return users;
   if (auto slots = check_slots(topology); !slots) return slots;
   return check_placement(topology);
 }

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "messages/codec/pack.hpp"
+#include "messages/codec/pack_user.hpp"
 #include "messages/codec/unpack.hpp"
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
@@ -15,6 +16,8 @@ namespace {
 constexpr std::uint64_t kFormatVersion = 2;
 /// With a layout or a placement that a command has changed.
 constexpr std::uint64_t kChangedFormat = 3;
+/// The same, with users.
+constexpr std::uint64_t kUsersFormat = 4;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 /// "[", an IPv6 address or a hostname of at most 253, "]:65535"
@@ -22,7 +25,7 @@ constexpr std::size_t kMaxEndpointBytes = 261;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 18 + kMaxNodes * 9 +
                                    kMaxShards * (12 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
-                                   2 * kSlotCount * 4;
+                                   2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens;
 constexpr std::uint64_t kMaxId = UINT32_MAX;
 
 void pack_ids(Packer& out, const std::vector<NodeId>& ids) {
@@ -197,10 +200,11 @@ std::string encode(const Topology& topology) {
   Packer out(bytes);
   const bool is_changed = topology.is_changed();
   const bool has_failover = is_changed || names_failover(topology);
-  out.array(is_changed     ? 13
-            : has_failover ? 10
-                           : 9)
-      .uint(is_changed ? kChangedFormat : kFormatVersion)
+  const bool has_users = !topology.users.empty();
+  out.array(9U + (has_failover ? 1U : 0U) + (is_changed ? 3U : 0U) + (has_users ? 1U : 0U))
+      .uint(has_users    ? kUsersFormat
+            : is_changed ? kChangedFormat
+                         : kFormatVersion)
       .uint(topology.version)
       .uint(topology.change);
   out.uint(topology.id).text(topology.name).array(topology.nodes.size());
@@ -216,6 +220,8 @@ std::string encode(const Topology& topology) {
     pack_ids(out, topology.leaving);
     pack_placement(out, topology);
   }
+  if (has_users) out.array(topology.users.size());
+  for (const User& user : topology.users) pack_user(out, user);
   return bytes;
 }
 
@@ -224,6 +230,7 @@ std::string encode_for_clients(const Topology& topology) {
   Topology told = topology;
   told.layout = told.placement = 0;
   told.leaving.clear();
+  told.users.clear();
   for (ShardInfo& shard : told.shards) shard.weight = std::max(shard.weight, 1U);  // what clients expect
   return encode(told);
 }
@@ -258,12 +265,13 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format != kFormatVersion && format != kChangedFormat) {
+  if (format < kFormatVersion || format > kUsersFormat) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 and 3"};
+                                          " is not supported; this release reads formats 2 to 4"};
   }
-  const bool is_changed = format == kChangedFormat;
-  if (is_changed ? fields != 13 : fields != 9 && fields != 10) return malformed();
+  const bool is_changed = format >= kChangedFormat;
+  const bool has_users = format == kUsersFormat;
+  if (is_changed ? fields != (has_users ? 14 : 13) : fields != 9 && fields != 10) return malformed();
 
   Topology topology;
   topology.version = in.uint();
@@ -286,6 +294,11 @@ Result<Topology> decode_topology(std::string_view bytes) {
     topology.leaving = unpack_ids(in, kMaxNodes);
     unpack_placement(in, topology);
     if (!topology.is_changed()) in.fail();
+  }
+  if (has_users) {
+    topology.users.resize(unpack_count(in, kMaxUsers));
+    for (User& user : topology.users) user = unpack_user(in);
+    if (topology.users.empty()) in.fail();
   }
   if (!in.done()) return malformed();
   if (const Result<void> valid = check(topology); !valid) return valid.error();

@@ -408,6 +408,7 @@ Result<void> CommandProgress::observe(const Topology& topology, const rpc::Contr
 
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight) {
   if (change.placement) return describe(topology, *change.placement, weight);
+  if (change.layout->users) return "the users are updated";
   std::string text;
   const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
   const auto name_of = [&](NodeId id) {

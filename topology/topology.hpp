@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
+#include "messages/user.hpp"
 
 namespace dkv {
 
@@ -106,6 +107,8 @@ struct Topology {
   /// Most KiB a second of others' records that a shard takes; 0: moves are paused.
   std::uint64_t move_rate = kAnyMoveRate;
   ShardId last_shard{};  // the highest id that any shard ever had; 0: as long as there is no `goal`
+  /// Ordered by name, and part of the layout. Empty until the first user command.
+  std::vector<User> users{};
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

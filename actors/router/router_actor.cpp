@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/reply.hpp"
+#include "messages/authorizer.hpp"
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
@@ -70,6 +71,11 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
     return reply(std::move(message.origin),
                  {id, Error{Errc::unavailable, "the node is starting: try again in a moment"}}, out);
   }
+  // The operations of an ordinary batch succeed or fail independently, so admit() authorizes those.
+  if (message.request.type != rpc::Type::operations || message.request.atomic) {
+    if (auto allowed = authorize(message.request.caller, message.request); !allowed)
+      return reply(std::move(message.origin), {id, allowed.error()}, out);
+  }
   switch (message.request.type) {
     case rpc::Type::operations:
       return message.request.atomic ? route_atomic(std::move(message), out) : route(std::move(message), out);
@@ -77,9 +83,7 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
       return route_scan(std::move(message), out);
     case rpc::Type::topology:
       return reply(std::move(message.origin),
-                   {id, rpc::TopologyReply{topology_->version,
-                                           message.request.whole ? encode(*topology_) : encoded_topology_}},
-                   out);
+                   {id, rpc::TopologyReply{topology_->version, encoded_topology_for(message.request)}}, out);
     case rpc::Type::status:
       return query_status(std::move(message), out);
     case rpc::Type::control:
@@ -90,13 +94,27 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
   reply(std::move(message.origin), {id, Error{Errc::bad_request, "the message type is not a request"}}, out);
 }
 
+std::string RouterActor::encoded_topology_for(const rpc::Request& request) const {
+  if (!request.whole) return encoded_topology_;
+  Topology visible = *topology_;
+  if (!sees_users(request.caller)) visible.users.clear();
+  return encode(visible);
+}
+
+Result<void> RouterActor::admit(const rpc::Request& request, const Operation& operation) const {
+  if (request.caller) {
+    if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
+  }
+  return check(operation, max_value_bytes_);
+}
+
 /// Whole to one member when that serves every operation; otherwise in parts.
 void RouterActor::route(ClientRequest message, Effects& out) {
   const Place* only = nullptr;
   for (const Operation& operation : message.request.operations) {
     const Place& place = place_of(operation);
     const bool fits =
-        check(operation, max_value_bytes_).has_value() && serves(place, operation, message.request.read);
+        admit(message.request, operation).has_value() && serves(place, operation, message.request.read);
     if (!fits || (only != nullptr && only != &place)) return split(std::move(message), out);
     only = &place;
   }
@@ -144,7 +162,7 @@ void RouterActor::split(ClientRequest message, Effects& out) {
   for (std::size_t i = 0; i < request.operations.size(); ++i) {
     const Operation& operation = request.operations[i];
     const Place& place = place_of(operation);
-    if (auto checked = check(operation, max_value_bytes_); !checked) {
+    if (auto checked = admit(request, operation); !checked) {
       gathering.results[i] = OperationResult::failed(checked.error().code, checked.error().message);
     } else if (serves(place, operation, request.read)) {
       indexes_of[place.moved->shard].push_back(i);
@@ -208,6 +226,7 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.topology_version = topology_->version;
   gathering.status.topology_change = topology_->change;
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
+  if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_) out.send(member(shard), StatusQuery{token});

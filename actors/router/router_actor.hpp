@@ -67,6 +67,8 @@ class RouterActor : public Actor {
   void handle(Other, Effects&) {}
 
   void learn_places();
+  Result<void> admit(const rpc::Request& request, const Operation& operation) const;
+  std::string encoded_topology_for(const rpc::Request& request) const;
   void route(ClientRequest message, Effects& out);
   void route_atomic(ClientRequest message, Effects& out);
   void route_scan(ClientRequest message, Effects& out);

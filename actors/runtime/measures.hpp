@@ -50,7 +50,7 @@ constexpr Asked asked_by(OpCode code) { return static_cast<Asked>(static_cast<in
 std::string_view label_of(Asked asked);
 Asked asked_by(const rpc::Request& request);
 
-inline constexpr std::size_t kOutcomes = static_cast<std::size_t>(Errc::reused) + 1;
+inline constexpr std::size_t kOutcomes = static_cast<std::size_t>(kLastErrc) + 1;
 
 struct RequestMeasures {
   std::array<Tally, kOutcomes> outcomes;  // of operations, by Errc

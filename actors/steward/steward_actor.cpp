@@ -4,6 +4,7 @@
 
 #include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
+#include "topology/user_plan.hpp"
 
 namespace dkv {
 
@@ -42,8 +43,11 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
   if (commands_.size() >= kMaxCommands)
     return out.send(from, ControlReport{message.token, Errc::overloaded,
                                         "too many commands are in progress; retry later"});
+  if (rpc::concerns_users(message.control.action) && !users_.first_admin)
+    return out.send(from, ControlReport{message.token, Errc::bad_request,
+                                        "this node is open and has no users: start it with --credentials"});
   Command command{from, message.token, std::move(message.control), now};
-  command.survey = {++requests_, now};
+  command.survey = {++requests_ | (needs_user_support(command.wanted) ? peer::kAsksForUsers : 0), now};
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
   const auto earlier = std::find_if(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& one) {
     return one.wanted == command.wanted && now < one.until;
@@ -129,7 +133,9 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
   if (!is_surveyed) return wait(compat::in_progress("checking which nodes answer"));
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
-  auto step = next_step(*topology_, command.wanted, command.survey.answers);
+  auto step = rpc::concerns_users(command.wanted.action)
+                  ? next_user_step(*topology_, command.wanted, *users_.first_admin)
+                  : next_step(*topology_, command.wanted, command.survey.answers);
   if (!step) return step.error();
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
   if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
@@ -177,6 +183,8 @@ bool StewardActor::may_ask(Command& command, TimePoint now) {
 
 /// True once all nodes that matter have answered, or have had time to.
 bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
+  // A revocation must not wait for a dead node.
+  if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
   const Survey& survey = command.survey;
   const auto& nodes = topology_->nodes;
   const bool is_complete =
@@ -210,10 +218,24 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
           node_names(*topology_, command.copies->unconfirmed())};
 }
 
+/// Whether every node must first show that it can read a topology with users.
+bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
+  return rpc::concerns_users(wanted.action) && users_.may_have_older_nodes && topology_->users.empty();
+}
+
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
-  if (topology_->is_changed()) return {};
   std::vector<NodeId> unknown;
+  if (needs_user_support(command.wanted)) {
+    for (const NodeInfo& node : topology_->nodes) {
+      if (!command.survey.answers.contains(node.id)) unknown.push_back(node.id);
+    }
+    if (unknown.empty()) return {};
+    return Error{Errc::unavailable,
+                 "users can be changed once every node runs a release that supports them; no answer from " +
+                     node_names(*topology_, unknown) + ". Start, upgrade or remove them"};
+  }
+  if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};
   for (const Keeper& keeper : topology_->keepers) {
     if (!command.survey.answers.contains(keeper.node)) unknown.push_back(keeper.node);
   }

@@ -11,6 +11,7 @@
 #include "actors/keeper/rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/steward/copy_check.hpp"
+#include "actors/steward/user_policy.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv {
@@ -21,8 +22,8 @@ class StewardActor final : public Actor {
   static constexpr std::size_t kMaxCommands = 64;
 
   /// `process`: different in every run.
-  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {})
-      : self_(self), process_(process), rules_(rules) {}
+  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {}, UserPolicy users = {})
+      : self_(self), process_(process), rules_(rules), users_(std::move(users)) {}
 
   void on_message(Envelope envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
@@ -73,12 +74,14 @@ class StewardActor final : public Actor {
   Result<void> confirm_copies(Command& command, const TopologyChange& change, TimePoint now, Effects& out);
   static bool may_ask(Command& command, TimePoint now);
   Result<void> check_releases(const Command& command) const;
+  bool needs_user_support(const rpc::Control& wanted) const;
   void probe_releases(TimePoint now, Effects& out);
   Error no_majority(const rpc::Control& wanted) const;
 
   Address self_;
   std::uint64_t process_;
   RegisterRules rules_;
+  UserPolicy users_;
   TopologyPtr topology_;
   TimePoint learnt_at_{};
   std::vector<Command> commands_;

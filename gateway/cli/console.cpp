@@ -33,6 +33,8 @@ int exit_code_of(Errc code) {
     case Errc::bad_request:
     case Errc::too_large:
     case Errc::reused:
+    case Errc::unauthenticated:
+    case Errc::forbidden:
       return kUsage;
     default:
       return kUnavailable;

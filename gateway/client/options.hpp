@@ -30,6 +30,11 @@ struct ClientOptions {
   std::size_t max_in_flight = 4096;
   /// Reaches nodes where they reach each other, not where their topology has clients reach them.
   bool is_among_nodes = false;
+  /// For a secure cluster: the path of a credentials file, or of a node's credentials folder. Not set: the
+  /// path in DISTRIKV_CREDENTIALS, if any. Empty: no credentials.
+  std::optional<std::string> credentials{};
+  /// With credentials, also use nodes whose ports are not secured yet. The file can say so too.
+  bool allow_open = false;
 };
 
 /// How one batch is to be carried out.

@@ -146,6 +146,10 @@ int http_status(Errc code) {
     case Errc::bad_request:
     case Errc::wrong_version:
       return 400;
+    case Errc::unauthenticated:
+      return 401;
+    case Errc::forbidden:
+      return 403;
     case Errc::condition_failed:
       return 412;
     case Errc::not_a_counter:

@@ -674,6 +674,8 @@ Body read_body(Type type, Unpacker& in) {
 }  // namespace
 
 std::uint64_t feature_of(const Body& body) {
+  if (const auto* query = std::get_if<NodeQuery>(&body); query && (query->request & kAsksForUsers) != 0)
+    return 4;
   const Type type = std::visit([](const auto& one) { return type_of(one); }, body);
   if (type <= Type::hello) return 0;
   if (type <= Type::time_reply) return 1;

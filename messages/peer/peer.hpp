@@ -17,7 +17,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 3;
+inline constexpr std::uint64_t kNewestFeature = 4;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -335,6 +335,9 @@ struct RegisterChosen {
   std::string topology;
   bool operator==(const RegisterChosen&) const = default;
 };
+
+/// In NodeQuery::request: only a release that can read a topology with users is asked.
+inline constexpr std::uint64_t kAsksForUsers = std::uint64_t{1} << 61;
 
 /// Steward to a node's keeper: are you there, and do you understand a layout that has changed? Whose release
 /// does not is never asked.

@@ -1,0 +1,74 @@
+#include "messages/authorizer.hpp"
+
+#include <algorithm>
+
+namespace dkv {
+
+namespace {
+
+bool has_role(const Caller& caller, UserRole role) { return caller == nullptr || caller->role >= role; }
+
+template <class Contains>
+Result<void> require_grant(const Caller& caller, Access access, std::string_view subject,
+                           const Contains& contains) {
+  if (has_role(caller, UserRole::admin)) return {};
+  const auto allows = [&](const Grant& grant) { return grant.access >= access && contains(grant.prefix); };
+  if (std::any_of(caller->grants.begin(), caller->grants.end(), allows)) return {};
+  return Error{Errc::forbidden, "user " + caller->name + " has no " + std::string(name_of(access)) +
+                                    " grant that covers " + std::string(subject)};
+}
+
+}  // namespace
+
+Result<void> authorize(const Caller& caller, UserRole role) {
+  if (has_role(caller, role)) return {};
+  return Error{Errc::forbidden, "user " + caller->name + " does not have the role " +
+                                    std::string(name_of(role)) + ", which this request needs"};
+}
+
+Result<void> authorize(const Caller& caller, const Operation& operation) {
+  return require_grant(caller, writes(operation) ? Access::write : Access::read, "this key",
+                       [&](const std::string& prefix) { return operation.key.starts_with(prefix); });
+}
+
+Result<void> authorize(const Caller& caller, const KeyRange& range, Access access) {
+  return require_grant(
+      caller, access, "this whole range; use a prefix within one grant", [&](const std::string& prefix) {
+        const std::string end = behind_prefix(prefix);
+        return range.low >= prefix && (end.empty() || (!range.high.empty() && range.high <= end));
+      });
+}
+
+Result<void> authorize_watch(const Caller& caller, std::string_view prefix) {
+  return require_grant(caller, Access::read, "this prefix",
+                       [&](const std::string& granted) { return prefix.starts_with(granted); });
+}
+
+Result<void> authorize(const Caller& caller, const rpc::Request& request) {
+  if (caller == nullptr) return {};
+  switch (request.type) {  // without a default: the compiler names a type that has no rule
+    case rpc::Type::operations:
+      for (const Operation& operation : request.operations) {
+        if (auto allowed = authorize(caller, operation); !allowed) return allowed;
+      }
+      return {};
+    case rpc::Type::scan: {
+      const rpc::Scan& scan = *request.scan;
+      return authorize(caller, scan.down ? KeyRange{scan.to, scan.from} : KeyRange{scan.from, scan.to},
+                       Access::read);
+    }
+    case rpc::Type::topology:
+      return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
+    case rpc::Type::status:
+      return authorize(caller, UserRole::monitor);
+    case rpc::Type::control:
+      return authorize(caller, UserRole::admin);
+    case rpc::Type::error:
+      break;
+  }
+  return Error{Errc::forbidden, "no user may send this kind of request"};
+}
+
+bool sees_users(const Caller& caller) { return has_role(caller, UserRole::admin); }
+
+}  // namespace dkv

@@ -1,0 +1,34 @@
+// The authorizer: the only code that decides what a user may do. What no rule allows is denied.
+//
+// Every function returns Errc::forbidden or success, and accepts a null caller (an open port). The result
+// depends only on the user and the request, so a refusal reveals nothing about stored keys.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "messages/rpc.hpp"
+#include "messages/scan.hpp"
+#include "messages/user.hpp"
+
+namespace dkv {
+
+/// The user's role must be at least `role`.
+Result<void> authorize(const Caller& caller, UserRole role);
+
+/// The operation table says whether the key needs read or write access.
+Result<void> authorize(const Caller& caller, const Operation& operation);
+
+/// One grant must contain the whole range. For scans, counts and range deletes.
+Result<void> authorize(const Caller& caller, const KeyRange& range, Access access);
+
+/// Read access to all keys with this prefix.
+Result<void> authorize_watch(const Caller& caller, std::string_view prefix);
+
+/// Any rpc request. One with operations passes only if all of them do.
+Result<void> authorize(const Caller& caller, const rpc::Request& request);
+
+/// Whether the caller may see the users in a topology.
+bool sees_users(const Caller& caller);
+
+}  // namespace dkv

@@ -1,0 +1,177 @@
+#include "topology/access/access_control.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace dkv {
+
+namespace {
+
+constexpr std::size_t kAuditLinesPerPeriod = 20;
+constexpr std::chrono::seconds kAuditPeriod{10};
+
+constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastControlAction)> kCommandNames{
+    "failover",         "promote",           "promote --give-up-missing",
+    "node add",         "node move",         "node remove",
+    "shard add-copy",   "shard remove-copy", "node keepers",
+    "shard add",        "shard remove",      "shard weigh",
+    "rebalance",        "rebalance (wait)",  "rebalance --limit",
+    "rebalance --stop", "user add",          "user grant",
+    "user revoke",      "user rotate",       "user remove"};
+static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
+
+/// Arguments come from the network, and must not start a line of their own.
+std::string quoted_for_log(std::string_view text) {
+  std::string quoted = "\"";
+  for (const char c : text) {
+    const bool is_plain = c >= ' ' && c <= '~' && c != '"' && c != '\\';
+    quoted += is_plain ? std::string(1, c) : "\\x" + to_hex({&c, 1});
+  }
+  return quoted + '"';
+}
+
+std::string command_line_of(const rpc::Control& command) {
+  std::string line(kCommandNames.at(static_cast<std::size_t>(command.action) - 1));
+  const auto add = [&](const std::string& argument) {
+    if (!argument.empty()) line += ' ' + quoted_for_log(argument);
+  };
+  add(command.shard);
+  add(command.node);
+  std::for_each(command.names.begin(), command.names.end(), add);
+  add(command.user.name);
+  if (command.amount != 0) line += ' ' + std::to_string(command.amount);
+  if (command.user.role != UserRole::user) line.append(" role ").append(name_of(command.user.role));
+  for (const Grant& grant : command.user.grants) {
+    const bool names_access = command.action != rpc::ControlAction::revoke;
+    line.append(" ").append(names_access ? name_of(grant.access) : "prefix");
+    line += ' ' + quoted_for_log(grant.prefix);
+  }
+  return line;
+}
+
+}  // namespace
+
+std::string_view name_of(SecurityMode mode) {
+  return mode == SecurityMode::allow ? "allow" : mode == SecurityMode::prefer ? "prefer" : "require";
+}
+
+AccessControl::AccessControl(SecurityMode mode, NodeCredentials credentials, Log log)
+    : mode_(mode), log_(std::move(log)) {
+  set_credentials(std::move(credentials));
+}
+
+std::shared_ptr<const NodeCredentials> AccessControl::credentials() const {
+  const std::lock_guard lock(mutex_);
+  return credentials_;
+}
+
+void AccessControl::set_credentials(NodeCredentials credentials) {
+  const std::lock_guard lock(mutex_);
+  credentials_ = std::make_shared<const NodeCredentials>(std::move(credentials));
+  index_callers();
+}
+
+void AccessControl::set_users(const std::vector<User>& users, bool is_current) {
+  const std::lock_guard lock(mutex_);
+  if (users == users_ && is_current == is_current_) return;
+  users_ = users;
+  is_current_ = is_current;
+  index_callers();
+}
+
+std::vector<User> AccessControl::users() const {
+  const std::lock_guard lock(mutex_);
+  return users_.empty() ? std::vector<User>{credentials_->first_admin} : users_;
+}
+
+bool AccessControl::is_current() const {
+  const std::lock_guard lock(mutex_);
+  return is_current_;
+}
+
+void AccessControl::index_callers() {
+  by_token_hash_.clear();
+  by_public_key_.clear();
+  for (const KeyPair& key : credentials_->keys) {
+    by_public_key_[key.public_key] = std::make_shared<const User>(
+        User{std::string(kNodeUserName), UserRole::admin, {}, {}, key.public_key});
+  }
+  const auto add = [&](User user) {
+    const auto caller = std::make_shared<const User>(std::move(user));
+    by_token_hash_.emplace(caller->token_hash, caller);
+    by_public_key_.emplace(caller->public_key, caller);
+  };
+  std::for_each(users_.begin(), users_.end(), add);
+  if (users_.empty()) {
+    User first = credentials_->first_admin;
+    if (!is_current_) first.role = UserRole::monitor;
+    add(std::move(first));
+  }
+  ++generation_;
+}
+
+Result<Caller> AccessControl::find(const Callers& callers, std::string_view secret,
+                                   const char* refusal) const {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = callers.find(secret); found != callers.end()) return found->second;
+  if (is_current_) return Error{Errc::unauthenticated, refusal};
+  return Error{Errc::unavailable,
+               "this node does not know the credentials, and has not reached the cluster's keepers yet"};
+}
+
+/// The time of the lookup can reveal a hash, from which the token does not follow.
+Result<Caller> AccessControl::by_token(std::string_view token) const {
+  return find(by_token_hash_, hash_token(token), "the token is wrong, or was rotated or removed");
+}
+
+Result<Caller> AccessControl::by_key(std::string_view public_key) const {
+  return find(by_public_key_, public_key, "the token or key is wrong, or was rotated or removed");
+}
+
+Result<Caller> AccessControl::refresh(const Caller& caller) const {
+  if (caller == nullptr) return caller;
+  return by_key(caller->public_key);
+}
+
+void AccessControl::log_refusal(std::string_view port, std::string_view address, std::string_view why) {
+  log(refusals_, true,
+      std::string("audit: refused ")
+          .append(address)
+          .append(" on the ")
+          .append(port)
+          .append(" port: ")
+          .append(why));
+}
+
+void AccessControl::log_command(const Caller& caller, std::string_view address, const rpc::Control& command) {
+  if (command.only_tells || command.action == rpc::ControlAction::await_moves) return;
+  const std::string who = caller == nullptr ? "an unauthenticated caller"
+                          : is_node(caller) ? "a holder of the node key"
+                                            : "user " + caller->name;
+  log(commands_, false,
+      "audit: " + who + " at " + std::string(address) + " sent: " + command_line_of(command));
+}
+
+void AccessControl::log(LogBudget& budget, bool is_refusal, std::string line) {
+  {
+    const std::lock_guard lock(mutex_);
+    const auto now = std::chrono::steady_clock::now();
+    if (now >= budget.renewed + kAuditPeriod) budget = {now, 0, budget.suppressed};
+    if (++budget.lines > kAuditLinesPerPeriod) {
+      ++budget.suppressed;
+      return;
+    }
+    if (const std::size_t suppressed = std::exchange(budget.suppressed, 0))
+      line += " (" + std::to_string(suppressed) + " similar messages suppressed)";
+  }
+  if (log_) log_(is_refusal, line);
+}
+
+SecurityStatus AccessControl::status() const {
+  SecurityStatus status{std::string(name_of(mode_)), {}, credentials()->certificate_expires};
+  if (mode_ == SecurityMode::allow) status.open_ports = open_node_status().open_ports;
+  return status;
+}
+
+}  // namespace dkv

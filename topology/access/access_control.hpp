@@ -1,0 +1,92 @@
+// What a secure node knows about its callers: its own credentials and the cluster's users. Every port
+// authenticates through it, and messages/authorizer.hpp then decides. An open node has none.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "messages/rpc.hpp"
+#include "topology/access/credentials.hpp"
+
+namespace dkv {
+
+/// The steps by which an open cluster becomes secure. Nodes of neighboring steps work together.
+enum class SecurityMode : std::uint8_t {
+  allow,    ///< ZeroMQ ports are open; HTTP also serves callers without TLS or a token
+  prefer,   ///< all ports are secure, but the node still connects to open ports
+  require,  ///< nothing is open
+};
+
+std::string_view name_of(SecurityMode mode);
+
+/// All functions are thread-safe.
+class AccessControl {
+ public:
+  /// Takes a line for the audit log. `is_refusal`: it is a warning.
+  using Log = std::function<void(bool is_refusal, const std::string& line)>;
+
+  AccessControl(SecurityMode mode, NodeCredentials credentials, Log log);
+
+  SecurityMode mode() const { return mode_; }
+  std::shared_ptr<const NodeCredentials> credentials() const;
+  void set_credentials(NodeCredentials credentials);
+
+  /// `users`: of the node's topology. `is_current`: the node has read it from the keepers since it started.
+  /// Until then the first admin is only a monitor, because the cluster may have replaced that token.
+  void set_users(const std::vector<User>& users, bool is_current);
+  /// Ordered by name.
+  std::vector<User> users() const;
+  /// Whether the last set_users() was current. If not, a refusal should be sent as `unavailable`.
+  bool is_current() const;
+
+  /// Changes with the users and the credentials. Long-lived callers must then be checked again.
+  std::uint64_t generation() const { return generation_.load(); }
+
+  /// A result is never null. Errors: unauthenticated; unavailable until the users are current.
+  Result<Caller> by_token(std::string_view token) const;
+  /// `public_key` is in Z85. A node key gives an admin for which is_node() holds.
+  Result<Caller> by_key(std::string_view public_key) const;
+  /// The present state of a caller that was authenticated earlier. Null stays null.
+  Result<Caller> refresh(const Caller& caller) const;
+
+  /// The audit log. Each function writes at most 20 lines in 10 s, and counts the rest.
+  void log_refusal(std::string_view port, std::string_view address, std::string_view why);
+  void log_command(const Caller& caller, std::string_view address, const rpc::Control& command);
+
+  SecurityStatus status() const;
+
+ private:
+  using Callers = std::map<std::string, Caller, std::less<>>;
+  struct LogBudget {
+    std::chrono::steady_clock::time_point renewed{};
+    std::size_t lines = 0;
+    std::size_t suppressed = 0;
+  };
+
+  /// REQUIRES: the mutex.
+  void index_callers();
+  Result<Caller> find(const Callers& callers, std::string_view secret, const char* refusal) const;
+  void log(LogBudget& budget, bool is_refusal, std::string line);
+
+  const SecurityMode mode_;
+  const Log log_;
+  std::atomic<std::uint64_t> generation_{0};
+  mutable std::mutex mutex_;
+  std::shared_ptr<const NodeCredentials> credentials_;
+  std::vector<User> users_;
+  bool is_current_ = false;
+  Callers by_token_hash_;
+  Callers by_public_key_;
+  LogBudget refusals_;
+  LogBudget commands_;
+};
+
+}  // namespace dkv

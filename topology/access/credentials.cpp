@@ -1,0 +1,220 @@
+#include "topology/access/credentials.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <ctime>
+#include <filesystem>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <sstream>
+
+namespace dkv {
+
+namespace {
+
+constexpr std::size_t kMaxCredentialsBytes = std::size_t{1} << 20;
+
+using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
+
+Error invalid_file(const std::string& path, const std::string& why) {
+  return {Errc::bad_request, "credentials: " + path + ": " + why};
+}
+
+std::string file_in(const std::string& folder, const char* name) {
+  return (std::filesystem::path(folder) / name).string();
+}
+
+Result<std::string> read_secret_file(const std::string& path) {
+  namespace fs = std::filesystem;
+  auto text = read_credentials_file(path);
+  std::error_code ignored;
+  if (text && (fs::status(path, ignored).permissions() & fs::perms::others_read) != fs::perms::none)
+    return invalid_file(path, "every user of this machine can read it. Run: chmod 600 " + path);
+  return text;
+}
+
+std::vector<std::string> words_of(const std::string& text) {
+  std::istringstream stream(text);
+  std::vector<std::string> words;
+  for (std::string word; stream >> word;) words.push_back(word);
+  return words;
+}
+
+auto memory_reader(const std::string& text) {
+  return std::unique_ptr<BIO, decltype(&BIO_free)>(
+      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
+}
+
+std::vector<Certificate> certificates_in(const std::string& pem) {
+  const auto reader = memory_reader(pem);
+  std::vector<Certificate> certificates;
+  while (X509* one = PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr))
+    certificates.emplace_back(one, X509_free);
+  ERR_clear_error();
+  return certificates;
+}
+
+std::int64_t expiry_of(const Certificate& certificate) {
+  std::tm time{};
+  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &time) == 1 ? ::timegm(&time) : 0;
+}
+
+/// A node does not need the CA, so a missing file is no error.
+std::string optional_ca(const std::string& folder) {
+  const auto pem = read_credentials_file(file_in(folder, kCaFile));
+  return pem ? *pem : std::string();
+}
+
+Result<void> read_certificate(const std::string& folder, NodeCredentials& credentials) {
+  const std::string certificate_path = file_in(folder, kCertificateFile);
+  const std::string key_path = file_in(folder, kPrivateKeyFile);
+  auto certificate_pem = read_credentials_file(certificate_path);
+  if (!certificate_pem) return certificate_pem.error();
+  auto key_pem = read_secret_file(key_path);
+  if (!key_pem) return key_pem.error();
+  const auto chain = certificates_in(*certificate_pem);
+  if (chain.empty()) return invalid_file(certificate_path, "it holds no certificate in PEM format");
+  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+      PEM_read_bio_PrivateKey(memory_reader(*key_pem).get(), nullptr, no_passphrase, nullptr), EVP_PKEY_free);
+  const bool matches = key && X509_check_private_key(chain.front().get(), key.get()) == 1;
+  ERR_clear_error();
+  if (!key) return invalid_file(key_path, "it holds no private key in PEM format without a passphrase");
+  if (!matches) return invalid_file(key_path, "it is not the key of the first certificate in cert.pem");
+
+  std::int64_t expires = INT64_MAX;
+  for (const Certificate& one : chain) expires = std::min(expires, expiry_of(one));
+  for (const Certificate& ca : certificates_in(optional_ca(folder))) {
+    if (X509_check_issued(ca.get(), chain.back().get()) == X509_V_OK)
+      expires = std::min(expires, expiry_of(ca));
+  }
+  ERR_clear_error();
+  credentials.certificate_pem = std::move(*certificate_pem);
+  credentials.private_key_pem = std::move(*key_pem);
+  credentials.certificate_expires = expires;
+  return {};
+}
+
+Result<User> read_first_admin(const std::string& path) {
+  const auto text = read_credentials_file(path);
+  if (!text) return text.error();
+  const auto words = words_of(*text);
+  if (words.size() != 2 || from_hex(words[0]).size() != kTokenHashBytes || !is_curve_key(words[1]))
+    return invalid_file(path, "expected a token hash and a public key, as distrikv credentials writes them");
+  return User{kFirstAdminName, UserRole::admin, {}, from_hex(words[0]), words[1]};
+}
+
+Result<ClientCredentials> read_node_as_client(const std::string& folder) {
+  const auto keys = read_node_keys(file_in(folder, kNodeKeyFile));
+  if (!keys) return keys.error();
+  ClientCredentials credentials{"", keys->front(), optional_ca(folder)};
+  for (const KeyPair& key : *keys) credentials.server_keys.push_back(key.public_key);
+  return credentials;
+}
+
+Result<void> read_field(const std::string& name, const nlohmann::json& value, ClientCredentials& into) {
+  const auto is_key = [](const nlohmann::json& key) {
+    return key.is_string() && is_curve_key(key.get<std::string>());
+  };
+  if (name == "token" && value.is_string()) {
+    into.token = value.get<std::string>();
+  } else if (name == "ca" && value.is_string()) {
+    into.ca_pem = value.get<std::string>();
+  } else if (name == "allow_open" && value.is_boolean()) {
+    into.allow_open = value.get<bool>();
+  } else if (name == "server_keys" && value.is_array() && std::all_of(value.begin(), value.end(), is_key)) {
+    into.server_keys = value.get<std::vector<std::string>>();
+  } else {
+    const bool is_known = name == "token" || name == "ca" || name == "allow_open" || name == "server_keys";
+    return Error{Errc::bad_request, is_known ? "the field \"" + name + "\" has an invalid value"
+                                             : "the only fields are token, ca, server_keys and allow_open"};
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> read_credentials_file(const std::string& path) {
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
+  if (!file) return invalid_file(path, std::strerror(errno));
+  std::string text;
+  char block[4096];
+  while (const std::size_t size = std::fread(block, 1, sizeof block, file.get())) {
+    text.append(block, size);
+    if (text.size() > kMaxCredentialsBytes) return invalid_file(path, "it is larger than 1 MiB");
+  }
+  if (std::ferror(file.get()) != 0) return invalid_file(path, std::strerror(errno));
+  if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);
+  return text;
+}
+
+Result<std::vector<KeyPair>> read_node_keys(const std::string& path) {
+  const auto text = read_secret_file(path);
+  if (!text) return text.error();
+  const auto words = words_of(*text);
+  if (words.empty() || words.size() > kMaxNodeKeys)
+    return invalid_file(path, "expected 1 to 4 keys, one per line");
+  std::vector<KeyPair> keys;
+  for (const std::string& word : words) {
+    auto key = key_of_secret(word);
+    if (!key) return invalid_file(path, key.error().message);
+    keys.push_back(std::move(*key));
+  }
+  return keys;
+}
+
+Result<NodeCredentials> read_node_credentials(const std::string& folder) {
+  NodeCredentials credentials;
+  auto keys = read_node_keys(file_in(folder, kNodeKeyFile));
+  if (!keys) return keys.error();
+  credentials.keys = std::move(*keys);
+  auto admin = read_first_admin(file_in(folder, kFirstAdminFile));
+  if (!admin) return admin.error();
+  credentials.first_admin = std::move(*admin);
+  if (auto read = read_certificate(folder, credentials); !read) return read.error();
+  return credentials;
+}
+
+Result<ClientCredentials> read_client_credentials(const std::string& path) {
+  std::error_code ignored;
+  if (std::filesystem::is_directory(path, ignored)) return read_node_as_client(path);
+  const auto text = read_credentials_file(path);
+  if (!text) return text.error();
+  const auto fields = nlohmann::json::parse(*text, nullptr, false);
+  if (!fields.is_object())
+    return invalid_file(path, "expected a credentials file in JSON and UTF-8, such as admin.json");
+  ClientCredentials credentials;
+  for (const auto& [name, value] : fields.items()) {
+    if (auto read = read_field(name, value, credentials); !read)
+      return invalid_file(path, read.error().message);
+  }
+  if (auto valid = check_token(credentials.token); !valid) return invalid_file(path, valid.error().message);
+  if (credentials.server_keys.empty() || credentials.server_keys.size() > kMaxNodeKeys)
+    return invalid_file(path, "server_keys must list 1 to 4 public node keys");
+  credentials.key = key_of_token(credentials.token);
+  return credentials;
+}
+
+std::string format_client_credentials(const ClientCredentials& credentials) {
+  nlohmann::json fields{{"token", credentials.token}, {"server_keys", credentials.server_keys}};
+  if (!credentials.ca_pem.empty()) fields["ca"] = credentials.ca_pem;
+  if (credentials.allow_open) fields["allow_open"] = true;
+  return fields.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + '\n';
+}
+
+std::string format_first_admin(std::string_view token) {
+  return to_hex(hash_token(token)) + '\n' + key_of_token(token).public_key + '\n';
+}
+
+std::string format_node_keys(const std::vector<KeyPair>& keys) {
+  std::string text;
+  for (const KeyPair& key : keys) text += key.secret_key + '\n';
+  return text;
+}
+
+}  // namespace dkv

@@ -1,0 +1,88 @@
+#include "topology/user_plan.hpp"
+
+#include <algorithm>
+
+#include "topology/check.hpp"
+#include "topology/plan_step.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// A grant replaces an earlier one on the same prefix.
+void add_grants(User& user, const std::vector<Grant>& grants) {
+  for (const Grant& grant : grants) {
+    std::erase_if(user.grants, [&](const Grant& old) { return old.prefix == grant.prefix; });
+    user.grants.push_back(grant);
+  }
+  std::sort(user.grants.begin(), user.grants.end(),
+            [](const Grant& a, const Grant& b) { return a.prefix < b.prefix; });
+}
+
+/// Refuses a revocation that would report success while another grant still gives the same access.
+Result<void> remove_grants(User& user, const User& revoked) {
+  if (revoked.role != UserRole::user && user.role > revoked.role)
+    return refusal("user " + user.name + " has the role " + std::string(name_of(user.role)) +
+                   ": revoke that");
+  if (revoked.role == user.role) user.role = UserRole::user;
+  for (const Grant& grant : revoked.grants) {
+    const auto is_removed = [&](const Grant& old) { return old.prefix.starts_with(grant.prefix); };
+    std::erase_if(user.grants, is_removed);
+  }
+  for (const Grant& grant : revoked.grants) {
+    if (user.role == UserRole::admin)
+      return refusal("user " + user.name + " is an admin and may use every key: revoke that role");
+    const auto covers = [&](const Grant& old) { return grant.prefix.starts_with(old.prefix); };
+    if (std::any_of(user.grants.begin(), user.grants.end(), covers))
+      return refusal("user " + user.name +
+                     " has a grant on a shorter prefix, which covers this one: revoke that");
+  }
+  return {};
+}
+
+Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
+  const User& given = command.user;
+  const auto at = std::lower_bound(users.begin(), users.end(), given.name,
+                                   [](const User& one, const std::string& name) { return one.name < name; });
+  const bool exists = at != users.end() && at->name == given.name;
+  if (command.action == rpc::ControlAction::add_user) {
+    // The same token means that this command is being repeated.
+    if (exists && at->token_hash == given.token_hash) return {};
+    if (exists) return refusal("user " + given.name + " already exists");
+    add_grants(*users.insert(at, {given.name, given.role, {}, given.token_hash, given.public_key}),
+               given.grants);
+    return {};
+  }
+  if (command.action == rpc::ControlAction::remove_user) {
+    if (exists) users.erase(at);
+    return {};
+  }
+  if (!exists) return refusal("there is no user \"" + given.name + '"');
+  if (command.action == rpc::ControlAction::revoke) return remove_grants(*at, given);
+  if (command.action == rpc::ControlAction::grant) {
+    at->role = std::max(at->role, given.role);
+    add_grants(*at, given.grants);
+  } else {
+    at->token_hash = given.token_hash;
+    at->public_key = given.public_key;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<Step> next_user_step(const Topology& topology, const rpc::Control& command, const User& first_admin) {
+  if (!is_name(command.user.name))
+    return refusal("a user name must have 1 to 63 characters of a-z, 0-9 and -, and not start with -");
+  const std::vector<User> before = topology.users.empty() ? std::vector{first_admin} : topology.users;
+  std::vector<User> users = before;
+  if (auto edited = edit_users(users, command); !edited) return edited.error();
+  if (users == before) return Step{};
+  if (std::none_of(users.begin(), users.end(), [](const User& one) { return one.role == UserRole::admin; }))
+    return refusal("user " + command.user.name + " is the last admin: add another one first");
+  TopologyChange change = layout_of(topology);
+  change.layout->users = std::move(users);
+  return checked(topology, std::move(change));
+}
+
+}  // namespace dkv
