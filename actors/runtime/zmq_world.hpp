@@ -25,6 +25,8 @@
 
 namespace dkv {
 
+class AccessControl;
+
 inline constexpr const char* kMainThread = "main";
 
 struct ZmqWorldOptions {
@@ -51,6 +53,8 @@ struct ZmqWorldOptions {
   std::function<void(const TopologyPtr&)> on_introduction{};
   /// A newer topology that this node's keeper has accepted, or null. Its nodes are reachable from the start.
   TopologyPtr accepted{};
+  /// Secures the ports with CURVE, according to its mode. Null: they are open.
+  std::shared_ptr<AccessControl> access{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

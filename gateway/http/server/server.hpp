@@ -20,6 +20,8 @@
 
 namespace dkv {
 
+class AccessControl;
+
 struct HttpServerOptions {
   std::string host = "127.0.0.1";  // an address, or a name of this machine
   std::uint16_t port = 8080;       // 0: any free one
@@ -49,6 +51,8 @@ struct HttpServerOptions {
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
   std::chrono::milliseconds stop_grace{700};  // for requests in progress
+  /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
+  std::shared_ptr<AccessControl> access{};
 };
 
 class HttpServer {
