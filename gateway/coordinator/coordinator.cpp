@@ -11,10 +11,12 @@ namespace {
 constexpr std::size_t kMaxClients = 16;
 
 /// The only seed is this node: another cluster may be running at the address of any other.
-ClientOptions client_options(const std::string& own_rpc_endpoint) {
+ClientOptions client_options(const Coordinator::Options& node) {
   ClientOptions options;
   options.is_among_nodes = true;
-  options.seeds.push_back(own_rpc_endpoint);
+  options.seeds.push_back(node.own_rpc_endpoint);
+  options.credentials = node.credentials;  // set even if empty, so that the environment is ignored
+  options.allow_open = node.allow_open;
   return options;
 }
 
@@ -23,8 +25,8 @@ ClientOptions client_options(const std::string& own_rpc_endpoint) {
 Coordinator::Coordinator(ZmqWorld& world, Options options)
     : world_(world),
       options_(std::move(options)),
-      clients_(client_options(options_.own_rpc_endpoint), kMaxClients, kMaxReplyValueBytes),
-      forwarder_(client_options(options_.own_rpc_endpoint), options_.on_replies) {}
+      clients_(client_options(options_), kMaxClients, kMaxReplyValueBytes),
+      forwarder_(client_options(options_), options_.on_replies) {}
 
 std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
   const bool is_local = delivery.scope == Scope::node;

@@ -21,6 +21,9 @@ class Coordinator final : public Backend {
     std::function<std::string()> metrics;
     std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
     Forwarder::TakeReplies on_replies;              // to forwarded requests
+    /// The node's credentials folder. Empty on an open node.
+    std::string credentials{};
+    bool allow_open = false;  // with credentials, also connect to nodes whose ports are open
   };
 
   /// `world` must outlive the coordinator.
