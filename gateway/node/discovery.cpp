@@ -25,10 +25,11 @@ constexpr std::chrono::milliseconds kListenTime{300};
 constexpr std::chrono::milliseconds kListenStep{5};
 
 /// The endpoints that answer: the newest topology first, and among equals the isolated nodes last.
-Result<std::vector<std::string>> live_endpoints(const std::vector<std::string>& endpoints,
+Result<std::vector<std::string>> live_endpoints(const NodeSecurity& security,
+                                                const std::vector<std::string>& endpoints,
                                                 std::chrono::milliseconds timeout) {
   if (endpoints.empty()) return Error{Errc::unavailable, "there is no other node to ask"};
-  const auto statuses = Client({.seeds = endpoints, .deadline = timeout}).status(endpoints);
+  const auto statuses = Client(security.client_options(endpoints, timeout)).status(endpoints);
   std::vector<std::size_t> order(endpoints.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   std::erase_if(order, [&](std::size_t i) { return !statuses[i]; });
@@ -43,11 +44,11 @@ Result<std::vector<std::string>> live_endpoints(const std::vector<std::string>& 
   return live;
 }
 
-Result<TopologyPtr> topology_among(const std::vector<std::string>& live, std::uint64_t cluster,
-                                   std::chrono::milliseconds timeout) {
+Result<TopologyPtr> topology_among(const NodeSecurity& security, const std::vector<std::string>& live,
+                                   std::uint64_t cluster, std::chrono::milliseconds timeout) {
   Result<TopologyPtr> found = Error{Errc::unavailable, "no node sent its topology"};
   for (const std::string& endpoint : live) {
-    Client client({.seeds = {endpoint}, .deadline = timeout});
+    Client client(security.client_options({endpoint}, timeout));
     if (auto whole = client.whole_topology_of(endpoint)) {
       found = std::make_shared<const Topology>(std::move(*whole));
     } else if (whole.error().code == Errc::bad_request) {  // an older release
@@ -66,9 +67,10 @@ void add_endpoints(const Topology& topology, const std::string& self, std::vecto
   }
 }
 
-Result<void> add_node_through(const std::string& endpoint, std::uint64_t cluster, const std::string& node,
+Result<void> add_node_through(const NodeSecurity& security, const std::string& endpoint,
+                              std::uint64_t cluster, const std::string& node,
                               const std::vector<std::string>& addresses) {
-  Client client({.seeds = {endpoint}, .deadline = kAddTimeout});
+  Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
   if (!known && known.error().code == Errc::bad_request)
     return Error{Errc::bad_request,
@@ -97,24 +99,26 @@ Error unknown_node(const std::string& source, const Topology& topology, const st
   return {Errc::bad_request, source + " has no node '" + node + "'; it has " + names};
 }
 
-Result<TopologyPtr> ask_for_topology(const std::vector<std::string>& endpoints, std::uint64_t cluster) {
-  const auto live = live_endpoints(endpoints, kDiscoveryTimeout);
+Result<TopologyPtr> ask_for_topology(const NodeSecurity& security, const std::vector<std::string>& endpoints,
+                                     std::uint64_t cluster) {
+  const auto live = live_endpoints(security, endpoints, kDiscoveryTimeout);
   if (!live) return live.error();
-  return topology_among(*live, cluster, kDiscoveryTimeout);
+  return topology_among(security, *live, cluster, kDiscoveryTimeout);
 }
 
-TopologyPtr ask_other_nodes(const Topology& known, const std::string& self) {
+TopologyPtr ask_other_nodes(const NodeSecurity& security, const Topology& known, const std::string& self) {
   std::vector<std::string> others;
   add_endpoints(known, self, others);
-  const auto told = ask_for_topology(others, known.id);
+  const auto told = ask_for_topology(security, others, known.id);
   return told && !is_foreign(**told, known) ? *told : nullptr;
 }
 
-TopologyPtr listen_for_cluster(const TopologyPtr& file) {
+TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file) {
   TopologyPtr heard;
   runtime::Shared shared;
   shared.options.self = file->nodes.front().id;
   shared.options.topology = file;
+  shared.options.access = security.access();
   shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
   auto context = runtime::make_context();
   runtime::PeerPort port(context, shared);
@@ -127,16 +131,18 @@ TopologyPtr listen_for_cluster(const TopologyPtr& file) {
   return heard;
 }
 
-Result<TopologyPtr> join_cluster(std::vector<std::string> endpoints, const std::string& node,
-                                 const std::vector<std::string>& addresses) {
+Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
+                                 const std::string& node, const std::vector<std::string>& addresses) {
   const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
   auto timeout = kDiscoveryTimeout;
   std::uint64_t cluster = 0;
   std::vector<std::string> failed;
   Error why{Errc::unavailable, "no node of the cluster is reachable"};
   while (std::chrono::steady_clock::now() < deadline) {
-    auto live = live_endpoints(endpoints, timeout);
-    auto topology = live ? topology_among(*live, cluster, timeout) : Result<TopologyPtr>(live.error());
+    auto live = live_endpoints(security, endpoints, timeout);
+    auto topology =
+        live ? topology_among(security, *live, cluster, timeout) : Result<TopologyPtr>(live.error());
+    if (!topology && topology.error().code == Errc::unauthenticated) return topology;
     if (!topology || (cluster != 0 && (*topology)->id != cluster)) {
       if (!topology) why = topology.error();
       timeout = std::min(2 * timeout, kAddTimeout);
@@ -156,9 +162,9 @@ Result<TopologyPtr> join_cluster(std::vector<std::string> endpoints, const std::
     };
     const std::string& through = *std::min_element(
         live->begin(), live->end(), [&](const auto& a, const auto& b) { return failures(a) < failures(b); });
-    const auto added = add_node_through(through, cluster, node, addresses);
+    const auto added = add_node_through(security, through, cluster, node, addresses);
     if (!added && added.error().code == Errc::bad_request) return added.error();
-    if (added) topology = topology_among({through}, cluster, kAddTimeout);
+    if (added) topology = topology_among(security, {through}, cluster, kAddTimeout);
     if (topology && (*topology)->find_node(node) != nullptr) return topology;
     if (!added) why = added.error();
     failed.push_back(through);

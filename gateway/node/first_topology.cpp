@@ -22,17 +22,17 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
   if (!sources.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
     if (sources.host.empty() || DataFolder::is_taken(sources.data))
-      return join_cluster(sources.join, sources.node, {});
+      return join_cluster(sources.security, sources.join, sources.node, {});
     const auto addresses = node_addresses(sources.host, sources.clients);
     if (!addresses) return addresses.error();
-    return join_cluster(sources.join, sources.node, *addresses);
+    return join_cluster(sources.security, sources.join, sources.node, *addresses);
   }
   auto file = from_file(sources);
   if (!file) return file;
   if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
   // A single node needs nobody's consent to bootstrap a cluster.
   if (saved.accepted || (*file)->nodes.size() > 1) return file;
-  const TopologyPtr grown = listen_for_cluster(*file);
+  const TopologyPtr grown = listen_for_cluster(sources.security, *file);
   if (!grown) return file;
   sources.say("the cluster has grown since " + sources.file + " was written; rejoining it");
   return grown;
@@ -55,14 +55,14 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
                                        const SavedState& saved) {
   TopologyPtr told;
   if (!sources.join.empty()) {
-    const auto asked = ask_for_topology(sources.join, known->id);
+    const auto asked = ask_for_topology(sources.security, sources.join, known->id);
     if (asked) told = *asked;
     if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
   } else if (const auto file = from_file(sources)) {
     if ((*file)->id != known->id) return *file;
     sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
   }
-  if (!told) told = ask_other_nodes(*known, sources.node);
+  if (!told) told = ask_other_nodes(sources.security, *known, sources.node);
   if (!told) return known;
   if (has_split_from(saved, *told)) return told;
   // A node that was wiped may be running a second cluster from the original file. It will be called back.

@@ -6,12 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
 
 struct TopologySources {
+  const NodeSecurity& security;
   std::string node;               // that is to run
   std::string data;               // its data folder
   std::string file;               // may be empty

@@ -48,6 +48,8 @@ struct Options {
   std::string clients;
   std::string node;
   std::string data;
+  std::string credentials;
+  std::string security = "require";
   std::string log_level = "info";
   NodeOptions limits;
   bool forwards = false;
@@ -129,7 +131,9 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
         node.drain();
         return kClean;
       }
-      log_line(LogLevel::info, name + " ignored: options and the topology file are read only at startup");
+      log_line(LogLevel::info, name +
+                                   " ignored: options and the topology file are read only at startup, and "
+                                   "credentials whenever they change");
       continue;
     }
     if (number < 0 && errno != EAGAIN) continue;
@@ -150,7 +154,8 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
 }
 
 /// The search can take 30 s. It writes nothing, so a stop signal ends the process at once.
-Result<FirstTopology> find_topology(const Options& options, TopologyPtr discovered) {
+Result<FirstTopology> find_topology(const Options& options, const NodeSecurity& security,
+                                    TopologyPtr discovered) {
   sigset_t stops;
   sigemptyset(&stops);
   for (const int number : {SIGTERM, SIGINT}) {
@@ -158,7 +163,8 @@ Result<FirstTopology> find_topology(const Options& options, TopologyPtr discover
     signal(number, [](int) { _exit(kClean); });
   }
   pthread_sigmask(SIG_UNBLOCK, &stops, nullptr);
-  auto first = first_topology({.node = options.node,
+  auto first = first_topology({.security = security,
+                               .node = options.node,
                                .data = options.data,
                                .file = options.topology,
                                .join = options.join,
@@ -168,6 +174,11 @@ Result<FirstTopology> find_topology(const Options& options, TopologyPtr discover
                                .discovered = std::move(discovered)});
   pthread_sigmask(SIG_BLOCK, &stops, nullptr);
   return first;
+}
+
+SecurityMode security_mode(const std::string& name) {
+  if (name == name_of(SecurityMode::allow)) return SecurityMode::allow;
+  return name == name_of(SecurityMode::prefer) ? SecurityMode::prefer : SecurityMode::require;
 }
 
 int fail(const Error& error, int code) {
@@ -183,10 +194,12 @@ int run(const Options& options) {
   // Before --join can add the node to a cluster.
   if (auto usable = DataFolder::check(options.data, options.node, std::nullopt); !usable)
     return fail(usable.error(), kNotOurs);
+  auto security = NodeSecurity::load(options.credentials, security_mode(options.security), log_line);
+  if (!security) return fail(security.error(), kUsage);
   TopologyPtr discovered;
   std::optional<int> code;
   while (!code) {
-    const auto first = find_topology(options, discovered);
+    const auto first = find_topology(options, *security, discovered);
     if (!first) return fail(first.error(), first.error().code == Errc::in_use ? kNotOurs : kUsage);
     if (first->is_removed) {
       // The next start then knows it without asking.
@@ -196,7 +209,7 @@ int run(const Options& options) {
     }
     Node::Failure failure;
     const auto node =
-        Node::start({first->topology, options.node, options.data, options.limits, options.forwards,
+        Node::start({*security, first->topology, options.node, options.data, options.limits, options.forwards,
                      options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
                      first->starts_empty, options.host},
                     failure);
@@ -278,6 +291,17 @@ void add_options(CLI::App& app, Options& options) {
       ->option_text("DIR")
       ->required()
       ->check([](const std::string& folder) { return folder.empty() ? "must name a folder" : ""; });
+  auto* const credentials =
+      app.add_option("--credentials", options.credentials,
+                     "Encrypt and authenticate all ports, with this node's folder from distrikv credentials")
+          ->option_text("DIR")
+          ->check([](const std::string& folder) { return folder.empty() ? "must name a folder" : ""; });
+  app.add_option("--security", options.security,
+                 "allow, prefer or require (the default). To secure an open cluster, restart all nodes "
+                 "with each in turn")
+      ->check(CLI::IsMember({"allow", "prefer", "require"}))
+      ->option_text("MODE")
+      ->needs(credentials);
   app.add_flag("--forward", options.forwards,
                "Forward HTTP requests for other nodes' keys instead of redirecting, for example behind a "
                "load balancer");

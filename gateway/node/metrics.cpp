@@ -191,6 +191,12 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
       status.topology_version);
   one("distrikv_http_connections", "gauge", "Open HTTP connections.", levels.http_connections);
   one("distrikv_http_streams", "gauge", "Open HTTP watch streams.", levels.http_streams);
+  one("distrikv_open_ports", "gauge", "Ports that serve callers without credentials.",
+      std::uint64_t{levels.security.open_ports.size()});
+  page.family("distrikv_certificate_expiry_timestamp_seconds", "gauge",
+              "When the HTTPS certificate or its CA expires, in seconds since the Unix epoch.");
+  if (const std::int64_t expires = levels.security.certificate_expires; expires > 0)
+    page.sample("", static_cast<std::uint64_t>(expires));
   one("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.",
       levels.disk_free_bytes);
   one("distrikv_disk_bytes", "gauge", "Size of the data folder's file system.", levels.disk_bytes);

@@ -26,6 +26,7 @@ struct NodeLevels {
   std::uint64_t resident_bytes = 0;
   double processor_seconds = 0;
   double start_time = 0;  // in seconds since 1970
+  SecurityStatus security{};
 };
 
 /// Those of this process, and of the shards' folders in `data`.

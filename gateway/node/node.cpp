@@ -46,7 +46,8 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
   return std::unique_ptr<Disk>(std::make_unique<PosixDisk>(std::move(*folder)));
 }
 
-HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, const ForeignNodes& foreign) {
+HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
+                               const std::optional<ForeignNodes>& foreign) {
   const auto endpoint = parse_endpoint(inner_addresses(self).http);
   DKV_ASSERT(endpoint);  // the topology was checked
   HttpServerOptions options;
@@ -55,7 +56,8 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, con
   options.node_name = self.name;
   options.max_value_bytes = setup.limits.primary.max_value_bytes;
   options.forwards = setup.forwards;
-  options.is_foreign = [&foreign](const std::string& other) { return foreign.contains(other); };
+  options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
+  options.access = setup.security.access();
   options.allowed_origins = setup.allowed_origins;
   if (const auto outer = parse_endpoint(self.http)) options.own_host = outer->host;
   return options;
@@ -82,12 +84,15 @@ class Node::Impl {
                 .measures = options_.measures,
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
                 .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
-                .accepted = setup.accepted}),
+                .accepted = setup.accepted,
+                .access = setup.security.access()}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
                       .amend_status = [this](NodeStatus& status) { amend(status); },
-                      .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); }}) {}
+                      .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
+                      .credentials = setup.security.folder(),
+                      .allow_open = setup.security.allows_open()}) {}
 
   Result<void> start() {
     if (setup_.starts_empty) {
@@ -107,8 +112,9 @@ class Node::Impl {
     layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
-    const ForeignNodes& foreign = foreign_.emplace(self_.id, [this] { return known(); });
-    http_.emplace(http_options(self_, setup_, foreign), coordinator_);
+    // In a secure cluster, another cluster's node fails the client's certificate check.
+    if (!setup_.security.access()) foreign_.emplace(self_.id, [this] { return known(); });
+    http_.emplace(http_options(self_, setup_, foreign_), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;
@@ -145,6 +151,7 @@ class Node::Impl {
 
   State tend() {
     if (is_outdated_by(introduced(), false)) return State::outdated;
+    setup_.security.reload();
     clocks_.keep();
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
@@ -160,7 +167,8 @@ class Node::Impl {
     for (const ShardInfo& shard : setup_.topology->shards) {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
-    return "http://" + self_.http + " (node " + self_.name + copies + "; rpc " + self_.rpc + ")";
+    return (setup_.security.requires_tls() ? "https://" : "http://") + self_.http + " (node " + self_.name +
+           copies + "; rpc " + self_.rpc + ")";
   }
 
  private:
@@ -213,6 +221,7 @@ class Node::Impl {
   }
 
   void learn(const TopologyPtr& topology) {
+    if (const auto& access = setup_.security.access()) access->set_users(topology->users, true);
     layout_.learn(topology);
     if (serves_http_) http_->announce(*topology);
   }
@@ -254,7 +263,7 @@ class Node::Impl {
     if (is_isolated && now < asks_others_at_) return false;
     asks_others_at_ = now + kAsksOthersAfter;
     return is_isolated && (is_outdated_by(introduced(), true) ||
-                           is_outdated_by(ask_other_nodes(*known(), self_.name), true));
+                           is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name), true));
   }
 
   Result<void> start_copy(const ShardInfo& shard) {
@@ -290,6 +299,7 @@ class Node::Impl {
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.start_time = began_;
+    levels.security = setup_.security.status();
     levels.http_connections = http_->open().connections;
     levels.http_streams = http_->open().streams;
     return metrics_page(status.value_or(NodeStatus{}), *options_.measures, levels);
@@ -310,6 +320,7 @@ class Node::Impl {
     options.process = random_number();
     options.timing = timing_of(setup_.topology->failover);
     options.machine = machine_time();
+    options.user_policy = setup_.security.user_policy();
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
       setup_.log(LogLevel::warning, std::to_string(data_.crashes()) +
@@ -352,6 +363,11 @@ class Node::Impl {
 };
 
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
+  if (auto prepared = setup.security.prepare(*setup.topology, *setup.topology->find_node(setup.name));
+      !prepared) {
+    failure = {prepared.error(), false};
+    return nullptr;
+  }
   // A folder that is made for a node which cannot start would refuse another cluster's later.
   if (!DataFolder::is_taken(setup.data)) {
     if (auto free = check_addresses(inner_addresses(*setup.topology->find_node(setup.name))); !free) {

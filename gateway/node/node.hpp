@@ -9,12 +9,14 @@
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/actor.hpp"
+#include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
 
 struct NodeSetup {
+  NodeSecurity& security;  // outlives the node
   TopologyPtr topology;
   std::string name;                                     // of a node in `topology`
   std::string data;                                     // the data folder's path

@@ -1,0 +1,57 @@
+// A node's security settings: whether it has credentials, and keeping them in step with their folder.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "actors/runtime/actor.hpp"
+#include "actors/steward/user_policy.hpp"
+#include "gateway/client/options.hpp"
+#include "topology/access/access_control.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+class NodeSecurity {
+ public:
+  using Log = std::function<void(LogLevel, std::string_view)>;
+
+  /// An empty `folder` gives an open node. Errors: those of read_node_credentials().
+  static Result<NodeSecurity> load(const std::string& folder, SecurityMode mode, Log log);
+
+  /// Null on an open node.
+  const std::shared_ptr<AccessControl>& access() const { return access_; }
+  const std::string& folder() const { return folder_; }
+  /// Whether this node may connect to open ports although it has credentials.
+  bool allows_open() const { return access_ && access_->mode() != SecurityMode::require; }
+  /// Whether HTTP needs TLS.
+  bool requires_tls() const { return access_ && access_->mode() != SecurityMode::allow; }
+
+  /// For a client that acts as this node. It ignores the environment.
+  ClientOptions client_options(std::vector<std::string> seeds, std::chrono::milliseconds deadline) const;
+  UserPolicy user_policy() const;
+  SecurityStatus status() const { return access_ ? access_->status() : open_node_status(); }
+
+  /// Before the ports open. Warns of open ports beyond loopback. Errors: bad_request, if the node has no
+  /// credentials and its cluster has users.
+  Result<void> prepare(const Topology& topology, const NodeInfo& self);
+  /// Every second or so. Takes changed files, and keeps the old credentials while the new ones are unusable.
+  void reload();
+
+ private:
+  NodeSecurity(std::string folder, Log log) : folder_(std::move(folder)), log_(std::move(log)) {}
+  void warn_of_expiry();
+
+  std::string folder_;
+  Log log_;
+  std::shared_ptr<AccessControl> access_;
+  KeyPair listening_key_;
+  std::string file_stamps_;    // at the last reload
+  std::string pending_error_;  // logged if the files do not change again
+  std::chrono::steady_clock::time_point expiry_warning_at_{};
+};
+
+}  // namespace dkv
