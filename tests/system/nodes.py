@@ -4,6 +4,8 @@ DKV_PROGRAMS names the folder of the programs under test.
 """
 
 import dataclasses
+import functools
+import hashlib
 import http.client
 import json
 import os
@@ -12,11 +14,15 @@ import random
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import time
 import urllib.parse
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
+
+import zmq
+import zmq.utils.z85
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("DKV_PROGRAMS", ROOT / "build/release/bin")).resolve()
@@ -49,11 +55,54 @@ class Response:
         return json.loads(self.body)
 
 
+@functools.cache
+def tls_context(ca: str) -> ssl.SSLContext:
+    return ssl.create_default_context(cadata=ca)
+
+
+class SecureConnection(http.client.HTTPSConnection):
+    """Trusts the CA of a credentials file, and sends its token unless the request has an Authorization header."""
+
+    def __init__(self, endpoint: str, timeout_s: float, credentials: pathlib.Path) -> None:
+        self._credentials = credentials
+        super().__init__(endpoint, timeout=timeout_s, context=tls_context(self._field("ca")))
+
+    def _field(self, name: str) -> str:
+        return str(json.loads(self._credentials.read_text(encoding="utf-8"))[name])
+
+    def connect(self) -> None:
+        self._context = tls_context(self._field("ca"))  # it may have been rotated
+        try:
+            super().connect()
+        except ssl.SSLCertVerificationError as error:  # an OSError would count as no answer
+            raise AssertionError(f"{self.host}: {error}") from error
+
+    def request(self, method: str, url: str, body: Any = None, headers: Any = None, **options: Any) -> None:
+        headers = {"Authorization": f"Bearer {self._field('token')}", **(headers or {})}
+        super().request(method, url, body, {name: value for name, value in headers.items() if value is not None}, **options)
+
+
+def connect(endpoint: str, timeout_s: float, credentials: pathlib.Path | None = None) -> http.client.HTTPConnection:
+    """Uses HTTPS if there are credentials, here or in DISTRIKV_CREDENTIALS."""
+    if path := credentials or os.environ.get("DISTRIKV_CREDENTIALS"):
+        return SecureConnection(endpoint, timeout_s, pathlib.Path(path))
+    return http.client.HTTPConnection(endpoint, timeout=timeout_s)
+
+
+def log_in(zmq_socket: Any, credentials: pathlib.Path) -> None:
+    """Gives a plain ZeroMQ socket the key of a credentials file."""
+    fields = json.loads(credentials.read_text(encoding="utf-8"))
+    secret = zmq.utils.z85.encode(hashlib.sha256(f"distrikv curve key:{fields['token']}".encode()).digest())
+    zmq_socket.curve_serverkey = fields["server_keys"][0].encode()
+    zmq_socket.curve_secretkey, zmq_socket.curve_publickey = secret, zmq.curve_public(secret)
+
+
 def request(endpoint: str, method: str, target: str, body: bytes | None = None,
-            headers: Mapping[str, str] | None = None, timeout_s: float = PATIENCE_S) -> Response:
+            headers: Mapping[str, str] | None = None, timeout_s: float = PATIENCE_S,
+            credentials: pathlib.Path | None = None) -> Response:
     """Sends one HTTP request and follows redirects, as `curl -L` does."""
     for _ in range(MAX_REDIRECTS):
-        connection = http.client.HTTPConnection(endpoint, timeout=timeout_s)
+        connection = connect(endpoint, timeout_s, credentials)
         try:
             connection.request(method, target, body, dict(headers or {}))
             reply = connection.getresponse()
@@ -83,15 +132,18 @@ class Cluster:
     """Writes a topology file into `folder` and starts nothing. `shards` gives each shard's nodes, primary first."""
 
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 name: str = "test", network: str = "") -> None:
+                 name: str = "test", network: str = "", secure: bool = False) -> None:
         self.folder = folder
         self.programs = PROGRAMS
         self.options: list[str] = []  # for every node that starts from now on
+        self.credentials: pathlib.Path | None = None  # the admin's file, which http() and cli() use
+        self.credentials_folder = folder / "credentials"
         self.hosts: dict[str, str] = {}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.network, self._reservation = reserve_network()
         self.network = network or self.network
         self._hosts_used = 1
+        self._all_hosts: dict[str, list[str]] = {}
         self._sources: dict[str, Sequence[str]] = {}
         self.first_nodes = sorted({*keepers, *(node for nodes in shards.values() for node in nodes)})
         text = f'[cluster]\nname = "{name}"\nkeepers = {json.dumps(list(keepers))}\n'
@@ -101,6 +153,21 @@ class Cluster:
             text += f'[[shard]]\nname = "{shard}"\nprimary = "{primary}"\nreplicas = {json.dumps(replicas)}\n'
         self.topology_file = folder / "topology.toml"
         self.topology_file.write_text(text, encoding="utf-8")
+        if secure:
+            self.secure()
+
+    def secure(self) -> None:
+        """Makes credentials, for every node that starts from now on."""
+        self.manage_credentials("new", "--topology", str(self.topology_file))
+        self.credentials = self.credentials_folder / "admin.json"
+
+    def manage_credentials(self, command: str, *arguments: str) -> None:
+        done = subprocess.run([self.programs / "distrikv", "credentials", command, self.credentials_folder, *arguments],
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == 0, f"distrikv credentials {command} {arguments}: {done.stdout}{done.stderr}"
+
+    def node_credentials(self, node: str) -> pathlib.Path:
+        return self.credentials_folder / "nodes" / node
 
     def close(self) -> None:
         self.kill(*self.processes)
@@ -110,6 +177,9 @@ class Cluster:
         """Gives the node an address that no node has had."""
         self._hosts_used += 1
         self.hosts[node] = f"{self.network}{self._hosts_used}"
+        self._all_hosts.setdefault(node, []).append(self.hosts[node])
+        if self.credentials:
+            self.manage_credentials("issue", "--node", node, *(f"--host={host}" for host in self._all_hosts[node]))
         return self.hosts[node]
 
     def rpc(self, node: str) -> str:
@@ -134,11 +204,12 @@ class Cluster:
             if source is not None:
                 self._sources[node] = source
             self.data(node).parent.mkdir(exist_ok=True)
+            security = ["--credentials", str(self.node_credentials(node))] if self.credentials else []
             with open(self.folder / f"{node}.log", "ab") as log:
                 self.processes[node] = subprocess.Popen(
                     [*self.launcher(node), str(self.programs / "distrikvd"),
                      *self._sources.get(node, ["--topology", str(self.topology_file)]),
-                     "--node", node, "--data", str(self.data(node)), *self.options],
+                     "--node", node, "--data", str(self.data(node)), *security, *self.options],
                     stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def join(self, node: str, *through: str) -> None:
@@ -175,14 +246,16 @@ class Cluster:
         shutil.rmtree(self.data(node), ignore_errors=True)
 
     def http(self, node: str, method: str, target: str, body: bytes | None = None,
-             headers: Mapping[str, str] | None = None) -> Response:
-        return request(f"{self.hosts[node]}:8080", method, target, body, headers)
+             headers: Mapping[str, str] | None = None, credentials: pathlib.Path | None = None) -> Response:
+        return request(f"{self.hosts[node]}:8080", method, target, body, headers, credentials=credentials or self.credentials)
 
-    def command(self, *arguments: str, through: Sequence[str] = ()) -> list[str]:
+    def command(self, *arguments: str, through: Sequence[str] = (), credentials: pathlib.Path | None = None) -> list[str]:
         """A command line of `distrikv` that asks `through`, or else all running nodes."""
         nodes = through or self.running() or list(self.hosts)
-        return [str(self.programs / "distrikv"), *(f"--node={self.rpc(node)}" for node in nodes), *arguments]
+        login = [f"--credentials={credentials or self.credentials}"] if credentials or self.credentials else []
+        return [str(self.programs / "distrikv"), *login, *(f"--node={self.rpc(node)}" for node in nodes), *arguments]
 
-    def cli(self, *arguments: str, through: Sequence[str] = (), text: str = "") -> subprocess.CompletedProcess[str]:
-        return subprocess.run(self.command(*arguments, through=through), input=text, capture_output=True,
+    def cli(self, *arguments: str, through: Sequence[str] = (), text: str = "",
+            credentials: pathlib.Path | None = None) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(self.command(*arguments, through=through, credentials=credentials), input=text, capture_output=True,
                               encoding="utf-8", errors="replace", timeout=2 * PATIENCE_S, check=False)
