@@ -1,3 +1,3 @@
 dkv_library(dkv_coordinator
-  SOURCES client_pool.cpp coordinator.cpp forwarder.cpp multi_key.cpp
+  SOURCES authorized_backend.cpp client_pool.cpp coordinator.cpp forwarder.cpp multi_key.cpp
   LINKS dkv_client dkv_runtime)

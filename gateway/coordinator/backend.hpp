@@ -30,7 +30,7 @@ class Backend {
  public:
   virtual ~Backend() = default;
 
-  /// Sends requests. Every operation of the HTTP API passes through here.
+  /// Sends requests with the node's own rights. Those of HTTP callers pass AuthorizedBackend first.
   ///
   /// With `delivery.wait`, returns one reply per request. A timeout is unknown_outcome for a write and
   /// unavailable otherwise. A reply from Scope::cluster always holds one result per operation.

@@ -20,13 +20,29 @@ ClientOptions client_options(const Coordinator::Options& node) {
   return options;
 }
 
+/// A node that refuses this node's key says nothing about the caller's token.
+void blame_node_key(Errc& code, std::string& message) {
+  if (code != Errc::unauthenticated) return;
+  code = Errc::unavailable;
+  message = "this node cannot log in to another node: " + message;
+}
+
+void blame_node_key(rpc::Reply& reply) {
+  if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
+    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
+  }
+}
+
 }  // namespace
 
 Coordinator::Coordinator(ZmqWorld& world, Options options)
     : world_(world),
       options_(std::move(options)),
       clients_(client_options(options_), kMaxClients, kMaxReplyValueBytes),
-      forwarder_(client_options(options_), options_.on_replies) {}
+      forwarder_(client_options(options_), [this](std::vector<rpc::Reply> replies) {
+        for (rpc::Reply& reply : replies) blame_node_key(reply);
+        options_.on_replies(std::move(replies));
+      }) {}
 
 std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
   const bool is_local = delivery.scope == Scope::node;
@@ -43,6 +59,14 @@ std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, co
   return replies;
 }
 
+Result<ScanResult> Coordinator::scan(const ScanOptions& options) {
+  auto page = clients_.scan(options);
+  if (page) return page;
+  Error error = page.error();
+  blame_node_key(error.code, error.message);
+  return error;
+}
+
 void Coordinator::tell_watcher(WatchCommand command) {
   std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);
 }
@@ -55,7 +79,9 @@ rpc::Reply Coordinator::call_node(rpc::Request request, std::chrono::millisecond
 
 rpc::Reply Coordinator::call_cluster(const rpc::Request& request) {
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
-  return {request.request_id, clients_.execute(request, session), session};
+  rpc::Reply reply{request.request_id, clients_.execute(request, session), session};
+  blame_node_key(reply);
+  return reply;
 }
 
 }  // namespace dkv

@@ -30,7 +30,7 @@ class Coordinator final : public Backend {
   Coordinator(ZmqWorld& world, Options options);
 
   std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
-  Result<ScanResult> scan(const ScanOptions& options) override { return clients_.scan(options); }
+  Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return options_.metrics(); }
   void tell_watcher(WatchCommand command) override;
 

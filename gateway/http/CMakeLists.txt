@@ -6,11 +6,12 @@ configure_file(admin/openapi.cpp.in openapi.cpp @ONLY)
 
 dkv_library(dkv_http
   SOURCES api.cpp json.cpp routes.cpp
-    admin/handlers.cpp admin/layout.cpp
+    access/authenticator.cpp access/watch_cookie.cpp
+    admin/handlers.cpp admin/layout.cpp admin/users.cpp
     kv/batch.cpp kv/conditions.cpp kv/handlers.cpp kv/key_api.cpp kv/key_request.cpp kv/scan.cpp kv/shard_names.cpp kv/watch.cpp
     server/answer.cpp server/chunked_body.cpp server/connection.cpp server/event_loop.cpp server/head.cpp
     server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/responder.cpp server/server.cpp
-    server/streams.cpp server/target.cpp server/workers.cpp
+    server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp
   LINKS dkv_messages dkv_topology dkv_runtime
-  USES dkv_coordinator PkgConfig::httplib nlohmann_json::nlohmann_json)
+  USES dkv_coordinator PkgConfig::httplib PkgConfig::openssl nlohmann_json::nlohmann_json)

@@ -18,9 +18,38 @@ Answer answer_without_route(std::string_view method, std::string_view path) {
 
 }  // namespace
 
+std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_body) const {
+  std::optional<Answer> refusal;
+  if (!request.is_tls && options_.access->mode() != SecurityMode::allow) {
+    options_.access->log_refusal("http", request.address, "plain HTTP");
+    refusal = error_answer(400, "https_required", "this port requires TLS: use https:// instead of http://");
+  } else if (const auto allowed = check_caller(request, login, awaits_body); !allowed) {
+    refusal = answer_to(allowed.error());
+  }
+  if (refusal) add_cors_headers(request, *refusal);
+  return refusal;
+}
+
+Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body) const {
+  const auto target = parse_target(request.target);
+  const Route* route = target ? find_route(request.method, target->path) : nullptr;
+  auto caller = authenticate(*options_.access, request, route, login);
+  if (!caller) {
+    options_.access->log_refusal("http", request.address, caller.error().message);
+    return caller.error();
+  }
+  request.caller = std::move(*caller);
+  if (route == nullptr || !route->rule.role) return {};
+  if (auto allowed = backend_for(request).admit(*route->rule.role); !allowed) return allowed;
+  if (!awaits_body || route->kind != Route::Kind::key) return {};
+  auto asked = read_key_request(request, *target);  // fails if the key is in a form
+  return asked ? backend_for(request).admit(asked->operation(), asked->once) : Result<void>();
+}
+
 KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait) {
   auto refusal = pages_.refusal(request, target);
-  auto begun = refusal ? KeyApi::Begun{.answer = std::move(refusal)} : keys_.begin(request, target, may_wait);
+  auto begun = refusal ? KeyApi::Begun{.answer = std::move(refusal)}
+                       : keys_.begin(backend_for(request), request, target, may_wait);
   const std::string_view reader = pages_.reader(request.fields);
   if (begun.answer) let_read(reader, *begun.answer);
   if (begun.question) begun.question->page = reader;
@@ -35,7 +64,7 @@ Answer Api::finish(const KeyRequest& asked, rpc::Reply reply) {
 
 Answer Api::answer(const Route* route, const Request& request) const {
   Answer answer = dispatch(route, request);
-  let_read(pages_.reader(request.fields), answer);
+  add_cors_headers(request, answer);
   return answer;
 }
 
@@ -47,7 +76,21 @@ Answer Api::dispatch(const Route* route, const Request& request) const {
   if (!target) return answer_to(target.error());
   if (route == nullptr) return answer_without_route(request.method, target->path);
   if (auto refusal = pages_.refusal(request, *target)) return std::move(*refusal);
-  return route->handler(context_, request, *target);
+  return route->handler({options_, backend_for(request), answers_}, request, *target);
+}
+
+AuthorizedBackend Api::backend_for(const Request& request) const {
+  return {backend_, options_.access, request.caller, request.address};
+}
+
+void Api::add_cors_headers(const Request& request, Answer& answer) const {
+  const std::string_view reader = pages_.reader(request.fields);
+  if (reader.empty()) return;
+  let_read(reader, answer);
+  // Only the watch cookie is a credential that browsers add themselves, and it is bound to one origin.
+  const auto target = parse_target(request.target);
+  if (options_.access != nullptr && target && target->path.starts_with("/v1/watch"))
+    answer.headers.emplace_back("Access-Control-Allow-Credentials", "true");
 }
 
 }  // namespace dkv::http

@@ -1,6 +1,7 @@
-// The HTTP API without sockets. Every request passes the access check here before its handler runs.
+// The HTTP API without sockets. Every request passes the access checks here before its handler runs.
 #pragma once
 
+#include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/key_api.hpp"
 #include "gateway/http/routes.hpp"
@@ -13,9 +14,15 @@ class Api {
  public:
   /// `backend` and `answers` must outlive it.
   Api(ApiOptions options, Backend& backend, ByteBudget& answers)
-      : context_{std::move(options), backend, answers},
-        pages_(context_.options.allowed_origins, context_.options.own_host),
-        keys_(context_.options, backend) {}
+      : options_(std::move(options)),
+        backend_(backend),
+        answers_(answers),
+        pages_(options_.allowed_origins, options_.own_host),
+        keys_(options_, backend) {}
+
+  /// Sets the request's caller and checks its route's rule, or returns the refusal. With `awaits_body`, also
+  /// checks a key that the head names. A secure node must call it before any other function.
+  std::optional<Answer> admit(Request& request, Login& login, bool awaits_body) const;
 
   /// The two halves of a request for one key. See KeyApi.
   KeyApi::Begun begin(const Request& request, const Target& target, bool may_wait);
@@ -28,9 +35,14 @@ class Api {
   ShardNames& shard_names() { return keys_.shard_names(); }
 
  private:
+  Result<void> check_caller(Request& request, Login& login, bool awaits_body) const;
   Answer dispatch(const Route* route, const Request& request) const;
+  AuthorizedBackend backend_for(const Request& request) const;
+  void add_cors_headers(const Request& request, Answer& answer) const;
 
-  const Context context_;
+  const ApiOptions options_;
+  Backend& backend_;
+  ByteBudget& answers_;
   const Pages pages_;
   KeyApi keys_;
 };

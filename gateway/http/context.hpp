@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/coordinator/backend.hpp"
+#include "gateway/coordinator/authorized_backend.hpp"
 #include "gateway/http/server/answer.hpp"
 #include "gateway/http/server/byte_budget.hpp"
 #include "gateway/http/server/head.hpp"
@@ -24,11 +24,13 @@ struct ApiOptions {
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
   std::function<bool(const std::string&)> is_foreign{};
+  AccessControl* access = nullptr;
 };
 
+/// Of one request.
 struct Context {
-  ApiOptions options;
-  Backend& backend;
+  const ApiOptions& options;
+  AuthorizedBackend backend;
   ByteBudget& answers;  // for large answers, until they are sent
 };
 

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "gateway/json_bytes.hpp"
 #include "topology/placement.hpp"
 
 namespace dkv::http {
@@ -133,6 +134,16 @@ Json node_json(const NodeInfo& node) {
           {"events", node.events}, {"peer", node.peer}, {"watch", node.watch}};
 }
 
+Json user_object(const User& user) {
+  Json json = {{"name", user.name}, {"role", name_of(user.role)}, {"grants", Json::array()}};
+  for (const Grant& grant : user.grants) {
+    Json& one = json["grants"].emplace_back(Json::object());
+    set_bytes(one, "prefix", grant.prefix);
+    one["access"] = name_of(grant.access);
+  }
+  return json;
+}
+
 }  // namespace
 
 int http_status(Errc code) {
@@ -189,6 +200,22 @@ std::string not_ready_json(const NodeStatus& status) {
   return text(json);
 }
 
+std::string user_json(const User& user) { return text(user_object(user)); }
+
+std::string users_json(const std::vector<User>& users) {
+  Json json = {{"users", Json::array()}};
+  for (const User& user : users) json["users"].push_back(user_object(user));
+  return text(json);
+}
+
+std::string token_json(std::string_view name, std::string_view token, const Error* failure) {
+  constexpr const char* kAdvice = ". Keep the token: to retry, send it as the body of the same request";
+  Json json = failure ? error(name_of(failure->code), failure->message + kAdvice) : Json::object();
+  json["name"] = name;
+  json["token"] = token;
+  return text(json);
+}
+
 std::string status_json(const NodeStatus& status) {
   Json json = {{"node", status.node},
                {"version", status.version},
@@ -202,6 +229,11 @@ std::string status_json(const NodeStatus& status) {
     json["keepers"].push_back(
         {{"node", keeper.node}, {"reached", keeper.reached}, {"silent_ms", keeper.silent_ms}});
   for (const auto& member : status.members) json["members"].push_back(member_json(member));
+  if (status.security) {
+    json["security"] = {{"mode", status.security->mode},
+                        {"open_ports", status.security->open_ports},
+                        {"certificate_expires", status.security->certificate_expires}};
+  }
   return text(json, 2);
 }
 

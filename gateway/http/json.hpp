@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "messages/status.hpp"
 #include "topology/topology.hpp"
@@ -16,6 +17,11 @@ int http_status(Errc code);
 std::string error_json(std::string_view code, std::string_view message);
 /// The error of a node that is not ready, with the members that are not, and why.
 std::string not_ready_json(const NodeStatus& status);
+/// Users without their hashes and keys.
+std::string user_json(const User& user);
+std::string users_json(const std::vector<User>& users);
+/// `failure`: the token may or may not have taken effect.
+std::string token_json(std::string_view name, std::string_view token, const Error* failure = nullptr);
 std::string status_json(const NodeStatus& status);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);

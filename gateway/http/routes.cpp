@@ -2,14 +2,21 @@
 
 #include <algorithm>
 
+#include "gateway/http/access/watch_cookie.hpp"
 #include "gateway/http/admin/handlers.hpp"
 #include "gateway/http/admin/layout.hpp"
+#include "gateway/http/admin/users.hpp"
 #include "gateway/http/kv/handlers.hpp"
 #include "gateway/http/kv/key_request.hpp"
 
 namespace dkv::http {
 
 namespace {
+
+constexpr AccessRule kAnyone{std::nullopt};
+constexpr AccessRule kUsers{UserRole::user};
+constexpr AccessRule kMonitors{UserRole::monitor};
+constexpr AccessRule kAdmins{UserRole::admin};
 
 bool has_method(const std::vector<std::string_view>& methods, std::string_view method) {
   return std::find(methods.begin(), methods.end(), method) != methods.end();
@@ -30,34 +37,38 @@ std::vector<std::string_view> operation_methods() {
   return methods;
 }
 
-Route key_route(std::string_view path, std::vector<std::string_view> methods) {
-  return {path, std::move(methods), nullptr, ThreadKind::event_loop, Route::Kind::key};
+Route key_route(std::string_view path, std::vector<std::string_view> methods, AccessRule rule) {
+  return {path, std::move(methods), rule, nullptr, ThreadKind::event_loop, Route::Kind::key};
 }
 
 }  // namespace
 
 const std::vector<Route>& routes() {
   static const std::vector<Route> table = {
-      key_route(kKeyPrefix, operation_methods()),
-      key_route("/get", {"GET", "HEAD"}),
-      key_route("/set", {"GET", "POST"}),
-      key_route("/delete", {"GET", "POST", "DELETE"}),
-      {"/v1/watch", {"GET", "HEAD"}, handle_watch, ThreadKind::worker, Route::Kind::stream},
-      {"/v1/kv", {"GET", "HEAD"}, handle_scan},
-      {"/v1/kv", {"DELETE"}, handle_delete_range},
-      {"/v1/batch", {"POST"}, handle_batch},
-      {"/healthz", {"GET", "HEAD"}, handle_health, ThreadKind::event_loop},
-      {"/readyz", {"GET", "HEAD"}, handle_readiness, ThreadKind::monitor},
-      {"/metrics", {"GET", "HEAD"}, handle_metrics, ThreadKind::monitor},
-      {"/v1/status", {"GET", "HEAD"}, handle_status, ThreadKind::monitor},
-      {"/v1/topology", {"GET", "HEAD"}, handle_topology},
-      {"/v1/openapi.json", {"GET", "HEAD"}, handle_openapi},
-      {"/", {"GET", "HEAD"}, handle_index},
-      {kNodesPath, {"PUT", "DELETE"}, handle_layout},
-      {kCopiesPath, {"PUT", "DELETE"}, handle_layout},
-      {kKeepersPath, {"PUT"}, handle_layout},
-      {kShardsPath, {"PUT", "DELETE"}, handle_layout},
-      {kRebalancePath, {"POST"}, handle_layout},
+      key_route(kKeyPrefix, operation_methods(), kUsers),
+      key_route("/get", {"GET", "HEAD"}, kUsers),
+      key_route("/set", {"GET", "POST"}, kUsers),
+      key_route("/delete", {"GET", "POST", "DELETE"}, kUsers),
+      {"/v1/watch", {"GET", "HEAD"}, kUsers, handle_watch, ThreadKind::worker, Route::Kind::stream},
+      {kWatchCookiePath, {"POST", "DELETE"}, kUsers, handle_watch_cookie},
+      {"/v1/kv", {"GET", "HEAD"}, kUsers, handle_scan},
+      {"/v1/kv", {"DELETE"}, kUsers, handle_delete_range},
+      {"/v1/batch", {"POST"}, kUsers, handle_batch},
+      {"/healthz", {"GET", "HEAD"}, kAnyone, handle_health, ThreadKind::event_loop},
+      {"/readyz", {"GET", "HEAD"}, kAnyone, handle_readiness, ThreadKind::monitor},
+      {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},
+      {"/v1/status", {"GET", "HEAD"}, kMonitors, handle_status, ThreadKind::monitor},
+      {"/v1/topology", {"GET", "HEAD"}, kUsers, handle_topology},
+      {"/v1/openapi.json", {"GET", "HEAD"}, kUsers, handle_openapi},
+      {"/", {"GET", "HEAD"}, kUsers, handle_index},
+      {kNodesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
+      {kCopiesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
+      {kKeepersPath, {"PUT"}, kAdmins, handle_layout},
+      {kShardsPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
+      {kRebalancePath, {"POST"}, kAdmins, handle_layout},
+      {"/v1/users", {"GET", "HEAD"}, kAdmins, handle_show_users},
+      {kUserPrefix, {"GET", "HEAD"}, kAdmins, handle_show_users},
+      {kUserPrefix, {"POST", "DELETE"}, kAdmins, handle_change_user},
   };
   return table;
 }

@@ -1,6 +1,7 @@
 // The route table. It drives the handlers of cpp-httplib, the event loop's fast path, OPTIONS, 404 and 405.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,13 @@ enum class ThreadKind {
   worker,      ///< waits for the cluster
 };
 
+/// Who may use a route on a secure node. It has no default, so a route without one does not compile.
+/// Access to keys is checked in addition, by AuthorizedBackend.
+struct AccessRule {
+  constexpr explicit AccessRule(std::optional<UserRole> least) : role(least) {}
+  std::optional<UserRole> role;  // nothing: no token is needed
+};
+
 struct Route {
   enum class Kind {
     httplib,  ///< cpp-httplib routes the request to `handler` and writes the answer
@@ -25,6 +33,7 @@ struct Route {
 
   std::string_view path;
   std::vector<std::string_view> methods;
+  AccessRule rule;
   Handler handler = nullptr;
   ThreadKind thread = ThreadKind::worker;
   Kind kind = Kind::httplib;

@@ -3,6 +3,7 @@
 #include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/openapi.hpp"
 #include "gateway/http/json.hpp"
+#include "messages/authorizer.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::http {
@@ -46,6 +47,13 @@ Cluster
   curl -X PUT 'HOST/v1/shards/pune?weight=2'             change a shard's weight
   curl -X POST HOST/v1/rebalance                         migrate slots; ?pause, ?resume, ?stop, ?limit=10 (MiB/s)
 
+Users. A secure node needs https:// and -H "Authorization: Bearer $TOKEN" on every request.
+  curl -X POST 'HOST/v1/users/shop?write=cart/'          add a user and get its token; -X DELETE removes it
+  curl -X POST 'HOST/v1/users/shop/grant?read=item/'     add a grant; or ?role=monitor
+  curl -X POST 'HOST/v1/users/shop/revoke?prefix=item/'  remove a grant
+  curl -X POST HOST/v1/users/shop/rotate                 replace its token
+  curl HOST/v1/users                                     list users
+
 This node
   curl HOST/v1/status                                    replicas and their progress
   curl HOST/v1/openapi.json                              OpenAPI description
@@ -60,7 +68,7 @@ constexpr std::string_view kReadyButIsolated =
 rpc::Reply ask_node(const Context& context, rpc::Type type) {
   rpc::Request request;
   request.type = type;
-  return send_and_wait(context.backend, std::move(request), context.options.call_timeout);
+  return context.backend.call(std::move(request), context.options.call_timeout);
 }
 
 }  // namespace
@@ -84,11 +92,17 @@ Answer handle_health(const Context&, const Request&, const Target& target) {
 
 Answer handle_metrics(const Context& context, const Request&, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  return {200, "text/plain; version=0.0.4; charset=utf-8", context.backend.metrics(), {}};
+  auto metrics = context.backend.metrics();
+  if (!metrics) return answer_to(metrics.error());
+  return {200, "text/plain; version=0.0.4; charset=utf-8", std::move(*metrics), {}};
 }
 
-Answer handle_readiness(const Context& context, const Request&, const Target& target) {
+Answer handle_readiness(const Context& context, const Request& request, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
+  if (!authorize(request.caller, UserRole::monitor)) {
+    const bool is_ready = context.backend.is_ready(context.options.call_timeout);
+    return is_ready ? plain(200, "ready\n") : answer_to(Error{Errc::unavailable, "not ready"});
+  }
   const auto reply = ask_node(context, rpc::Type::status);
   if (const auto* status = std::get_if<NodeStatus>(&reply.body)) {
     // Isolated it serves on: were it "not ready", the loss of the keepers would take every node out of
@@ -109,12 +123,12 @@ Answer handle_status(const Context& context, const Request&, const Target& targe
   return answer_to(Error{Errc::internal, "the node returned no status"});
 }
 
-Answer handle_topology(const Context& context, const Request&, const Target& target) {
+Answer handle_topology(const Context& context, const Request& asked, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   rpc::Request request;
   request.type = rpc::Type::topology;
-  request.whole = true;
-  const auto reply = send_and_wait(context.backend, std::move(request), context.options.call_timeout);
+  request.whole = authorize(asked.caller, UserRole::monitor).has_value();
+  const auto reply = context.backend.call(std::move(request), context.options.call_timeout);
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);
   if (!encoded) return answer_to(Error{Errc::internal, "the node returned no topology"});
@@ -130,7 +144,7 @@ Answer handle_layout(const Context& context, const Request& request, const Targe
   rpc::Request asked;
   asked.type = rpc::Type::control;
   asked.control = std::make_shared<const rpc::Control>(std::move(*command));
-  const auto reply = send_and_wait(context.backend, std::move(asked), context.options.call_timeout);
+  const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
   if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});

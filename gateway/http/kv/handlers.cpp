@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "gateway/coordinator/multi_key.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
@@ -37,12 +36,13 @@ Answer handle_batch(const Context& context, const Request& request, const Target
   const bool has_writes = rpc::has_writes(*asked);
   auto room = has_writes ? room_for(context, *asked) : std::nullopt;
   if (has_writes && !room) return no_room();
-  const auto results = execute_batch(context.backend, *asked, *session, context.options.call_timeout);
-  auto answer = with_session(json_answer(batch_json(asked->operations, results)), *session);
+  const auto results = context.backend.execute_batch(*asked, *session, context.options.call_timeout);
+  if (!results) return answer_to(results.error());
+  auto answer = with_session(json_answer(batch_json(asked->operations, *results)), *session);
   answer.room = std::move(room);
   if (!asked->atomic) return answer;
   // As a whole it has one outcome: that of the operation that was in the way.
-  for (const OperationResult& result : results) {
+  for (const OperationResult& result : *results) {
     if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
   }
   if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
@@ -74,15 +74,18 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   const auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
   const auto removed =
-      delete_range(context.backend, asked->options, asked->ack, *session, context.options.call_timeout);
+      context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout);
   if (!removed) return answer_to(removed.error());
   return with_session(json_answer(removed_json(*removed)), *session);
 }
 
-Answer handle_watch(const Context&, const Request& request, const Target& target) {
+Answer handle_watch(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());
   auto asked = read_watch(target, request.fields);
   if (!asked) return answer_to(asked.error());
+  if (const auto allowed = context.backend.admit_watch(asked->prefix); !allowed)
+    return answer_to(allowed.error());
+  asked->caller = request.caller;
   Answer answer{200, kStreamType, "", {}};
   if (request.method == "HEAD") return answer;
   answer.watch = std::make_shared<const WatchAsked>(std::move(*asked));

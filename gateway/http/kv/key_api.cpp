@@ -9,9 +9,12 @@ constexpr std::size_t kMostHeaders = 7;
 
 }  // namespace
 
-KeyApi::Begun KeyApi::begin(const Request& request, const Target& target, bool may_wait) {
+KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& request, const Target& target,
+                            bool may_wait) {
   auto asked = read_key_request(request, target);
   if (!asked) return {.answer = answer_to(asked.error())};
+  if (const auto allowed = backend.admit(asked->operation(), asked->once); !allowed)
+    return {.answer = answer_to(allowed.error())};
   if (const auto fits = check(asked->operation(), options_.max_value_bytes); !fits) {
     if (!may_wait && shard_names_.are_old()) return {};
     shard_names_.refresh_if_old();
@@ -126,7 +129,8 @@ Answer KeyApi::redirect(const Moved& moved, const KeyRequest& asked) {
     return unavailable("node " + moved.node_name + " is down: the last node that answered at " +
                        moved.http_endpoint + " belongs to another cluster");
   }
-  const auto location = "http://" + moved.http_endpoint + std::string(asked.origin);
+  const auto location =
+      (asked.is_tls ? "https://" : "http://") + moved.http_endpoint + std::string(asked.origin);
   auto answer = error_answer(307, "moved",
                              "the key belongs to shard " + moved.shard_name + ", on node " + moved.node_name +
                                  ": follow Location (curl -L), or add forward=true");

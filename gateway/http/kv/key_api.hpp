@@ -17,10 +17,10 @@ class KeyApi {
 
   struct Begun {
     std::unique_ptr<KeyRequest> question{};  // send it to the backend, then call finish()
-    std::optional<Answer> answer{};          // the request is invalid
+    std::optional<Answer> answer{};          // the request is invalid or forbidden
   };
   /// Sets neither field if it would have to wait for the topology and `may_wait` is false.
-  Begun begin(const Request& request, const Target& target, bool may_wait);
+  Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait);
   /// Whether another node owns the key and the client wants no redirect.
   static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply);
   Answer finish(const KeyRequest& asked, rpc::Reply reply);

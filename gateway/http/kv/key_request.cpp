@@ -73,7 +73,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
   asked.session = std::move(*session);
   const auto passes_on = read_flag(parameters, "forward");
   if (!passes_on) return passes_on.error();
-  asked.forward = *passes_on;
+  if (parameters.find("forward") != nullptr) asked.forward = *passes_on;
   if (!kind_of(asked.code).writes) {
     const auto mode = parse_read_mode(parameters.find("read"));
     if (!mode) return mode.error();
@@ -240,6 +240,8 @@ Result<KeyRequest> read_key_request(const Request& request, const Target& target
   KeyRequest asked;
   asked.origin = target.origin;
   asked.is_head = request.method == "HEAD";
+  asked.is_tls = request.is_tls;
+  asked.forward = request.caller != nullptr;  // clients drop Authorization on a redirect
   return target.path.starts_with(kKeyPrefix) ? read_full(std::move(asked), request, target)
                                              : read_simple(std::move(asked), request, target);
 }

@@ -33,6 +33,7 @@ struct KeyRequest {
   bool is_simple = false;  // by /get, /set or /delete
   bool is_head = false;    // its answer has no body
   bool forward = false;    // to the key's owner, in place of a redirect
+  bool is_tls = false;     // a redirect keeps the scheme
   bool report_created = false;
   Condition condition{};
   std::int64_t amount = 0;

@@ -5,6 +5,7 @@
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
+#include "topology/access/keys.hpp"
 
 namespace dkv::http {
 
@@ -22,17 +23,6 @@ Result<std::size_t> read_limit(const std::string* text) {
 }
 
 // A cursor is a key in hex digits, which mean nothing to a URL or to JSON.
-
-std::string to_hex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const char byte : bytes) {
-    text += kDigits[static_cast<unsigned char>(byte) >> 4];
-    text += kDigits[static_cast<unsigned char>(byte) & 15];
-  }
-  return text;
-}
-
 Result<std::string> read_cursor(const std::string* text) {
   std::string bytes;
   if (text == nullptr) return bytes;

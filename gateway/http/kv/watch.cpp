@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json_bytes.hpp"
@@ -71,6 +72,10 @@ std::string event_data(const WatchedEvent& event, bool keys_only) {
   data["etag"] = etag(event.position);
   if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
   return lines(is_put ? "put" : "delete", data);
+}
+
+std::string error_data(const Error& error) {
+  return "event: error\ndata: " + error_json(name_of(error.code), error.message);
 }
 
 std::string gap_data(const WatchNews& gap) {

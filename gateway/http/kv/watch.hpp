@@ -18,6 +18,7 @@ struct WatchAsked {
   ShardPositions from;
   bool keys_only = false;
   std::string opening = "open";  // the first event's name
+  Caller caller{};
 };
 
 /// Errors: bad_request.
@@ -32,5 +33,7 @@ std::string stream_head(std::string_view date,
 std::string event_data(const WatchedEvent& event, bool keys_only);
 /// The same of a gap.
 std::string gap_data(const WatchNews& gap);
+/// The same of the error that ends a watch.
+std::string error_data(const Error& error);
 
 }  // namespace dkv::http

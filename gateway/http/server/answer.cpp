@@ -30,6 +30,8 @@ std::string_view reason(int status) {
       return "Temporary Redirect";
     case 400:
       return "Bad Request";
+    case 401:
+      return "Unauthorized";
     case 403:
       return "Forbidden";
     case 404:
@@ -86,6 +88,7 @@ Answer error_answer(int status, std::string_view code, std::string_view message)
 Answer answer_to(const Error& error) {
   auto answer = error_answer(http_status(error.code), name_of(error.code), error.message);
   if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  if (answer.status == 401) answer.headers.emplace_back("WWW-Authenticate", "Bearer realm=\"distri-kv\"");
   return answer;
 }
 

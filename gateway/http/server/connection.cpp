@@ -2,11 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstring>
 #include <limits>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "gateway/http/server/responder.hpp"
 
@@ -24,6 +21,8 @@ constexpr int kRequestsPerTurn = 32;
 constexpr std::size_t kSentPerTurn = std::size_t{256} << 10;
 /// or so many reads of what is dropped.
 constexpr int kDrainsPerTurn = 16;
+/// The event loop also moves on after so many reads: a TLS record may hold a single byte.
+constexpr int kReadsPerTurn = 64;
 /// Buffers that grew beyond this are given back.
 constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
 /// An idle connection keeps buffers up to this size, so that small requests allocate nothing.
@@ -72,17 +71,64 @@ void InputBuffer::release() {
 }
 
 Connection::Connection(int fd, Shared& shared)
-    : fd_(fd),
+    : transport_(fd),
       shared_(shared),
       scanner_(shared.limits.head),
       input_pace_(shared.limits.transfer_timeout, shared.limits.min_bytes_per_second),
       output_pace_(input_pace_) {
   ++shared_.open;
+  if (shared_.access == nullptr) return;
+  phase_ = Phase::opening;
+  address_ = transport_.peer_address();
+  is_stranger_ = true;
+  ++shared_.strangers;
+  // In mode allow, a silent client may be a plain one, which may idle as on an open node.
+  if (shared_.access->mode() != SecurityMode::allow)
+    input_deadline_ = Clock::now() + shared_.limits.head_timeout;
 }
 
 Connection::~Connection() {
-  ::close(fd_);
+  if (is_stranger_) --shared_.strangers;
   --shared_.open;
+}
+
+Wait Connection::first_wait() const {
+  if (input_deadline_) return {Wait::For::input, *input_deadline_, false};
+  return {Wait::For::input, Clock::now() + shared_.limits.idle_timeout, true};
+}
+
+/// Nothing: the client speaks plain HTTP.
+std::optional<Wait> Connection::detect_tls(bool timed_out) {
+  const Transport::Status status = transport_.detect_tls();
+  if (status == Transport::Status::needs_input && !timed_out) return first_wait();
+  if (status != Transport::Status::done || timed_out) return Wait{};
+  if (!transport_.is_tls()) {
+    phase_ = Phase::head;
+    return std::nullopt;
+  }
+  phase_ = Phase::handshake;
+  if (!input_deadline_) input_deadline_ = Clock::now() + shared_.limits.head_timeout;
+  return Wait{Wait::For::thread, {}, false};
+}
+
+Wait Connection::shake_hands() {
+  if (shared_.stopping || Clock::now() >= *input_deadline_) return {};
+  std::string problem;
+  switch (transport_.shake_hands(*shared_.tls, problem)) {
+    case Transport::Status::needs_input:
+      return {Wait::For::input, *input_deadline_, false};
+    case Transport::Status::needs_output:
+      return {Wait::For::output, *input_deadline_, false};
+    case Transport::Status::closed:
+      if (!problem.empty()) shared_.access->log_refusal("http", address_, "TLS handshake failed: " + problem);
+      return {};
+    case Transport::Status::done:
+      break;
+  }
+  phase_ = Phase::head;
+  input_deadline_.reset();
+  is_readable_ = true;  // the first request may have come with the handshake
+  return {Wait::For::turn, {}, false};
 }
 
 void Connection::expect_input(bool has_ended) {
@@ -95,10 +141,14 @@ bool Connection::has_large_body() const {
 }
 
 Wait Connection::serve(Responder& responder, bool timed_out) {
+  if (phase_ == Phase::opening) {
+    if (const auto wait = detect_tls(timed_out)) return *wait;
+  }
   if (timed_out && !keeps_up()) return time_out(responder);
   needed_thread_.reset();
   if (reply_) finish(responder);
   int answered = 0;
+  int reads = 0;
   while (true) {
     while (takes_requests() && output_bytes() < kFlushBytes && take_request(responder)) ++answered;
     const bool took_all = output_bytes() < kFlushBytes;
@@ -119,7 +169,9 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
     if (answered >= kRequestsPerTurn) return {Wait::For::turn, {}, false};
     if (!took_all) continue;
     const bool leaves_next = responder.may_wait() && phase_ == Phase::head;
+    if (leaves_next && transport_.has_buffered_input()) return {Wait::For::turn, {}, false};
     if (!is_readable_ || leaves_next) return wait_for_input();
+    if (++reads > kReadsPerTurn && !responder.may_wait()) return {Wait::For::turn, {}, false};
     switch (receive()) {
       case Progress::failed:
         return {};
@@ -131,6 +183,23 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
     }
     if (input_is_late()) return time_out(responder);
   }
+}
+
+Request Connection::request_of(const Head& head, std::string_view body) const {
+  return {head.method, head.target, head.content_type,   body,
+          head.fields, head.bytes,  transport_.is_tls(), address_};
+}
+
+/// False: the request has been refused.
+bool Connection::admit(Responder& responder, Request& request, bool awaits_body) {
+  if (shared_.access == nullptr) return true;
+  if (!responder.admit(request, login_, awaits_body, awaits_body ? "close" : connection_header(), output_))
+    return false;
+  if (is_stranger_ && request.caller != anonymous_caller()) {
+    is_stranger_ = false;
+    --shared_.strangers;
+  }
+  return true;
 }
 
 /// Answers the next request if all of it is there. False: something else has to come first.
@@ -170,14 +239,18 @@ bool Connection::take_head(Responder& responder) {
 
 /// The head is whole, its body is not, or nobody knows yet. Returns what take_request() does.
 bool Connection::begin_body(Responder& responder, const Head& head) {
+  Request request = request_of(head, "");
+  if (!admit(responder, request, true)) {
+    end_without_body();
+    return false;
+  }
   const bool body_is_held_back = head.expect_continue && input_.view().size() == head_bytes_;
   if (!responder.may_wait() && (body_is_held_back || head.chunked || body_bytes_ > kSmallBytes)) {
     needed_thread_ = ThreadKind::worker;
     scanner_.reset();
     return false;
   }
-  if (body_is_held_back &&
-      responder.redirect({head.method, head.target, head.content_type, "", head.fields}, output_)) {
+  if (body_is_held_back && responder.redirect(request, output_)) {
     end_without_body();
     return false;
   }
@@ -222,9 +295,13 @@ std::size_t Connection::received_bytes() const {
 bool Connection::respond(Responder& responder, const Head& head, std::string_view body) {
   closes_ = !head.keep_alive;
   is_http_1_0_ = head.http_1_0;
-  auto outcome =
-      responder.respond({head.method, head.target, head.content_type, body, head.fields, head.bytes},
-                        connection_header(), output_);
+  // Again after a body, because the caller's rights may have changed while it arrived.
+  Request request = request_of(head, body);
+  if (!admit(responder, request, false)) {
+    end_request();
+    return true;
+  }
+  auto outcome = responder.respond(request, connection_header(), output_);
   needed_thread_ = outcome.needed_thread;
   if (needed_thread_) {
     scanner_.reset();  // whoever may wait reads it anew
@@ -340,7 +417,7 @@ Wait Connection::wait_for_input() {
 Wait Connection::drain() {
   if (!drains_ || shared_.stopping) return {};
   if (!write_ended_) {
-    ::shutdown(fd_, SHUT_WR);
+    transport_.end_sending();
     write_ended_ = true;
     input_deadline_ = Clock::now() + shared_.limits.drain_timeout;
   }
@@ -368,19 +445,15 @@ Connection::Progress Connection::flush() {
     const bool in_body = written_ >= output_.size();
     const auto piece = in_body ? std::string_view(large_body_).substr(written_ - output_.size())
                                : std::string_view(output_).substr(written_);
-    const int more = in_body || large_body_.empty() ? 0 : MSG_MORE;
-    const auto sent =
-        ::send(fd_, piece.data(), std::min(piece.size(), kSentPerTurn), MSG_DONTWAIT | MSG_NOSIGNAL | more);
-    if (sent >= 0) {
-      written_ += static_cast<std::size_t>(sent);
-    } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
+    const auto sent = transport_.send(piece.substr(0, kSentPerTurn), !in_body && !large_body_.empty());
+    if (sent.status == Transport::Status::closed) return Progress::failed;
+    if (sent.status != Transport::Status::done) {
       const auto now = Clock::now();
       output_waits_ ? output_pace_.update(written_, now) : output_pace_.begin(written_, now);
       output_waits_ = true;
       return Progress::none;
-    } else if (errno != EINTR) {
-      return Progress::failed;
     }
+    written_ += sent.bytes;
   }
   output_.clear();
   if (output_.capacity() > kKeptBufferBytes) free_buffer(output_);
@@ -398,23 +471,17 @@ Connection::Progress Connection::receive() {
   char* const room =
       is_large_body ? input_.room(kReadBytes, head_bytes_ + body_bytes_ + kReadBytes) : piece.data();
   const std::size_t size = is_large_body ? input_.room() : piece.size();
-  while (true) {
-    const auto received = ::recv(fd_, room, size, MSG_DONTWAIT);
-    if (received > 0) {
-      const auto bytes = static_cast<std::size_t>(received);
-      is_large_body ? input_.add(bytes) : input_.append({room, bytes});
-      // Less than there was room for is all there was: the system says when there is more, but not again that
-      // the client has ended. Of a large body more comes soon.
-      is_readable_ = bytes == size || has_ended_ || is_large_body;
-      return Progress::some;
-    }
-    if (received == 0) return Progress::failed;
-    if (errno == EAGAIN || errno == EWOULDBLOCK) {
-      is_readable_ = false;
-      return Progress::none;
-    }
-    if (errno != EINTR) return Progress::failed;
+  const auto received = transport_.receive(room, size);
+  if (received.status == Transport::Status::closed) return Progress::failed;
+  if (received.status != Transport::Status::done) {
+    is_readable_ = false;
+    return Progress::none;
   }
+  is_large_body ? input_.add(received.bytes) : input_.append({room, received.bytes});
+  // The system says when there is more, but not again that the client has ended. Of a large body more comes
+  // soon.
+  is_readable_ = !received.is_drained || has_ended_ || is_large_body;
+  return Progress::some;
 }
 
 }  // namespace dkv::http

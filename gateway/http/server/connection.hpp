@@ -16,12 +16,14 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/routes.hpp"
 #include "gateway/http/server/byte_budget.hpp"
 #include "gateway/http/server/chunked_body.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
+#include "gateway/http/server/transport.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {
@@ -51,6 +53,10 @@ struct Shared {
   std::atomic<std::size_t> open{0};     // connections
   std::atomic<std::size_t> streams{0};  // of them, event streams
   std::atomic<bool> stopping{false};    // answer what is there, then close
+  // Only on a secure node:
+  AccessControl* access = nullptr;
+  std::optional<TlsContext> tls{};
+  std::atomic<std::size_t> strangers{0};  // see Connection::is_stranger()
 };
 
 /// What a connection waits for.
@@ -98,7 +104,19 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  int fd() const { return fd_; }
+  int fd() const { return transport_.fd(); }
+  /// For an event stream, which writes to the client itself.
+  Transport& transport() { return transport_; }
+  /// The client's; only on a secure node.
+  const std::string& address() const { return address_; }
+  /// Whether the node is secure, and no request of this connection has been authenticated yet.
+  bool is_stranger() const { return is_stranger_; }
+  /// What a new connection waits for.
+  Wait first_wait() const;
+  /// Whether shake_hands() comes next, in place of serve().
+  bool is_in_handshake() const { return phase_ == Phase::handshake; }
+  /// Continues the TLS handshake, which takes too long for the event loop.
+  Wait shake_hands();
   /// What it watches, once it is an event stream.
   const std::shared_ptr<const WatchAsked>& watch() const { return watch_; }
   /// There may be something to read. `has_ended`: and the client sends nothing after it.
@@ -116,10 +134,13 @@ class Connection {
   void take(rpc::Reply reply) { reply_ = std::move(reply); }
 
  private:
-  enum class Phase { head, body, reply, closing, stream };
+  enum class Phase { opening, handshake, head, body, reply, closing, stream };
   enum class Progress { some, none, more, failed };
 
   bool takes_requests() const { return phase_ == Phase::head || phase_ == Phase::body; }
+  std::optional<Wait> detect_tls(bool timed_out);
+  Request request_of(const Head& head, std::string_view body) const;
+  bool admit(Responder& responder, Request& request, bool awaits_body);
   bool take_request(Responder& responder);
   bool take_head(Responder& responder);
   bool begin_body(Responder& responder, const Head& head);
@@ -141,8 +162,11 @@ class Connection {
   Progress flush();
   Progress receive();
 
-  const int fd_;
+  Transport transport_;
   Shared& shared_;
+  std::string address_;
+  Login login_;
+  bool is_stranger_ = false;
   InputBuffer input_;
   std::string output_;
   std::string large_body_;   // goes out after it
@@ -172,7 +196,7 @@ class Connection {
   bool output_waits_ = false;
   bool is_readable_ = false;
   bool has_ended_ = false;                           // the client's sending
-  std::optional<Clock::time_point> input_deadline_;  // of a head, or of draining
+  std::optional<Clock::time_point> input_deadline_;  // of a handshake, a head, or draining
   Pace input_pace_;                                  // of a body
   Pace output_pace_;                                 // while output waits
 };

@@ -23,6 +23,8 @@ using namespace std::chrono_literals;
 constexpr int kAcceptsPerTurn = 64;
 /// How long to let be when the system has no descriptors left: the listener would report itself forever.
 constexpr std::chrono::milliseconds kAcceptPause{50};
+/// At the connection limit, strangers may keep one connection in so many.
+constexpr std::size_t kStrangersShare = 10;
 /// Deadlines may be missed by this: to look for them takes time.
 constexpr std::chrono::milliseconds kDeadlineSlack{5};
 /// A question's request id ends with its connection's descriptor. The names of shards are asked for as 0.
@@ -178,7 +180,7 @@ bool EventLoop::accept_one() {
     case ENFILE:
     case ENOBUFS:
     case ENOMEM:
-      if (close_longest_idle()) return true;
+      if (make_room()) return true;
       pause_accepting();
       return false;
     default:
@@ -190,9 +192,10 @@ void EventLoop::admit(int fd) {
   const int on = 1;
   ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   auto connection = std::make_unique<Connection>(fd, shared_);
-  if (shared_.open > options_.max_connections && !close_longest_idle()) return;
+  if (shared_.open > options_.max_connections && !make_room()) return;
   if (!watch(epoll_.get(), EPOLL_CTL_ADD, fd, kAllChanges)) return;
-  await(hold(std::move(connection)), Clock::now() + shared_.limits.idle_timeout, true);
+  const Wait wait = connection->first_wait();
+  await(hold(std::move(connection)), wait.deadline, wait.idle);
 }
 
 void EventLoop::pause_accepting() {
@@ -206,7 +209,18 @@ void EventLoop::resume_accepting(Clock::time_point now) {
   if (!stops_) watch(epoll_.get(), EPOLL_CTL_MOD, listener_.get(), EPOLLIN);
 }
 
-bool EventLoop::close_longest_idle() {
+/// Closes one connection, if one can be spared.
+bool EventLoop::make_room() {
+  // A few strangers are normal: every client starts as one. Many must not displace the users.
+  if (shared_.strangers > std::max<std::size_t>(options_.max_connections / kStrangersShare, 1)) {
+    while (!strangers_.empty()) {
+      const auto held = strangers_.extract(strangers_.begin()).mapped();
+      if (!held->connection->is_stranger()) continue;
+      let_go(held);
+      return true;
+    }
+    return false;
+  }
   if (idle_.empty()) return false;
   let_go(idle_.begin());
   return true;
@@ -217,13 +231,16 @@ bool EventLoop::close_longest_idle() {
 EventLoop::List::iterator EventLoop::hold(ConnectionPtr connection) {
   const int fd = connection->fd();
   busy_.push_back({std::move(connection)});
-  return held_[fd] = std::prev(busy_.end());
+  const auto held = std::prev(busy_.end());
+  if (held->connection->is_stranger()) strangers_.emplace(held->stranger = ++last_stranger_, held);
+  return held_[fd] = held;
 }
 
 /// Closes it, unless somebody takes it.
 ConnectionPtr EventLoop::let_go(List::iterator held) {
   auto connection = std::move(held->connection);
   held_.erase(connection->fd());
+  strangers_.erase(held->stranger);
   (held->is_idle ? idle_ : busy_).erase(held);
   return connection;
 }
@@ -241,18 +258,24 @@ void EventLoop::on_events(int fd, std::uint32_t events) {
   const auto found = held_.find(fd);
   if (found == held_.end()) return;  // the bell, or one that is elsewhere or closed
   const auto held = found->second;
-  if (events == EPOLLOUT && held->is_idle) return;
+  // A connection that returns from a worker reports all that is ready. Sending it back for what it does not
+  // wait for would spin.
+  if (events == EPOLLOUT && held->awaits == Wait::For::input) return;
   if ((events & ~std::uint32_t{EPOLLOUT}) != 0)
     held->connection->expect_input((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
+  const bool is_only_input = events != 0 && (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
+  if (is_only_input && held->awaits == Wait::For::output) return;
   if (held->question == 0) serve(held, false);
 }
 
 void EventLoop::serve(List::iterator held, bool timed_out) {
-  if (held->connection->has_large_body()) return to_worker_(let_go(held), timed_out);
+  if (held->connection->has_large_body() || held->connection->is_in_handshake())
+    return to_worker_(let_go(held), timed_out);
   settle(held, held->connection->serve(responder_, timed_out));
 }
 
 void EventLoop::settle(List::iterator held, const Wait& wait) {
+  held->awaits = wait.what;
   switch (wait.what) {
     case Wait::For::reply:
       return ask(held);

@@ -2,6 +2,7 @@
 // requests, hands those for one key to the backend many at a time, and writes the answers when the replies
 // have come. What has to wait for something else, or sends or receives much, goes to a worker and comes back.
 // It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
+// On a secure node, connections that have not authenticated go first once they hold a tenth of the limit.
 //
 // Why not httplib's own accept loop: it ends for good on any error but EMFILE, has a backlog of 5, and
 // gives each connection a thread for its lifetime.
@@ -11,6 +12,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <map>
 #include <sys/epoll.h>
 #include <thread>
 #include <unordered_map>
@@ -60,6 +62,8 @@ class EventLoop {
     bool reads = false;          // and it is one of those in reads_
     bool is_passed_on = false;
     bool is_idle = false;
+    Wait::For awaits = Wait::For::input;
+    std::uint64_t stranger = 0;  // its key in strangers_
   };
   using List = std::list<Held>;
 
@@ -73,7 +77,7 @@ class EventLoop {
   void admit(int fd);
   void pause_accepting();
   void resume_accepting(Clock::time_point now);
-  bool close_longest_idle();
+  bool make_room();
 
   List::iterator hold(ConnectionPtr connection);
   ConnectionPtr let_go(List::iterator held);
@@ -112,6 +116,8 @@ class EventLoop {
   std::unordered_map<int, List::iterator> held_;  // by descriptor
   List idle_;  // in the order of their deadlines, which is that of becoming idle
   List busy_;
+  std::map<std::uint64_t, List::iterator> strangers_;  // oldest first; some have authenticated since
+  std::uint64_t last_stranger_ = 0;
   Clock::time_point look_at_busy_ = Clock::time_point::max();  // none of their deadlines is earlier
   std::vector<int> next_turn_;
   std::vector<rpc::Request> questions_;      // to be submitted

@@ -79,6 +79,7 @@ class HeadParser {
  private:
   std::optional<Refusal> version(std::string_view text);
   std::optional<Refusal> known_header(std::string_view name, std::string_view value);
+  void access_header(std::string_view name, std::string_view value);
   std::optional<Refusal> content_length(std::string_view value);
   static std::optional<Refusal> once(std::string_view name, std::string_view value,
                                      std::optional<std::string_view>& field);
@@ -179,8 +180,23 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     return once(name, value, head_.fields.session);
   } else if (same_name(name, "Idempotency-Key")) {
     return once(name, value, head_.fields.idempotency_key);
+  } else {
+    access_header(name, value);
   }
   return std::nullopt;
+}
+
+/// Refuses nothing, because an open node ignores these headers.
+void HeadParser::access_header(std::string_view name, std::string_view value) {
+  Fields& fields = head_.fields;
+  if (same_name(name, "Authorization")) {
+    fields.repeats_authorization = fields.authorization.has_value();
+    fields.authorization = value;
+  } else if (same_name(name, "Cookie")) {
+    if (value.find(kWatchCookiePrefix) != value.npos) fields.watch_cookies = value;
+  } else if (same_name(name, "Access-Control-Request-Method")) {
+    fields.is_preflight = true;
+  }
 }
 
 std::optional<Refusal> HeadParser::once(std::string_view name, std::string_view value,
@@ -210,6 +226,7 @@ std::optional<Refusal> HeadParser::finish() {
   if (head_.chunked && has_length_) return bad("send either Content-Length or Transfer-Encoding, not both");
   if (head_.chunked && head_.http_1_0)
     return bad("HTTP/1.0 does not support chunked bodies; send a Content-Length");
+  head_.fields.has_body = head_.chunked || head_.content_length > 0;
   head_.keep_alive = !asked_close_ && (!head_.http_1_0 || asked_keep_alive_);
   if (head_.http_1_0) head_.expect_continue = false;  // RFC 9110, 10.1.1: such a client cannot mean it
   return std::nullopt;

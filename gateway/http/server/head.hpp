@@ -15,6 +15,8 @@
 #include <string_view>
 #include <variant>
 
+#include "messages/user.hpp"
+
 namespace dkv::http {
 
 struct HeadLimits {
@@ -23,6 +25,9 @@ struct HeadLimits {
   std::size_t headers = 100;
   std::size_t body_bytes = std::size_t{16} << 20;
 };
+
+/// How the names of watch cookies start. See access/watch_cookie.hpp.
+inline constexpr std::string_view kWatchCookiePrefix = "__Secure-dkv-watch-";
 
 /// Header fields that the API goes by. Nothing: the request has none of the name.
 struct Fields {
@@ -38,6 +43,12 @@ struct Fields {
   std::optional<std::string_view> host;
   std::optional<std::string_view> fetch_site;  // Sec-Fetch-Site
   std::optional<std::string_view> user_agent;
+  bool is_preflight = false;  // it has Access-Control-Request-Method
+  // For a secure node:
+  bool has_body = false;
+  bool repeats_authorization = false;
+  std::optional<std::string_view> authorization;
+  std::optional<std::string_view> watch_cookies;  // a Cookie header that has one
 };
 
 /// What the server needs of a head. Views point into the bytes that were read.
@@ -65,6 +76,9 @@ struct Request {
   std::string_view body;
   Fields fields{};
   std::string_view head{};  // the request line and the headers, as received
+  bool is_tls = false;
+  std::string_view address{};  // the client's; only on a secure node
+  Caller caller{};             // set by Api::admit()
 };
 
 /// Whether they are the same but for capitals, as names of headers are.

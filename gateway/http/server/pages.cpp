@@ -92,7 +92,7 @@ void let_read(std::string_view origin, Answer& answer) {
     answer.headers.emplace_back("Access-Control-Allow-Methods", std::move(methods));
     answer.headers.emplace_back(
         "Access-Control-Allow-Headers",
-        "Content-Type, If-Match, If-None-Match, Idempotency-Key, Last-Event-ID, X-Session");
+        "Authorization, Content-Type, If-Match, If-None-Match, Idempotency-Key, Last-Event-ID, X-Session");
     answer.headers.emplace_back("Access-Control-Max-Age", "600");
   }
   answer.headers.emplace_back("Access-Control-Allow-Origin", std::string(origin));

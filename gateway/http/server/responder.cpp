@@ -12,6 +12,13 @@ Answer failed_inside() {
 }
 }  // namespace
 
+bool Responder::admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
+                      std::string& output) {
+  const auto refusal = api_.admit(request, login, awaits_body);
+  if (refusal) append_answer(*refusal, request.method == "HEAD", connection, date_.now(), output);
+  return !refusal;
+}
+
 Responder::Outcome Responder::respond(const Request& request, std::string_view connection,
                                       std::string& output) {
   const auto target = parse_target(request.target);

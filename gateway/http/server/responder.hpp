@@ -27,6 +27,9 @@ class Responder {
   Responder(const Responder&) = delete;
   Responder& operator=(const Responder&) = delete;
 
+  /// See Api::admit(). False: the refusal has been appended.
+  bool admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
+             std::string& output);
   /// `connection`: "" or what the header of this name must say.
   Outcome respond(const Request& request, std::string_view connection, std::string& output);
   /// The request that `asked` came from, by the backend's reply.

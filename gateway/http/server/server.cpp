@@ -1,5 +1,6 @@
 #include "gateway/http/server/server.hpp"
 
+#include <algorithm>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <system_error>
@@ -21,6 +22,8 @@ namespace {
 constexpr std::size_t kBodySlackBytes = 4096;
 /// For readiness, status and metrics: enough for a few load balancers and scrapers at once.
 constexpr std::size_t kMonitorThreads = 8;
+/// TLS handshakes get at most half of the processors, so that a flood of them leaves time for requests.
+std::size_t handshake_threads() { return std::clamp(std::thread::hardware_concurrency() / 2, 1U, 8U); }
 /// How often stop() looks whether all have been answered.
 constexpr std::chrono::milliseconds kStopStep{1};
 
@@ -56,17 +59,23 @@ class HttpServer::Impl {
                 http::ByteBudget(options_.max_answer_memory_bytes)},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
-              options_.allowed_origins, options_.own_host, options_.is_foreign},
-             backend, shared_.answers) {}
+              options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
+             backend, shared_.answers) {
+    shared_.access = options_.access.get();
+  }
 
   ~Impl() {
     close();
     if (workers_) workers_->end();
     if (monitors_) monitors_->end();
+    if (handshakes_) handshakes_->end();
     if (loop_) loop_->end();
   }
 
   Result<void> start() {
+    if (options_.access) {
+      if (auto loaded = shared_.tls.emplace(*options_.access).reload(); !loaded) return loaded;
+    }
     auto listener = listen_on({options_.host, options_.port}, "http");
     if (!listener) return listener.error();
     port_ = port_of(listener->get());
@@ -78,11 +87,16 @@ class HttpServer::Impl {
           listener->release(), shared_,
           http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_, backend_,
           [this](http::ConnectionPtr connection, bool timed_out) {
-            auto& threads = connection->needed_thread() == http::ThreadKind::monitor ? monitors_ : workers_;
-            threads->add(std::move(connection), timed_out);
+            http::Workers& threads = threads_for(*connection);
+            threads.add(std::move(connection), timed_out);
           });
       workers_ = start_threads(options_.threads, http::ThreadKind::worker);
       monitors_ = start_threads(kMonitorThreads, http::ThreadKind::monitor);
+      if (options_.access) {
+        handshakes_ = std::make_unique<http::Workers>(
+            handshake_threads(),
+            [this](http::ConnectionPtr connection, bool) { shake_hands(std::move(connection)); });
+      }
       streams_->start();
       loop_->start();
     } catch (const std::system_error& error) {
@@ -127,6 +141,16 @@ class HttpServer::Impl {
                                            });
   }
 
+  http::Workers& threads_for(const http::Connection& connection) {
+    if (connection.is_in_handshake()) return *handshakes_;
+    return connection.needed_thread() == http::ThreadKind::monitor ? *monitors_ : *workers_;
+  }
+
+  void shake_hands(http::ConnectionPtr connection) {
+    const auto wait = connection->shake_hands();
+    if (wait.what != http::Wait::For::nothing) loop_->add(std::move(connection), wait);
+  }
+
   void serve(http::ThreadKind kind, http::ConnectionPtr connection, bool timed_out) {
     http::Responder responder(api_, shared_, kind);
     const auto wait = connection->serve(responder, timed_out);
@@ -146,6 +170,7 @@ class HttpServer::Impl {
   std::unique_ptr<http::EventLoop> loop_;
   std::unique_ptr<http::Workers> workers_;
   std::unique_ptr<http::Workers> monitors_;
+  std::unique_ptr<http::Workers> handshakes_;  // on a secure node
 };
 
 HttpServer::HttpServer(HttpServerOptions options, Backend& backend)

@@ -43,7 +43,8 @@ struct HttpServerOptions {
   std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
 
   std::chrono::milliseconds call_timeout{5'000};  // for the backend's answer
-  std::chrono::milliseconds head_timeout{5'000};  // from a request's first byte to the end of its head
+  /// From a request's first byte to the end of its head. A TLS handshake gets the same time.
+  std::chrono::milliseconds head_timeout{5'000};
   /// Between requests. Longer than load balancers keep theirs, 60 to 600 s: if ours ended first, a request
   /// could come just then, and they would answer 502.
   std::chrono::milliseconds idle_timeout{620'000};
@@ -66,7 +67,8 @@ class HttpServer {
   HttpServer& operator=(const HttpServer&) = delete;
 
   /// Binds and serves; call it once. Errors: in_use when the address belongs to somebody else, bad_request
-  /// for a host that is none or not this machine's, io_error for what the system lacks.
+  /// for a host that is none or not this machine's, or for an unusable certificate, io_error for what the
+  /// system lacks.
   Result<void> start();
   /// What a watch that this server has opened is told: from the watcher's thread, never waits.
   void tell(const WatchNews& news);

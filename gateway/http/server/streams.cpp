@@ -5,11 +5,11 @@
 #include <cerrno>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <system_error>
 #include <unistd.h>
 
 #include "gateway/http/json.hpp"
+#include "messages/authorizer.hpp"
 
 namespace dkv::http {
 
@@ -17,6 +17,8 @@ namespace {
 constexpr std::uint64_t kStopId = 0;  // no stream has this number
 /// A client that has taken nothing for so long is gone, or stuck.
 constexpr std::chrono::seconds kPatience{30};
+/// How often a secure node looks for changed users while its streams are quiet.
+constexpr int kRecheckMs = 250;
 /// What has been taken is told in such steps: well below what the watcher lets be untaken.
 constexpr std::uint64_t kToldBytes = std::uint64_t{256} << 10;
 /// Output that grew beyond this is given back when it is sent.
@@ -93,7 +95,34 @@ void Streams::add(ConnectionPtr connection) {
   event.events = EPOLLRDHUP;
   event.data.u64 = number;
   // The poller, which has it disarmed, has an epoll of its own.
-  if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) != 0) end(streams_.find(number));
+  if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) != 0) return end(streams_.find(number));
+  end_if_forbidden(streams_.find(number));  // the users may have changed since the request was admitted
+}
+
+/// Checks all streams again if the users have changed.
+void Streams::end_forbidden() {
+  if (shared_.access == nullptr) return;
+  const std::uint64_t generation = shared_.access->generation();
+  if (std::exchange(checked_generation_, generation) == generation) return;
+  for (auto at = streams_.begin(); at != streams_.end();) end_if_forbidden(at++);
+}
+
+void Streams::end_if_forbidden(Map::iterator stream) {
+  const Connection& connection = *stream->second.connection;
+  const WatchAsked& asked = *connection.watch();
+  if (asked.caller == nullptr) return;
+  const auto caller = shared_.access->refresh(asked.caller);
+  const auto allowed = caller ? authorize_watch(*caller, asked.prefix) : Result<void>(caller.error());
+  if (allowed) return;
+  Error error = allowed.error();
+  if (!shared_.access->is_current()) error.code = Errc::unavailable;
+  shared_.access->log_refusal("http", connection.address(),
+                              "ended a watch of user " + asked.caller->name + ": " + error.message);
+  const std::string event = error_data(error) + "\n";
+  stream->second.output += event;
+  pending_ += event.size();
+  flush(stream->first, stream->second);  // a client that is behind learns the reason when it reconnects
+  end(stream);
 }
 
 void Streams::end(Map::iterator stream) {
@@ -105,10 +134,12 @@ void Streams::end(Map::iterator stream) {
 
 void Streams::run() {
   std::array<epoll_event, 128> events;
+  const int timeout_ms = shared_.access != nullptr ? kRecheckMs : -1;
   while (true) {
-    const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), -1);
+    const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), timeout_ms);
     const std::lock_guard lock(mutex_);
     if (stopped_) return;
+    end_forbidden();
     for (int i = 0; i < count; ++i) {
       const epoll_event& event = events[static_cast<std::size_t>(i)];
       const auto stream = streams_.find(event.data.u64);
@@ -123,6 +154,7 @@ void Streams::run() {
 
 void Streams::tell(const WatchNews& news) {
   const std::lock_guard lock(mutex_);
+  end_forbidden();
   const auto found = streams_.find(news.watch);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
@@ -201,18 +233,16 @@ const std::string& Streams::data_of(const WatchNews& news, const WatchedEvent& e
 /// False: the client is gone.
 bool Streams::flush(std::uint64_t number, Stream& stream) {
   while (stream.written < stream.output.size()) {
-    const auto sent = ::send(stream.connection->fd(), stream.output.data() + stream.written,
-                             stream.output.size() - stream.written, MSG_DONTWAIT | MSG_NOSIGNAL);
-    if (sent >= 0) {
-      stream.written += static_cast<std::size_t>(sent);
-      stream.moved = Clock::now();
-    } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
+    const auto sent =
+        stream.connection->transport().send(std::string_view(stream.output).substr(stream.written));
+    if (sent.status == Transport::Status::closed) return false;
+    if (sent.status != Transport::Status::done) {
       if (!stream.waits) stream.moved = Clock::now();
       want_output(number, stream, true);
       return true;
-    } else if (errno != EINTR) {
-      return false;
     }
+    stream.written += sent.bytes;
+    stream.moved = Clock::now();
   }
   want_output(number, stream, false);
   pending_ -= stream.output.size();

@@ -2,6 +2,7 @@
 // are told is written by whoever tells it, as far as the client takes it, and the rest by one thread (epoll)
 // when it does. Who takes nothing is told no more (see actors/watch/README.md: its output is bounded by
 // that), and who has taken nothing for half a minute is cut; it can go on from its last event's id.
+// On a secure node, a stream ends with an error event as soon as its user loses the right to watch.
 #pragma once
 
 #include <cstdint>
@@ -57,6 +58,8 @@ class Streams {
   using Map = std::unordered_map<std::uint64_t, Stream>;
 
   void run();
+  void end_forbidden();
+  void end_if_forbidden(Map::iterator stream);
   void append(Stream& stream, std::string_view lines) const;
   void append_events(Stream& stream, const WatchNews& news);
   const std::string& data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only);
@@ -75,6 +78,7 @@ class Streams {
   bool stopped_ = false;
   std::uint64_t last_number_ = 0;
   std::uint64_t announced_layout_ = 0;
+  std::uint64_t checked_generation_ = 0;  // of the AccessControl
   Map streams_;
   std::size_t pending_ = 0;  // of all outputs
   // Lines of events that many may be told of: those of one answer of a primary.

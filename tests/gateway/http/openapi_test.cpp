@@ -5,7 +5,7 @@
 #include <set>
 
 #include "gateway/http/routes.hpp"
-#include "tests/gateway/http/fixture.hpp"
+#include "tests/gateway/http/secure_fixture.hpp"
 
 namespace dkv::testing {
 namespace {
@@ -19,7 +19,7 @@ const std::map<std::string, Errc> kErrors = {{"404", Errc::not_found},        {"
                                              {"500", Errc::io_error},         {"503", Errc::unavailable},
                                              {"504", Errc::unknown_outcome},  {"507", Errc::disk_full}};
 
-class OpenApi : public ServerTest {
+class OpenApi : public SecureServerTest {
  protected:
   struct Question {
     std::string method;
@@ -29,6 +29,12 @@ class OpenApi : public ServerTest {
   };
 
   OpenApi() { backend.status.ready = true; }
+
+  /// In mode allow the node has users, and serves requests without a token as an open node does.
+  Json start_and_read_description() {
+    secure(SecurityMode::allow);
+    return Json::parse(ServerTest::ask("GET", "/v1/openapi.json").body);
+  }
 
   /// `{"$ref": "#/a/b"}` stands for what is there.
   const Json& resolve(const Json& json) {
@@ -61,7 +67,7 @@ class OpenApi : public ServerTest {
   Question question(const std::string& path, const std::string& method, const std::string& of_key) {
     Question asked{upper(method), path, "", ""};
     const std::pair<std::string, std::string> names[] = {
-        {"{key}", of_key}, {"{shard}", "delhi"}, {"{node}", "pune"}};
+        {"{key}", of_key}, {"{shard}", "delhi"}, {"{node}", "pune"}, {"{user}", "admin"}};
     for (const auto& [place, name] : names) {
       const auto at = asked.target.find(place);
       if (at != std::string::npos) asked.target.replace(at, place.size(), name);
@@ -108,11 +114,11 @@ class OpenApi : public ServerTest {
 
   static bool is_of_the_layout(const std::string& path) {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
-           path.starts_with("/v1/shards/") || path == "/v1/rebalance";
+           path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/");
   }
   /// Some requests can do without, but not those with all other parameters.
   static bool is_needed_with_others(const std::string& name) {
-    return name == "value" || name == "nodes" || name == "prefix";
+    return name == "value" || name == "nodes" || name == "prefix" || name == "role";
   }
   static bool is_of_the_node(const std::string& path) {
     return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology";
@@ -121,6 +127,7 @@ class OpenApi : public ServerTest {
     return target.find('?') == std::string::npos ? "?" : "&";
   }
   static std::string text_of(const Json& example) {
+    if (example.is_array()) return text_of(example.at(0));
     return example.is_string() ? example.get<std::string>() : example.dump();
   }
   static std::string upper(std::string text) {
@@ -149,7 +156,8 @@ class OpenApi : public ServerTest {
     backend.answers_all.reset();
     backend.refuses_all.reset();
     auto asked = question(path, method, status == "307" ? foreign : status == "201" ? "new-" + key : key);
-    if (status == "201") asked.target = "/v1/kv/" + key_of_shard("delhi", "new");
+    if (status == "404" && path == "/v1/users/{user}") asked.target = "/v1/users/ghost";
+    if (status == "201" && method == "put") asked.target = "/v1/kv/" + key_of_shard("delhi", "new");
     if (status == "304")
       asked.fields = "If-None-Match: " + ServerTest::ask("GET", "/v1/kv/" + key).header("etag") + "\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
@@ -191,7 +199,7 @@ class OpenApi : public ServerTest {
 
   const std::string key = key_of_shard("delhi");
   const std::string foreign = key_of_shard("mumbai");
-  const Json doc = Json::parse(ServerTest::ask("GET", "/v1/openapi.json").body);
+  const Json doc = start_and_read_description();
 
  private:
   std::string check_string(const Json& value, const Json& schema) {

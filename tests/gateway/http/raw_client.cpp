@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
+#include <csignal>
 #include <netinet/in.h>
+#include <openssl/ssl.h>
 #include <stdexcept>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -28,15 +30,35 @@ RawClient::RawClient(std::uint16_t port, int receive_buffer_bytes)
 }
 
 RawClient::RawClient(RawClient&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)), buffer_(std::move(other.buffer_)) {}
+    : fd_(std::exchange(other.fd_, -1)),
+      tls_(std::exchange(other.tls_, nullptr)),
+      buffer_(std::move(other.buffer_)) {}
 
 RawClient::~RawClient() {
+  SSL_free(tls_);
   if (fd_ >= 0) ::close(fd_);
+}
+
+bool RawClient::start_tls(int version) {
+  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
+  static SSL_CTX* const context = SSL_CTX_new(TLS_client_method());
+  tls_ = SSL_new(context);
+  SSL_set_security_level(tls_, 0);
+  SSL_set_min_proto_version(tls_, version);
+  SSL_set_max_proto_version(tls_, version);
+  SSL_set_fd(tls_, fd_);
+  return SSL_connect(tls_) == 1;
+}
+
+std::string RawClient::server_name() const {
+  std::array<char, 256> name{};
+  return X509_NAME_oneline(X509_get_subject_name(SSL_get0_peer_certificate(tls_)), name.data(), name.size());
 }
 
 bool RawClient::send(std::string_view bytes) {
   while (!bytes.empty()) {
-    const auto sent = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const auto sent = tls_ ? SSL_write(tls_, bytes.data(), static_cast<int>(bytes.size()))
+                           : ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent <= 0) return false;
     bytes.remove_prefix(static_cast<std::size_t>(sent));
   }
@@ -47,7 +69,8 @@ void RawClient::end_sending() { ::shutdown(fd_, SHUT_WR); }
 
 bool RawClient::fill() {
   std::array<char, 65536> chunk;
-  const auto received = ::recv(fd_, chunk.data(), chunk.size(), 0);
+  const auto received =
+      tls_ ? SSL_read(tls_, chunk.data(), chunk.size()) : ::recv(fd_, chunk.data(), chunk.size(), 0);
   if (received <= 0) return false;
   buffer_.append(chunk.data(), static_cast<std::size_t>(received));
   return true;

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+struct ssl_st;
+
 namespace dkv::testing {
 
 struct Response {
@@ -29,6 +31,12 @@ class RawClient {
   RawClient(RawClient&& other) noexcept;
   RawClient(const RawClient&) = delete;
 
+  /// Shakes hands, and accepts any certificate. `version`: the only one to offer; 0: the usual ones.
+  bool start_tls(int version = 0);
+  ssl_st* tls() const { return tls_; }
+  /// The subject of the server's certificate.
+  std::string server_name() const;
+
   /// False once the server has closed.
   bool send(std::string_view bytes);
   void end_sending();
@@ -49,6 +57,7 @@ class RawClient {
   bool fill();
 
   int fd_ = -1;
+  ssl_st* tls_ = nullptr;
   std::string buffer_;
 };
 

@@ -1,0 +1,94 @@
+#include "gateway/coordinator/authorized_backend.hpp"
+
+#include "gateway/coordinator/multi_key.hpp"
+#include "messages/authorizer.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The range without the cursor, which can only narrow it. So every page gets the same decision.
+template <class Options>
+KeyRange whole_range(const Options& options) {
+  ScanOptions whole;
+  whole.prefix = options.prefix;
+  whole.start = options.start;
+  whole.end = options.end;
+  return range_of(whole);
+}
+
+}  // namespace
+
+Result<void> AuthorizedBackend::admit(UserRole role) const { return audited(authorize(caller_, role)); }
+
+Result<void> AuthorizedBackend::admit(const Operation& operation, OnceId& once) const {
+  if (caller_ == nullptr) return {};
+  once.client_id = scoped_client_id(caller_, once.client_id);
+  return audited(authorize(caller_, operation));
+}
+
+Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
+  return audited(authorize_watch(caller_, prefix));
+}
+
+rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::milliseconds timeout) const {
+  DKV_ASSERT(request.type != rpc::Type::operations);
+  if (const auto allowed = audited(authorize(caller_, request)); !allowed)
+    return {request.request_id, allowed.error()};
+  if (access_ != nullptr && request.control) access_->log_command(caller_, address_, *request.control);
+  rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout);
+  if (auto* status = std::get_if<NodeStatus>(&reply.body))
+    status->security = access_ != nullptr ? access_->status() : open_node_status();
+  return reply;
+}
+
+Result<std::vector<OperationResult>> AuthorizedBackend::execute_batch(
+    rpc::Request batch, const std::shared_ptr<Session>& session, std::chrono::milliseconds timeout) const {
+  if (const auto allowed = audited(authorize(caller_, batch)); !allowed) return allowed.error();
+  batch.client_id = scoped_client_id(caller_, batch.client_id);
+  return dkv::execute_batch(backend_, std::move(batch), session, timeout);
+}
+
+Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, AckMode ack,
+                                                    const std::shared_ptr<Session>& session,
+                                                    std::chrono::milliseconds timeout) const {
+  if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
+    return allowed.error();
+  return dkv::delete_range(backend_, range, ack, session, timeout);
+}
+
+Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
+  if (const auto allowed = audited(authorize(caller_, whole_range(options), Access::read)); !allowed)
+    return allowed.error();
+  return backend_.scan(options);
+}
+
+Result<std::string> AuthorizedBackend::metrics() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.metrics();
+}
+
+Result<std::vector<User>> AuthorizedBackend::users() const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  if (access_ == nullptr)
+    return Error{Errc::bad_request, "this node is open and has no users: start it with --credentials"};
+  return access_->users();
+}
+
+bool AuthorizedBackend::is_ready(std::chrono::milliseconds timeout) const {
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  const rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout);
+  const auto* status = std::get_if<NodeStatus>(&reply.body);
+  return status != nullptr && status->ready;
+}
+
+Result<void> AuthorizedBackend::audited(Result<void> decision) const {
+  if (decision || access_ == nullptr) return decision;
+  const std::string& why = decision.error().message;
+  access_->log_refusal("http", address_, why);
+  if (access_->is_current()) return decision;
+  return Error{Errc::unavailable, why + ", but this node has not reached the cluster's keepers yet"};
+}
+
+}  // namespace dkv

@@ -1,0 +1,57 @@
+// The Backend as one caller may use it. Handlers have no other, because what passes here runs with the node's
+// own rights: locally, or on other nodes with the node key.
+//
+// Each function asks messages/authorizer.hpp first, and does nothing if it refuses. A refusal is logged, and
+// is Errc::forbidden, or Errc::unavailable while the node's users may be outdated.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/coordinator/backend.hpp"
+#include "messages/once.hpp"
+#include "topology/access/access_control.hpp"
+
+namespace dkv {
+
+class AuthorizedBackend {
+ public:
+  /// All arguments must outlive it. `access` is null on an open node. `address`: the caller's.
+  AuthorizedBackend(Backend& backend, AccessControl* access, const Caller& caller, std::string_view address)
+      : backend_(backend), access_(access), caller_(caller), address_(address) {}
+
+  Result<void> admit(UserRole role) const;
+  /// For an operation that the event loop will send itself. Scopes `once` to the caller.
+  Result<void> admit(const Operation& operation, OnceId& once) const;
+  /// For a watch that the server will open. It must be admitted again when the users change.
+  Result<void> admit_watch(std::string_view prefix) const;
+
+  /// Sends a status, topology or control request to this node, and waits.
+  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) const;
+  /// See multi_key.hpp. One forbidden operation refuses the whole batch.
+  Result<std::vector<OperationResult>> execute_batch(rpc::Request batch,
+                                                     const std::shared_ptr<Session>& session,
+                                                     std::chrono::milliseconds timeout) const;
+  Result<RemovedKeys> delete_range(const RemoveOptions& range, AckMode ack,
+                                   const std::shared_ptr<Session>& session,
+                                   std::chrono::milliseconds timeout) const;
+  Result<ScanResult> scan(const ScanOptions& options) const;
+  Result<std::string> metrics() const;
+  /// As far as this node knows them. Errors: also bad_request on an open node.
+  Result<std::vector<User>> users() const;
+  /// The only call that needs no rights. It reveals one bit.
+  bool is_ready(std::chrono::milliseconds timeout) const;
+
+ private:
+  Result<void> audited(Result<void> decision) const;
+
+  Backend& backend_;
+  AccessControl* const access_;
+  const Caller& caller_;
+  const std::string_view address_;
+};
+
+}  // namespace dkv

@@ -1,0 +1,63 @@
+#include "gateway/http/access/authenticator.hpp"
+
+#include <algorithm>
+#include <openssl/crypto.h>
+
+#include "gateway/http/access/watch_cookie.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+/// Nothing for another scheme, which may be meant for a proxy.
+std::optional<std::string_view> bearer_token(const Fields& fields) {
+  const std::string_view value = fields.authorization.value_or("");
+  const std::size_t space = std::min(value.find(' '), value.size());
+  if (!same_name(value.substr(0, space), "Bearer")) return std::nullopt;
+  return value.substr(std::min(value.find_first_not_of(' ', space), value.size()));
+}
+
+Result<Caller> caller_of_token(const AccessControl& access, std::string_view token, Login& login) {
+  const std::uint64_t generation = access.generation();  // before the lookup, or a change could be missed
+  // In constant time: behind a proxy, the previous token may be another user's.
+  const bool is_same = login.caller && login.generation == generation && login.token.size() == token.size() &&
+                       CRYPTO_memcmp(login.token.data(), token.data(), token.size()) == 0;
+  if (is_same) return login.caller;
+  auto caller = access.by_token(token);
+  if (caller) login = {std::string(token), *caller, generation};
+  return caller;
+}
+
+Result<Caller> identify(const AccessControl& access, const Request& request, const Route* route,
+                        Login& login) {
+  if (request.fields.repeats_authorization)
+    return Error{Errc::unauthenticated, "there are two Authorization headers"};
+  if (const auto token = bearer_token(request.fields)) return caller_of_token(access, *token, login);
+  if (route != nullptr && route->kind == Route::Kind::stream) {
+    if (const auto ticket = find_watch_ticket(request.fields)) return redeem(access, *ticket, request.fields);
+  }
+  if (access.mode() == SecurityMode::allow) return Caller();
+  return Error{Errc::unauthenticated, "this request needs a token: send 'Authorization: Bearer TOKEN'"};
+}
+
+bool needs_no_token(const Request& request, const Route* route) {
+  if (request.fields.has_body) return false;  // strangers get no memory for bodies
+  if (route != nullptr) return !route->rule.role;
+  return request.method == "OPTIONS" && request.fields.origin && request.fields.is_preflight;
+}
+
+}  // namespace
+
+const Caller& anonymous_caller() {
+  static const Caller anonymous = std::make_shared<const User>(User{"(anonymous)"});
+  return anonymous;
+}
+
+Result<Caller> authenticate(const AccessControl& access, const Request& request, const Route* route,
+                            Login& login) {
+  auto caller = identify(access, request, route, login);
+  if (!caller && needs_no_token(request, route)) return anonymous_caller();
+  return caller;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,91 @@
+#include "gateway/http/server/tls_context.hpp"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+namespace dkv::http {
+
+namespace {
+
+/// For TLS 1.2: forward secrecy and authenticated encryption. All suites of TLS 1.3 have both.
+constexpr const char* kCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
+
+using PemText = std::unique_ptr<BIO, decltype(&BIO_free)>;
+
+PemText pem_text(const std::string& text) {
+  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free};
+}
+
+/// Without this callback, OpenSSL would prompt on the terminal.
+int no_passphrase(char*, int, int, void*) { return -1; }
+
+bool use_certificates(SSL_CTX* context, const std::string& pem) {
+  const PemText text = pem_text(pem);
+  for (bool is_first = true; text; is_first = false) {
+    const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+        PEM_read_bio_X509(text.get(), nullptr, no_passphrase, nullptr), X509_free);
+    if (!certificate) return !is_first;
+    const long used = is_first ? SSL_CTX_use_certificate(context, certificate.get())
+                               : SSL_CTX_add1_chain_cert(context, certificate.get());
+    if (used != 1) break;
+  }
+  return false;
+}
+
+bool use_private_key(SSL_CTX* context, const std::string& pem) {
+  ERR_clear_error();  // reading the certificates ends with one
+  const PemText text = pem_text(pem);
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+      text ? PEM_read_bio_PrivateKey(text.get(), nullptr, no_passphrase, nullptr) : nullptr, EVP_PKEY_free);
+  return key && SSL_CTX_use_PrivateKey(context, key.get()) == 1 && SSL_CTX_check_private_key(context) == 1;
+}
+
+bool configure_tls(SSL_CTX* context) {
+  // Sessions are not resumed: a ticket key would live as long as the certificate, and weaken forward secrecy.
+  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET);
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(context, 0);
+  // Output buffers grow while a write waits, and an idle connection should hold no record buffers.
+  SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                                SSL_MODE_RELEASE_BUFFERS);
+  SSL_CTX_set_read_ahead(context, 1);  // one system call for a record's header and body
+  return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
+         SSL_CTX_set_cipher_list(context, kCiphers) == 1;
+}
+
+}  // namespace
+
+void FreeTls::operator()(SSL* session) const { SSL_free(session); }
+
+void FreeTls::operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
+
+Result<void> TlsContext::reload() {
+  const std::lock_guard lock(mutex_);
+  const auto previous = std::exchange(loaded_, access_.credentials());
+  if (previous == loaded_) return {};
+  std::unique_ptr<SSL_CTX, FreeTls> context(SSL_CTX_new(TLS_server_method()));
+  if (!context || !configure_tls(context.get()) ||
+      !use_certificates(context.get(), loaded_->certificate_pem) ||
+      !use_private_key(context.get(), loaded_->private_key_pem)) {
+    return Error{Errc::bad_request, std::string("cannot use ") + kCertificateFile + " and " +
+                                        kPrivateKeyFile + " for TLS: " + take_tls_error()};
+  }
+  context_ = std::move(context);  // established sessions keep the old one alive
+  return {};
+}
+
+TlsSession TlsContext::new_session() {
+  if (const auto loaded = reload(); !loaded)
+    access_.log_refusal("http", "the new certificate", loaded.error().message);
+  const std::lock_guard lock(mutex_);
+  return TlsSession(SSL_new(context_.get()));
+}
+
+std::string take_tls_error() {
+  const char* reason = ERR_reason_error_string(ERR_peek_error());
+  ERR_clear_error();
+  return reason != nullptr ? reason : "";
+}
+
+}  // namespace dkv::http
