@@ -14,7 +14,8 @@ const Address kRegistrar{kPrimaryNode, Role::registrar, {}};
 /// The steward of node 1, and the test as register, nodes and operator.
 class Steward : public testing::Test {
  protected:
-  Steward() : now_(*one_shard()), steward_(kSelf, 99), talk_(steward_) {
+  explicit Steward(UserPolicy users = {})
+      : now_(*one_shard()), steward_(kSelf, 99, {}, std::move(users)), talk_(steward_) {
     now_.name = "c";
     now_.change = 7;
     now_.keepers = {{kPrimaryNode, 11, 1}};
@@ -29,6 +30,11 @@ class Steward : public testing::Test {
     talk_.tell(ChangeLayout{5, {action, "city", node, std::move(names), 0, false}}, kRouter);
   }
   void want_pune() { want(ControlAction::add_node, "pune", {"h:1", "h:2", "h:3", "h:4", "h:5"}); }
+  void want_monitor() {
+    rpc::Control command{.action = ControlAction::add_user, .shard = {}, .node = {}};
+    command.user = {"grafana", UserRole::monitor, {}, std::string(32, 'g'), std::string(40, 'g')};
+    talk_.tell(ChangeLayout{5, command}, kRouter);
+  }
   /// The register and that many of the nodes that were asked answer.
   void answer(std::size_t nodes) {
     if (talk_.has_said<ReadRegister>())
@@ -218,6 +224,46 @@ TEST_F(Steward, FailsACommandThatWasReversedBetweenTwoRequests) {
 TEST_F(Steward, WaitsForItsFirstTopology) {
   want_pune();
   EXPECT_EQ(outcome(), Errc::unavailable);
+}
+
+TEST_F(Steward, RefusesUserCommandsOnAnOpenNode) {
+  learn();
+  want_monitor();
+  EXPECT_EQ(outcome(), Errc::bad_request);
+}
+
+const User kFirstAdmin{"admin", UserRole::admin, {}, std::string(32, 'a'), std::string(40, 'a')};
+
+struct SecureSteward : Steward {
+  SecureSteward() : Steward({kFirstAdmin, false}) {}
+};
+
+TEST_F(SecureSteward, ChangesUsersWithoutWaitingForNodes) {
+  learn();
+  want_monitor();
+  answer(0);
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
+  EXPECT_EQ(now_.users.size(), 2U);
+}
+
+struct StewardAmongOpenNodes : Steward {
+  StewardAmongOpenNodes() : Steward({kFirstAdmin, true}) {}
+};
+
+TEST_F(StewardAmongOpenNodes, AddsTheFirstUserOnlyOnceEveryNodeCanReadUsers) {
+  now_.layout = 6;
+  learn();
+  want_monitor();
+  answer(1);
+  EXPECT_EQ(peer::feature_of(talk_.said<peer::NodeQuery>()), 4U);
+  talk_.pass(4s);
+  EXPECT_EQ(outcome(), Errc::unavailable);
+  talk_.forget();
+  want_monitor();
+  answer(2);
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
 }
 
 }  // namespace
