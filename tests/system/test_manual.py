@@ -23,7 +23,8 @@ def run_in_one_shell(commands: list[str], cluster: Cluster) -> list[str]:
     """Returns the output of each command that started. Kills what the commands leave running."""
     (cluster.folder / ".curlrc").write_text('no-progress-meter\nnoproxy = "*"\n', encoding="utf-8")
     environment = {**os.environ, "PATH": f"{PROGRAMS}:{os.environ['PATH']}", "CURL_HOME": str(cluster.folder),
-                   "DISTRIKV_NODES": ",".join(map(cluster.rpc, cluster.hosts))}
+                   "DISTRIKV_NODES": ",".join(map(cluster.rpc, cluster.hosts)),
+                   "DISTRIKV_CREDENTIALS": str(cluster.credentials or "")}
     script = f"separate() {{ local code=$?; printf '{SEPARATOR}'; return $code; }}\n" + "\nseparate\n".join(commands)
     with tempfile.TemporaryFile() as output:
         with subprocess.Popen(["bash", "-c", script.replace(PRINTED_NETWORK, cluster.network)], env=environment,
@@ -39,12 +40,14 @@ def run_in_one_shell(commands: list[str], cluster: Cluster) -> list[str]:
 
 
 class Examples(SystemTest):
-    def four_cities(self) -> Cluster:
+    def four_cities(self, secure: bool) -> Cluster:
         """The cluster of scripts/run-multi, with its pid files, on a loopback network of its own."""
         cluster: Cluster = self.cluster(shards={}, keepers=(), start=False)
         topology = (ROOT / "topology/india.toml").read_text(encoding="utf-8").replace(PRINTED_NETWORK, cluster.network)
         cluster.topology_file.write_text(topology, encoding="utf-8")
         cluster.hosts = {node["name"]: node["host"] for node in tomllib.loads(topology)["node"]}
+        if secure:
+            cluster.secure()
         cluster.start(*cluster.hosts)
         for node, process in cluster.processes.items():
             folder = cluster.folder / "shell/.run" / node
@@ -54,10 +57,10 @@ class Examples(SystemTest):
         cluster.wait_healthy()
         return cluster
 
-    def check_examples(self, path: pathlib.Path) -> None:
+    def check_examples(self, path: pathlib.Path, secure: bool = False) -> None:
         examples = list(Page(path).examples())
         self.assertTrue(examples, f"{path} has no console block")
-        outputs = run_in_one_shell([example.command for example in examples], self.four_cities())
+        outputs = run_in_one_shell([example.command for example in examples], self.four_cities(secure))
         wrong = [f"\n$ {example.command}\n-- expected:\n{example.output}-- actual:\n{output}"
                  for example, output in zip(examples, outputs) if not example.accepts(output)]
         if wrong:
@@ -75,6 +78,9 @@ class Examples(SystemTest):
 
     def test_operations(self) -> None:
         self.check_examples(DOCS / "operations.md")
+
+    def test_security(self) -> None:
+        self.check_examples(DOCS / "security.md", secure=True)
 
     def test_the_sample_topology_file_loads(self) -> None:
         [sample] = Page(DOCS / "configuration.md").blocks("toml")
