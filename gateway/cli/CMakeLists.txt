@@ -6,12 +6,14 @@ set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_comma
 set(cluster_sources cluster/check_command.cpp cluster/cluster_view.cpp cluster/diagnosis.cpp cluster/layout_change.cpp
   cluster/layout_commands.cpp cluster/moves.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
   cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
+set(access_sources access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
+  access/private_file.cpp access/rotation.cpp)
 dkv_program(distrikv
-  SOURCES ${parser_sources} ${data_sources} ${cluster_sources}
-  USES dkv_client dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB)
+  SOURCES ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
+  USES dkv_client dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
-foreach(group parser data cluster)
+foreach(group parser data cluster access)
   set_source_files_properties(${${group}_sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
 install(TARGETS distrikv)

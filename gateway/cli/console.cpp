@@ -53,4 +53,15 @@ void print(const Json& json) {
   std::printf("%s\n", text.c_str());
 }
 
+int print_message(const std::string& message, bool json) {
+  if (json) {
+    print({{"message", message}});
+  } else {
+    std::printf("%s\n", message.c_str());
+  }
+  return kOk;
+}
+
+void warn(const std::string& text) { std::fprintf(stderr, "distrikv: warning: %s\n", text.c_str()); }
+
 }  // namespace dkv::cli

@@ -28,4 +28,10 @@ int report(const Error& error, bool json);
 
 void print(const Json& json);
 
+/// Prints a result that is only text, or {"message": ...} with `json`. Returns kOk.
+int print_message(const std::string& message, bool json);
+
+/// Prints a warning to stderr.
+void warn(const std::string& text);
+
 }  // namespace dkv::cli

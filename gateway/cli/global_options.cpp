@@ -52,6 +52,11 @@ Result<std::chrono::milliseconds> parse_timeout(const std::string& text) {
   return std::chrono::milliseconds(static_cast<std::int64_t>(seconds * 1000));
 }
 
+Result<std::string> parse_path(const std::string& text) {
+  if (text.empty()) return Error{Errc::bad_request, "the value is empty"};
+  return text;
+}
+
 }  // namespace
 
 void GlobalOptions::declare(Usage& usage, Globals accepted) {
@@ -62,6 +67,9 @@ void GlobalOptions::declare(Usage& usage, Globals accepted) {
     usage.option("--topology", "FILE", topology_file, "Contact the nodes in this topology file instead")
         .not_empty();
     usage.parsed("--timeout", "SECONDS", timeout, parse_timeout, "Time limit (default: 5)");
+    usage.parsed("--credentials", "PATH", credentials, parse_path,
+                 "A credentials file, or a node's credentials folder. Default: $DISTRIKV_CREDENTIALS");
+    usage.flag("--allow-open", allow_open, "With credentials, also use nodes that are not secured yet");
   }
   if (accepted != Globals::none) usage.flag("--json", json, "Print the result as JSON");
 }
@@ -70,6 +78,8 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
                                      std::chrono::milliseconds default_timeout) {
   ClientOptions made;
   made.deadline = options.timeout.value_or(default_timeout);
+  made.credentials = options.credentials;
+  made.allow_open = options.allow_open;
   if (!options.nodes.empty()) {
     std::vector<std::string> nodes;
     for (const std::string& list : options.nodes) {

@@ -20,6 +20,8 @@ struct GlobalOptions {
   std::vector<std::string> nodes;  // each entry is a comma-separated list of rpc endpoints
   std::string topology_file;
   std::optional<std::chrono::milliseconds> timeout;
+  std::optional<std::string> credentials;
+  bool allow_open = false;
   bool json = false;
 
   void declare(Usage& usage, Globals accepted);

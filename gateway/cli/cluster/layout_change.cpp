@@ -220,15 +220,6 @@ void await_keepers(Client& observer, std::chrono::duration<double> patience) {
   }
 }
 
-int say_done(const std::string& message, bool as_json) {
-  if (as_json) {
-    print({{"message", message}});
-  } else {
-    std::printf("%s\n", message.c_str());
-  }
-  return kOk;
-}
-
 }  // namespace
 
 int change_layout(const GlobalOptions& options, rpc::Control command) {
@@ -254,11 +245,10 @@ int change_layout(const GlobalOptions& options, rpc::Control command) {
   LayoutProgress progress;
   while (true) {
     const auto done = sender.send(observer, command);
-    if (done && !sender.warning().empty())
-      std::fprintf(stderr, "distrikv: warning: %s\n", sender.warning().c_str());
+    if (done && !sender.warning().empty()) warn(sender.warning());
     if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
       await_keepers(observer, patience);
-    if (done) return say_done(*done, options.json);
+    if (done) return print_message(*done, options.json);
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (const auto step = compat::step_in_progress(why)) {

@@ -1,0 +1,243 @@
+#include "gateway/cli/access/certificates.hpp"
+
+#include <arpa/inet.h>
+#include <array>
+#include <memory>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "topology/access/keys.hpp"
+#include "topology/endpoint.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr int kAuthorityDays = 3650;
+/// Certificates start a day early, for clients whose clocks are behind.
+constexpr int kBackdatedDays = 1;
+constexpr int kSerialBits = 127;
+constexpr std::size_t kMaxCommonNameBytes = 64;
+
+struct OpenSslFree {
+  void operator()(BIO* object) const { BIO_free(object); }
+  void operator()(BIGNUM* object) const { BN_free(object); }
+  void operator()(EVP_PKEY* object) const { EVP_PKEY_free(object); }
+  void operator()(GENERAL_NAMES* object) const { GENERAL_NAMES_free(object); }
+  void operator()(STACK_OF(X509) * object) const { sk_X509_free(object); }
+  void operator()(X509* object) const { X509_free(object); }
+  void operator()(X509_EXTENSION* object) const { X509_EXTENSION_free(object); }
+  void operator()(X509_STORE* object) const { X509_STORE_free(object); }
+  void operator()(X509_STORE_CTX* object) const { X509_STORE_CTX_free(object); }
+};
+template <class Object>
+using Owned = std::unique_ptr<Object, OpenSslFree>;
+
+/// In the syntax of x509v3_config(5).
+using Extensions = std::vector<std::pair<int, std::string>>;
+
+Owned<BIO> pem_source(const std::string& text) {
+  return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+}
+
+std::vector<Owned<X509>> parse_certificates(const std::string& text) {
+  std::vector<Owned<X509>> parsed;
+  const auto source = pem_source(text);
+  while (X509* next = PEM_read_bio_X509(source.get(), nullptr, nullptr, nullptr)) parsed.emplace_back(next);
+  ERR_clear_error();
+  return parsed;
+}
+
+Result<Owned<EVP_PKEY>> parse_key(const std::string& text) {
+  const auto never_ask = [](char*, int, int, void*) { return -1; };
+  Owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(pem_source(text).get(), nullptr, never_ask, nullptr));
+  if (!key) return Error{Errc::bad_request, "expected a private key in PEM format without a passphrase"};
+  return key;
+}
+
+template <class Write>
+std::string written_by(const Write& write) {
+  const Owned<BIO> sink(BIO_new(BIO_s_mem()));
+  DKV_ASSERT(sink && write(sink.get()) == 1);
+  char* data = nullptr;
+  const auto size = static_cast<std::size_t>(BIO_get_mem_data(sink.get(), &data));
+  return {data, size};
+}
+
+std::string pem_of(X509* certificate) {
+  return written_by([&](BIO* sink) { return PEM_write_bio_X509(sink, certificate); });
+}
+
+std::string pem_of(EVP_PKEY* key) {
+  return written_by(
+      [&](BIO* sink) { return PEM_write_bio_PrivateKey(sink, key, nullptr, nullptr, 0, nullptr, nullptr); });
+}
+
+bool set_subject(X509* certificate, const std::string& name, EVP_PKEY* key, int days) {
+  const Owned<BIGNUM> serial(BN_new());
+  const std::string common_name = name.substr(0, kMaxCommonNameBytes);
+  return X509_set_version(certificate, X509_VERSION_3) == 1 && serial &&
+         BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+         BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
+         X509_time_adj_ex(X509_getm_notBefore(certificate), -kBackdatedDays, 0, nullptr) != nullptr &&
+         X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, nullptr) != nullptr &&
+         X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+                                    reinterpret_cast<const unsigned char*>(common_name.c_str()), -1, -1,
+                                    0) == 1 &&
+         X509_set_pubkey(certificate, key) == 1;
+}
+
+bool add_extensions(X509* certificate, X509* issuer, const Extensions& extensions) {
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  for (const auto& [id, value] : extensions) {
+    const Owned<X509_EXTENSION> extension(X509V3_EXT_nconf_nid(nullptr, &context, id, value.c_str()));
+    if (!extension || X509_add_ext(certificate, extension.get(), -1) != 1) return false;
+  }
+  return true;
+}
+
+/// Without an issuer, the certificate is self-signed.
+Result<Identity> make_identity(const std::string& name, int days, Extensions extensions, X509* issuer,
+                               EVP_PKEY* issuer_key) {
+  const Owned<EVP_PKEY> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+  const Owned<X509> certificate(X509_new());
+  if (issuer == nullptr) {
+    issuer = certificate.get();
+    issuer_key = key.get();
+  }
+  extensions.emplace_back(NID_subject_key_identifier, "hash");
+  extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
+  // A null digest selects the default of the issuer's key type.
+  if (!key || !certificate || !set_subject(certificate.get(), name, key.get(), days) ||
+      X509_set_issuer_name(certificate.get(), X509_get_subject_name(issuer)) != 1 ||
+      !add_extensions(certificate.get(), issuer, extensions) ||
+      X509_sign(certificate.get(), issuer_key, nullptr) <= 0) {
+    const char* reason = ERR_reason_error_string(ERR_get_error());
+    return Error{Errc::bad_request, std::string("cannot make a certificate: ") +
+                                        (reason != nullptr ? reason : "OpenSSL failed")};
+  }
+  return Identity{pem_of(certificate.get()), pem_of(key.get())};
+}
+
+/// Returns an X509_V_ code. REQUIRES: `chain` is not empty.
+int verify_chain(const std::vector<Owned<X509>>& chain, const std::string& ca, unsigned long flags) {
+  const Owned<X509_STORE> store(X509_STORE_new());
+  const Owned<STACK_OF(X509)> intermediates(sk_X509_new_null());
+  const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
+  DKV_ASSERT(store && intermediates && context);
+  if (ca.empty()) X509_STORE_set_default_paths(store.get());
+  for (const auto& trusted : parse_certificates(ca)) X509_STORE_add_cert(store.get(), trusted.get());
+  for (const auto& link : chain) sk_X509_push(intermediates.get(), link.get());
+  DKV_ASSERT(X509_STORE_CTX_init(context.get(), store.get(), chain.front().get(), intermediates.get()) == 1);
+  X509_STORE_CTX_set_purpose(context.get(), X509_PURPOSE_SSL_SERVER);
+  X509_STORE_CTX_set_flags(context.get(), flags);
+  if (X509_verify_cert(context.get()) == 1) return X509_V_OK;
+  const int code = X509_STORE_CTX_get_error(context.get());
+  return code == X509_V_OK ? X509_V_ERR_UNSPECIFIED : code;
+}
+
+/// Empty for a name that is neither an address nor a DNS name.
+std::string host_of(const GENERAL_NAME* name) {
+  int type = 0;
+  const auto* value = static_cast<const ASN1_STRING*>(GENERAL_NAME_get0_value(name, &type));
+  if (type != GEN_DNS && type != GEN_IPADD) return {};
+  std::string bytes(reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+                    static_cast<std::size_t>(ASN1_STRING_length(value)));
+  if (type == GEN_DNS) return bytes;
+  if (bytes.size() != sizeof(in_addr) && bytes.size() != sizeof(in6_addr)) return {};
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  ::inet_ntop(bytes.size() == sizeof(in_addr) ? AF_INET : AF_INET6, bytes.data(), text.data(), text.size());
+  return text.data();
+}
+
+}  // namespace
+
+Result<Identity> new_authority() {
+  // During a rotation clients trust two CAs, and some tell them apart by name alone.
+  const std::string unique = to_hex(hash_token(new_token()).substr(0, 4));
+  return make_identity("distrikv CA " + unique, kAuthorityDays,
+                       {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+                        {NID_key_usage, "critical,keyCertSign,cRLSign"}},
+                       nullptr, nullptr);
+}
+
+Result<Identity> find_authority(const std::string& certificates, const std::string& key) {
+  const auto parsed = parse_key(key);
+  if (!parsed) return parsed.error();
+  for (const auto& candidate : parse_certificates(certificates)) {
+    if (X509_check_private_key(candidate.get(), parsed->get()) == 1)
+      return Identity{pem_of(candidate.get()), key};
+  }
+  return Error{Errc::bad_request, "it is not the key of any of the CA certificates"};
+}
+
+Result<Identity> issue_certificate(const Identity& authority, const std::string& node,
+                                   const std::vector<std::string>& hosts, std::uint32_t days) {
+  const auto issuer = parse_certificates(authority.certificates);
+  const auto issuer_key = parse_key(authority.key);
+  DKV_ASSERT(!issuer.empty() && issuer_key);
+  std::string names;
+  for (const std::string& host : hosts) {
+    if (host.find(',') != std::string::npos) return Error{Errc::bad_request, "a host contains a comma"};
+    names += (names.empty() ? "" : ",") + std::string(parse_address(host) ? "IP:" : "DNS:") + host;
+  }
+  // The space keeps clients from taking the common name for a host name.
+  return make_identity("node " + node, static_cast<int>(days),
+                       {{NID_basic_constraints, "critical,CA:FALSE"},
+                        {NID_key_usage, "critical,digitalSignature"},
+                        {NID_ext_key_usage, "serverAuth"},
+                        {NID_subject_alt_name, names}},
+                       issuer.front().get(), issuer_key->get());
+}
+
+std::vector<std::string> hosts_of(const std::string& certificates) {
+  const auto chain = parse_certificates(certificates);
+  if (chain.empty()) return {};
+  const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(chain.front().get(), NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    std::string host = host_of(sk_GENERAL_NAME_value(names.get(), i));
+    if (!host.empty()) hosts.push_back(std::move(host));
+  }
+  return hosts;
+}
+
+bool covers_host(const std::string& certificates, const std::string& host) {
+  const auto chain = parse_certificates(certificates);
+  if (chain.empty()) return false;
+  if (parse_address(host)) return X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1;
+  return X509_check_host(chain.front().get(), host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT,
+                         nullptr) == 1;
+}
+
+Result<void> verify_identity(const Identity& identity, const std::string& ca) {
+  const auto chain = parse_certificates(identity.certificates);
+  if (chain.empty()) return Error{Errc::bad_request, "expected a certificate in PEM format"};
+  const auto key = parse_key(identity.key);
+  if (!key) return key.error();
+  if (X509_check_private_key(chain.front().get(), key->get()) != 1)
+    return Error{Errc::bad_request, "the private key does not belong to the first certificate"};
+  const int code = verify_chain(chain, ca, 0);
+  if (code == X509_V_OK) return {};
+  return Error{Errc::bad_request,
+               std::string("clients that trust ") + (ca.empty() ? "the system's CAs" : "the CA file") +
+                   " would reject the certificate: " + X509_verify_cert_error_string(code)};
+}
+
+bool is_issued_by(const std::string& certificates, const std::string& ca) {
+  const auto chain = parse_certificates(certificates);
+  return !chain.empty() && verify_chain(chain, ca, X509_V_FLAG_NO_CHECK_TIME) == X509_V_OK;
+}
+
+std::string only_certificates(const std::string& text) {
+  std::string kept;
+  for (const auto& certificate : parse_certificates(text)) {
+    if (const std::string pem = pem_of(certificate.get()); kept.find(pem) == std::string::npos) kept += pem;
+  }
+  return kept;
+}
+
+}  // namespace dkv::cli
