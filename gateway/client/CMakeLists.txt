@@ -1,5 +1,6 @@
 dkv_library(dkv_client
-  SOURCES batch_table.cpp client.cpp dispatcher.cpp sending.cpp route_table.cpp scan_round.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
+  SOURCES batch_table.cpp client.cpp credentials_source.cpp dialer.cpp dispatcher.cpp logins.cpp sending.cpp route_table.cpp
+          scan_round.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq nlohmann_json::nlohmann_json)
 # Its clock and time are the ones that client.cpp means by other names.

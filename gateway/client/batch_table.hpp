@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/client/login_grace.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/client/transport.hpp"
 
@@ -31,6 +32,7 @@ struct Batch {
   std::vector<std::uint32_t> order;  // places of operations, share by share; each try adds its own
   std::uint32_t setbacks = 0;        // so far: the pause grows with them
   std::uint32_t moves = 0;
+  LoginGrace login_grace;
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
 
   // The table's own.

@@ -26,6 +26,20 @@ Result<Body> body_of(Result<rpc::Reply> answer) {
   if (auto* body = std::get_if<Body>(&answer->body)) return std::move(*body);
   return Error{Errc::internal, "the node sent an unexpected reply"};
 }
+
+std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
+                                               std::span<const std::string> endpoints, bool whole,
+                                               Time until) {
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  request.whole = whole;
+  std::vector<client::Dispatcher::Question> questions;
+  for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
+  std::vector<Result<NodeStatus>> statuses;
+  for (auto& answer : dispatcher.ask_each(std::move(questions), until))
+    statuses.push_back(body_of<NodeStatus>(std::move(answer)));
+  return statuses;
+}
 }  // namespace
 
 Client::Client(ClientOptions options)
@@ -157,16 +171,7 @@ Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
   return std::move(dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_).front());
 }
 
-Result<TopologyPtr> Client::topology() {
-  const Time until = Clock::now() + deadline_;
-  while (!dispatcher_->topology()) {
-    if (Clock::now() >= until)
-      return Error{Errc::unavailable, "cannot fetch the topology: " + dispatcher_->last_problem()};
-    if (!dispatcher_->topology_wanted()) dispatcher_->want_topology();
-    dispatcher_->turn(until);
-  }
-  return dispatcher_->topology();
-}
+Result<TopologyPtr> Client::topology() { return dispatcher_->await_topology(Clock::now() + deadline_); }
 
 Result<ScanResult> Client::scan(const ScanOptions& options) {
   if (options.limit == 0 || options.limit > kMaxScanItems) {
@@ -218,13 +223,15 @@ Result<NodeStatus> Client::status(const std::string& endpoint) {
 }
 
 std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endpoints) {
-  rpc::Request request;
-  request.type = rpc::Type::status;
-  std::vector<client::Dispatcher::Question> questions;
-  for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
-  std::vector<Result<NodeStatus>> statuses;
-  for (auto& answer : dispatcher_->ask_each(std::move(questions), Clock::now() + deadline_))
-    statuses.push_back(body_of<NodeStatus>(std::move(answer)));
+  const Time until = Clock::now() + deadline_;
+  const bool is_whole = dispatcher_->has_credentials();
+  auto statuses = ask_for_status(*dispatcher_, endpoints, is_whole, until);
+  for (std::size_t i = 0; is_whole && i < statuses.size(); ++i) {
+    // An older release refuses the whole status. Silent nodes may have used up the first deadline.
+    if (!statuses[i] && statuses[i].error().code == Errc::bad_request)
+      statuses[i] =
+          ask_for_status(*dispatcher_, endpoints.subspan(i, 1), false, Clock::now() + deadline_).front();
+  }
   return statuses;
 }
 

@@ -11,6 +11,8 @@
 // happened,
 //   or may yet: it is never repeated here. Read the key before you decide. (With exactly_once it is repeated
 //   until the deadline first.)
+// - unauthenticated: the credentials are unreadable, or nodes have refused them for a second. The message
+//   names the cause, and nothing was done.
 //
 // Not thread-safe, and without a thread of its own: make one Client per thread. Progress happens only inside
 // its calls; a batch that was submitted waits for its answer, and for its retries, until the next wait. Not
@@ -140,7 +142,8 @@ class Client {
 
   /// The topology that this client goes by; fetched when it has none yet. Errors: unavailable.
   Result<TopologyPtr> topology();
-  /// What a node says of itself, by its rpc endpoint. Errors: unavailable.
+  /// What a node says of itself, by its rpc endpoint. With credentials it includes `security`.
+  /// Errors: unavailable.
   Result<NodeStatus> status(const std::string& endpoint);
   /// The same of many, asked all at once: nodes that do not answer cost one deadline together.
   std::vector<Result<NodeStatus>> status(std::span<const std::string> endpoints);

@@ -99,7 +99,8 @@ Dispatcher::Dispatcher(ClientOptions options)
       // Spreads pauses and first choices of many clients; nothing depends on how random it is.
       random_(static_cast<std::uint64_t>(Clock::now().time_since_epoch().count()) ^
               reinterpret_cast<std::uintptr_t>(this)),
-      transport_(static_cast<int>(options_.max_in_flight) + 1024),
+      transport_(static_cast<int>(options_.max_in_flight) + 1024,
+                 CredentialsSource(options_.credentials, options_.allow_open)),
       topology_(options_.seeds, transport_, random_ % 997),
       last_problem_("no seed node is configured, or none has answered"),
       next_once_(options_.exactly_once ? first_once() : OnceId{}),
@@ -188,6 +189,7 @@ Batch& Dispatcher::new_batch(std::size_t operations) {
   batch.order.clear();
   batch.order.reserve(operations);
   batch.setbacks = batch.moves = 0;
+  batch.login_grace = {};
   batch.flights.clear();
   return batch;
 }
@@ -222,32 +224,17 @@ void Dispatcher::ask_for_topology(Time now) {
 
 std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> questions, Time deadline) {
   answers_.assign(questions.size(), std::nullopt);
-  std::vector<std::uint64_t> ids;
-  for (std::uint32_t place = 0; place < questions.size(); ++place) {
-    Question& question = questions[place];
-    const auto peer = transport_.peer(question.endpoint);
-    question.request.request_id = ++last_request_;
-    ids.push_back(last_request_);
-    const Kind kind = question.request.type == rpc::Type::scan ? Kind::scan : Kind::direct;
-    Flight flight{kind, peer ? *peer : Peer{}, deadline, false, false, {}, {}, place};
-    if (!peer || !fly(*peer, question.request)) {
-      answers_[place] = Error{Errc::unavailable, peer ? last_problem_ : peer.error().message};
-    } else {
-      overdue_.emplace(last_request_, std::move(flight));
-    }
-  }
-  const auto open = [this] {
-    return std::any_of(answers_.begin(), answers_.end(), [](const auto& answer) { return !answer; });
-  };
-  while (open()) {
-    const Time check_at = std::min(deadline, Clock::now() + kConnectionCheck);
-    while (open() && Clock::now() < check_at) turn(check_at);
-    for (std::size_t i = 0; i < questions.size(); ++i) {
-      const auto flight = overdue_.find(ids[i]);
-      if (flight == overdue_.end()) continue;
-      const Peer peer = flight->second.peer;
-      const bool is_lost = !transport_.has_unsent(peer) && !transport_.is_connected(peer);
-      if (is_lost || check_at == deadline) give_up_question(flight, questions[i].request.type);
+  for (std::size_t place = 0; place < questions.size(); ++place) pose(questions[place], place, deadline);
+  LoginGrace grace;
+  const auto is_open = [](const auto& answer) { return !answer; };
+  while (std::any_of(answers_.begin(), answers_.end(), is_open)) {
+    await_answers(questions, deadline);
+    const Time now = Clock::now();
+    for (std::size_t place = 0; place < questions.size() && now < deadline; ++place) {
+      const auto& answer = answers_[place];
+      const bool is_refused = answer && !*answer && answer->error().code == Errc::unauthenticated;
+      if (is_refused && questions[place].request.type != rpc::Type::scan && !grace.is_over(now))
+        pose(questions[place], place, deadline);
     }
   }
   std::vector<Result<rpc::Reply>> answers;
@@ -256,13 +243,38 @@ std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> quest
   return answers;
 }
 
+void Dispatcher::pose(Question& question, std::size_t place, Time deadline) {
+  const auto peer = transport_.peer(question.endpoint);
+  question.request.request_id = ++last_request_;
+  const Kind kind = question.request.type == rpc::Type::scan ? Kind::scan : Kind::direct;
+  if (peer && fly(*peer, question.request)) {
+    answers_[place].reset();
+    overdue_.emplace(last_request_, Flight{kind, *peer, deadline, false, false, {}, {}, place});
+  } else {
+    answers_[place] = Error{Errc::unavailable, peer ? last_problem_ : peer.error().message};
+  }
+}
+
+/// Waits for a short time, and then gives up the questions that cannot be answered any more.
+void Dispatcher::await_answers(const std::vector<Question>& questions, Time deadline) {
+  const auto is_open = [](const auto& answer) { return !answer; };
+  const Time check_at = std::min(deadline, Clock::now() + kConnectionCheck);
+  while (std::any_of(answers_.begin(), answers_.end(), is_open) && Clock::now() < check_at) turn(check_at);
+  for (const Question& question : questions) {
+    const auto flight = overdue_.find(question.request.request_id);
+    if (flight == overdue_.end()) continue;
+    const Peer peer = flight->second.peer;
+    const bool is_lost = !transport_.has_unsent(peer) && !transport_.is_connected(peer);
+    if (is_lost || check_at == deadline) give_up_question(flight, question.request.type);
+  }
+}
+
 void Dispatcher::give_up_question(Flights::iterator flight, rpc::Type type) {
   const Peer peer = flight->second.peer;
   const bool unsent = transport_.withdraw(peer, flight->first);
-  const bool may_be_done = !unsent && type == rpc::Type::control;
+  const Errc if_sent = type == rpc::Type::control ? Errc::unknown_outcome : Errc::unavailable;
   answers_[flight->second.answer] =
-      Error{may_be_done ? Errc::unknown_outcome : Errc::unavailable,
-            unsent ? transport_.obstacle(peer) : "no answer from " + transport_.endpoint(peer)};
+      unsent ? obstacle(peer) : Error{if_sent, "no answer from " + transport_.endpoint(peer)};
   overdue_.erase(flight);
 }
 
@@ -294,6 +306,7 @@ void Dispatcher::turn(Time until) {
   if (something_expires(now)) take_what_came(now);
   expire_flights(now);
   expire_batches(now);
+  if (!unrouted_.empty() && is_locked_out()) fail_unrouted(now);
   retry_due(now);
   ask_for_topology(now);
   send_due(now);
@@ -304,6 +317,7 @@ void Dispatcher::turn(Time until) {
   transport_.receive(
       news ? now : next_wake(until), [this](Peer peer, std::string_view bytes) { on_message(peer, bytes); },
       only);
+  for (const Peer peer : transport_.take_refusing()) on_refused_handshake(peer);
   for (const Peer peer : transport_.take_unreachable()) avoid(peer);
 }
 
@@ -347,6 +361,8 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
 
 void Dispatcher::on_identity(Peer peer, std::string_view bytes) {
   const auto reply = rpc::decode_reply(bytes, {});
+  const auto* error = reply ? std::get_if<Error>(&reply->body) : nullptr;
+  if (error != nullptr && error->code == Errc::unauthenticated) return transport_.log_in_again(peer);
   const auto* topology = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
   transport_.identify(peer, topology != nullptr ? on_topology(*topology) : Membership::unconfirmed);
 }
@@ -371,6 +387,10 @@ void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
 }
 
 void Dispatcher::on_refusal(const Flight& flight, const Error& error) {
+  if (error.code == Errc::unauthenticated) {
+    transport_.log_in_again(flight.peer);
+    return on_refused_login(flight);
+  }
   last_problem_ = transport_.endpoint(flight.peer) + ": " + error.message;
   if (flight.is_question()) answers_[flight.answer] = error;
   if (flight.kind != Kind::operations) return;
@@ -541,7 +561,7 @@ void Dispatcher::give_up_lost(Flights& flights, Time now) {
     for (const Share& share : lost.shares) {
       Batch* batch = batches_.find(share.ticket);
       if (batch == nullptr) continue;
-      finish_unanswered(*batch, share, last_problem_, false);
+      finish_unanswered(*batch, share, {Errc::unavailable, last_problem_}, false);
       complete_if_done(*batch);
     }
   }
@@ -604,18 +624,19 @@ void Dispatcher::fail_unfinished(Ticket ticket, Batch& batch) {
     if (batch.finished[place]) continue;
     // Its last try failed without having done anything, or it had none for want of a topology.
     OperationResult& last = batch.results[place];
-    std::string why = last.code == Errc::ok
-                          ? (topology_.routes() ? "timed out before the request was sent"
-                                                : "cannot fetch the topology: " + last_problem_)
-                      : last.code == Errc::moved
-                          ? "too many redirects for the key, the last to node " + last.moved->node_name
-                          : std::move(last.message);
+    const bool keeps_code = last.code == Errc::overloaded || last.code == Errc::unauthenticated;
+    Error why{keeps_code ? last.code : Errc::unavailable, std::move(last.message)};
+    if (last.code == Errc::moved) {
+      why.message = "too many redirects for the key, the last to node " + last.moved->node_name;
+    } else if (last.code == Errc::ok) {
+      why.message = "timed out before the request was sent";
+      if (!topology_.routes()) why = topology_problem();
+    }
     if (batch.once && batch.unanswered[place]) {
-      finish(batch, place, unknown_outcome(batch, why));
+      finish(batch, place, unknown_outcome(batch, why.message));
       continue;
     }
-    const Errc code = last.code == Errc::overloaded ? Errc::overloaded : Errc::unavailable;
-    finish(batch, place, OperationResult::failed(code, std::move(why)));
+    finish(batch, place, OperationResult::failed(why.code, std::move(why.message)));
   }
 }
 
@@ -627,8 +648,8 @@ void Dispatcher::abandon(Flights& flights, Ticket ticket, Batch& batch) {
     auto& shares = here->second.shares;
     const bool unsent = transport_.withdraw(here->second.peer, id);
     const std::string& endpoint = transport_.endpoint(here->second.peer);
-    const std::string why =
-        unsent ? transport_.obstacle(here->second.peer) : "no answer from " + endpoint + " in time";
+    const Error why = unsent ? obstacle(here->second.peer)
+                             : Error{Errc::unavailable, "no answer from " + endpoint + " in time"};
     for (const Share& share : shares) {
       if (share.ticket == ticket) finish_unanswered(batch, share, why, unsent);
     }
@@ -638,18 +659,18 @@ void Dispatcher::abandon(Flights& flights, Ticket ticket, Batch& batch) {
     });
     if (shared && !unsent) continue;
     const Flight flight = std::move(flights.extract(here).mapped());
-    if (shared) retry_all(flight, why, true);
+    if (shared) retry_all(flight, why.message, true);
   }
 }
 
-void Dispatcher::finish_unanswered(Batch& batch, const Share& share, const std::string& why, bool unsent) {
+void Dispatcher::finish_unanswered(Batch& batch, const Share& share, const Error& why, bool unsent) {
   // Who is told of a part that nothing was done may do all of it again.
   const bool unknown_as_one = writes_as_one(batch);
   for (const std::uint32_t place : places_of(batch, share)) {
     const bool was_sent = !unsent || (batch.once && batch.unanswered[place]);
     const bool unknown = was_sent && (unknown_as_one || writes(batch.operations[place]));
     finish(batch, place,
-           unknown ? unknown_outcome(batch, why) : OperationResult::failed(Errc::unavailable, why));
+           unknown ? unknown_outcome(batch, why.message) : OperationResult::failed(why.code, why.message));
   }
 }
 

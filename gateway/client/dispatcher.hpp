@@ -55,17 +55,18 @@ class Dispatcher {
 
   /// The newest topology known, nullptr before the first.
   TopologyPtr topology() const { return topology_.routes() ? topology_.routes()->topology() : nullptr; }
-  /// Has it fetched (again) from any node; topology_wanted() ends when that is done.
+  /// The same, fetched if there is none yet. Errors: unavailable, unauthenticated.
+  Result<TopologyPtr> await_topology(Time deadline);
+  /// Has it fetched (again) from any node.
   void want_topology() { topology_.want(); }
-  bool topology_wanted() const { return topology_.is_wanted(); }
   /// Goes by this topology from now on, if it is newer than what is known. Returns its sender's membership.
   Membership on_topology(const rpc::TopologyReply& reply);
-  /// What went wrong most recently, for people.
-  const std::string& last_problem() const { return last_problem_; }
+  bool has_credentials() const { return transport_.has_credentials(); }
 
   /// Asks nodes, all at once, each at most until `deadline`, what is no matter of any key's: not
-  /// for operations. Nothing is asked twice. Errors: what the node answers; unavailable where it was not
-  /// asked or did not answer; unknown_outcome for a control request that was sent and not answered.
+  /// for operations. Only a refused login is retried, and not for scans. Errors: what the node answers;
+  /// unauthenticated; unavailable where it was not asked or did not answer; unknown_outcome for a control
+  /// request that was sent and not answered.
   struct Question {
     std::string endpoint;
     rpc::Request request;
@@ -137,11 +138,22 @@ class Dispatcher {
 
   // Asking.
   void ask_for_topology(Time now);
+  void pose(Question& question, std::size_t place, Time deadline);
+  void await_answers(const std::vector<Question>& questions, Time deadline);
   void give_up_question(Flights::iterator flight, rpc::Type type);
   void avoid(Peer unreachable);
   Time doubt_at() const;
   void give_up_lost(Time now);
   void give_up_lost(Flights& flights, Time now);
+
+  // Refused logins: logins.cpp.
+  Errc refusal_code() const;
+  Error obstacle(Peer peer) const;
+  void on_refused_handshake(Peer peer);
+  void on_refused_login(const Flight& flight);
+  bool is_locked_out() const;
+  Error topology_problem() const;
+  void fail_unrouted(Time now);
 
   // Receiving.
   bool something_expires(Time now) const;
@@ -166,7 +178,7 @@ class Dispatcher {
   void finish(Batch& batch, std::uint32_t place, OperationResult&& result);
   void fail_unfinished(Ticket ticket, Batch& batch);
   void abandon(Flights& flights, Ticket ticket, Batch& batch);
-  void finish_unanswered(Batch& batch, const Share& share, const std::string& why, bool unsent);
+  void finish_unanswered(Batch& batch, const Share& share, const Error& why, bool unsent);
   void retry_all(const Flight& flight, const std::string& problem, bool at_once);
   void retry_unanswered(const Flight& flight, bool unsent);
   void complete_if_done(Batch& batch);

@@ -14,7 +14,9 @@ constexpr std::size_t kScanSlack = 8;
 constexpr std::chrono::milliseconds kScanTry{1'000};
 constexpr std::chrono::milliseconds kScanPause{25};
 
-bool is_worth_another_try(Errc code) { return code == Errc::unavailable || code == Errc::overloaded; }
+bool is_worth_another_try(Errc code) {
+  return code == Errc::unavailable || code == Errc::overloaded || code == Errc::unauthenticated;
+}
 
 /// The primary, or each member in turn if replicas may answer.
 NodeId reader_of(const ShardInfo& shard, ReadMode read, std::size_t attempt) {
@@ -31,10 +33,13 @@ bool has_same_slots(ShardId shard, const Topology& a, const Topology& b) {
 
 Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   std::vector<ShardId> missing = missing_shards();
+  LoginGrace grace;
   for (std::size_t attempt = 0;; ++attempt) {
     const TopologyPtr before = dispatcher_.topology();
     const auto asked = ask(missing, attempt);
     if (!asked && !is_worth_another_try(asked.error().code)) return asked.error();
+    if (!asked && asked.error().code == Errc::unauthenticated && grace.is_over(Clock::now()))
+      return asked.error();
     fetch_topologies();
     if (missing_shards().empty()) break;
     if (dispatcher_.topology() == before) {

@@ -32,7 +32,7 @@ void Dispatcher::dispatch(const Share& share) {
   if (batch == nullptr) return;
   const bool is_too_late = batch->once && Clock::now() > batch->deadline - options_.deadline + kOnceWindow;
   if (!is_too_late) return dispatch(*batch, share);
-  finish_unanswered(*batch, share, "the retry limit of nine minutes was reached", true);
+  finish_unanswered(*batch, share, {Errc::unavailable, "the retry limit of nine minutes was reached"}, true);
   complete_if_done(*batch);
 }
 

@@ -20,6 +20,7 @@ class TopologySource {
   /// `rotation` spreads the first choices of many clients.
   TopologySource(const std::vector<std::string>& seeds, Transport& transport, std::uint64_t rotation);
 
+  const std::vector<Peer>& seeds() const { return seeds_; }
   /// By the newest topology known; nullptr before the first.
   const RouteTable* routes() const { return routes_.get(); }
   /// 0 before the first.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
@@ -12,12 +11,13 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <optional>
+#include <set>
 #include <sys/socket.h>
 #include <utility>
 #include <vector>
 #include <zmq.hpp>
 
-#include "messages/limits.hpp"
+#include "gateway/client/dialer.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::client {
@@ -29,16 +29,13 @@ using namespace std::chrono_literals;
 // Messages taken from one node before the others have their turn.
 constexpr int kBurst = 256;
 constexpr auto kLongestWait = 1h;
-// A node that has vanished is noticed after this, by what TCP leaves unacknowledged. Not by ZeroMQ's
-// heartbeats: their answers wait behind a large reply, and would end a slow connection in the midst of it.
-constexpr int kVanishedMs = 3000;
 // More than small talk: what a slow link carries in some ten milliseconds.
 constexpr std::uint64_t kNotableBytes = std::uint64_t{16} << 10;
 constexpr auto kStillMoves = 1s;
 // After a failed attempt to connect to a node or to confirm it.
 constexpr auto kReconnectPause = 100ms;
-// Some failures cause no event, such as a host name that cannot be resolved.
-constexpr auto kAttemptTimeout = 3s;
+// For the answer that identifies a node, and for the last answers on a connection that is being replaced.
+constexpr auto kAnswerTimeout = 3s;
 constexpr auto kUnreachableFor = 1s;
 // Below this size a copy is cheaper than sharing the buffer with libzmq's I/O thread.
 constexpr std::size_t kZeroCopyBytes = std::size_t{16} << 10;
@@ -70,26 +67,6 @@ std::shared_ptr<zmq::context_t> shared_context() {
     current = context;
   }
   return context;
-}
-
-zmq::socket_t make_socket(zmq::context_t& context, const std::string& endpoint, int max_replies) {
-  zmq::socket_t socket(context, zmq::socket_type::dealer);
-  socket.set(zmq::sockopt::linger, 0);
-  socket.set(zmq::sockopt::immediate, true);
-  socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(kMaxMessageBytes));
-  socket.set(zmq::sockopt::handshake_ivl, 3000);
-  socket.set(zmq::sockopt::tcp_maxrt, kVanishedMs);
-  socket.set(zmq::sockopt::tcp_keepalive, 1);
-  socket.set(zmq::sockopt::tcp_keepalive_idle, 1);
-  socket.set(zmq::sockopt::tcp_keepalive_intvl, 1);
-  socket.set(zmq::sockopt::tcp_keepalive_cnt, kVanishedMs / 1000);
-  socket.set(zmq::sockopt::reconnect_ivl, -1);
-  // So that nothing but the lack of a connection keeps it from sending. The flights are bounded elsewhere.
-  socket.set(zmq::sockopt::sndhwm, 0);
-  // A node's ROUTER must never find our queue full: it would have to drop the reply.
-  socket.set(zmq::sockopt::rcvhwm, max_replies);
-  if (endpoint.starts_with('[')) socket.set(zmq::sockopt::ipv6, true);
-  return socket;
 }
 
 zmq::message_t identify_request() {
@@ -135,29 +112,6 @@ std::uint64_t bytes_moved(const std::string& endpoint) {
 
 }  // namespace
 
-/// Becomes readable when a socket's attempt to connect fails. Must end before that socket.
-class ConnectMonitor {
- public:
-  ConnectMonitor(zmq::context_t& context, zmq::socket_t& socket)
-      : socket_(socket), events_(context, zmq::socket_type::pair) {
-    static std::atomic<std::uint64_t> count = 0;
-    const std::string address = "inproc://connect-monitor-" + std::to_string(++count);
-    events_.set(zmq::sockopt::linger, 0);
-    if (zmq_socket_monitor(socket_.handle(), address.c_str(), ZMQ_EVENT_CLOSED | ZMQ_EVENT_DISCONNECTED) != 0)
-      throw zmq::error_t();
-    events_.connect(address);
-  }
-  /// Stops the events first: libzmq's I/O thread would block on a monitor without a reader.
-  ~ConnectMonitor() { zmq_socket_monitor(socket_.handle(), nullptr, 0); }
-
-  void* handle() { return events_.handle(); }
-  bool has_failed() const { return (events_.get(zmq::sockopt::events) & ZMQ_POLLIN) != 0; }
-
- private:
-  zmq::socket_t& socket_;
-  zmq::socket_t events_;
-};
-
 struct Transport::Connection {
   struct Unsent {
     std::uint64_t id = 0;
@@ -166,31 +120,36 @@ struct Transport::Connection {
   };
 
   std::string endpoint;
+  std::optional<Dialer> dialer;  // until there is a socket
   std::optional<zmq::socket_t> socket;
-  std::optional<ConnectMonitor> monitor;  // while the socket is connecting
-  std::optional<Membership> membership;   // of the node behind this socket
-  Time next_step{};                       // when to connect, to give that up, or to identify the node
+  std::optional<Membership> membership;  // of the node behind this socket
+  Time next_step{};                      // when to connect, or to identify the node
+  std::size_t unanswered = 0;            // requests on this socket
+  std::optional<Time> replace_by;        // the node no longer accepts this socket's login
+  bool has_failed = false;               // the last attempt to connect or to log in
+  std::string refusal;                   // its cause, if that lies in the credentials
   std::uint64_t bytes_seen = 0;
   Time seen_at{};
   Time moved_at{};
   std::optional<Time> unreachable_at;
   std::deque<Unsent> unsent;
 
-  bool is_connected() const { return socket && (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0; }
-  bool permits(Membership required) const {
-    return socket && !monitor && membership.value_or(Membership::foreign) >= required;
+  bool is_connected() const {
+    return socket ? (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0 : dialer && dialer->is_connected();
   }
+  bool permits(Membership required) const {
+    return socket && !replace_by && membership.value_or(Membership::foreign) >= required;
+  }
+  bool is_closed() const { return !socket && !dialer; }
 
-  Result<void> open(zmq::context_t& context, int max_replies) {
+  Result<void> open(zmq::context_t& context, int max_replies, CredentialsSource& credentials) {
     try {
-      socket = make_socket(context, endpoint, max_replies);
-      monitor.emplace(context, *socket);
-      socket->connect("tcp://" + endpoint);
-      next_step = Clock::now() + kAttemptTimeout;
+      dialer.emplace(context, endpoint, max_replies, credentials);
     } catch (const zmq::error_t& error) {
       close({});
       // An interrupted attempt is repeated; any other error lies in the endpoint.
       if (error.num() != EINTR) {
+        record_failure();
         return Error{Errc::bad_request,
                      "cannot connect to '" + endpoint + "': " + error.what() + " (an endpoint is HOST:PORT)"};
       }
@@ -199,21 +158,42 @@ struct Transport::Connection {
   }
 
   void close(Time reopen_at) {
-    monitor.reset();
+    dialer.reset();
     socket.reset();
     membership.reset();
+    replace_by.reset();
+    unanswered = 0;
     next_step = reopen_at;
+  }
+
+  void record_failure(std::string refused_because = {}) {
+    has_failed = true;
+    refusal = std::move(refused_because);
+  }
+
+  /// Requires a dialer.
+  Dialer::State dial(Time now) {
+    const Dialer::State state = dialer->advance(now);
+    if (state == Dialer::State::connected) {
+      socket = dialer->take_socket();
+      dialer.reset();
+      next_step = now;
+      has_failed = false;
+      refusal.clear();
+    } else if (state != Dialer::State::dialing) {
+      record_failure(dialer->refusal());
+      close(now + kReconnectPause);
+    }
+    return state;
   }
 
   /// Takes the next step towards sending what waits. False if the connection has failed. Requires a socket.
   bool advance(Time now) {
     if (!is_connected()) {
-      if (monitor && !monitor->has_failed() && now < next_step) return true;
-      close(monitor ? now + kReconnectPause : now);
+      close(now);
       return false;
     }
-    if (monitor) next_step = now;
-    monitor.reset();
+    if (replace_by) return true;
     // Once a send has failed, all do: so messages with the same requirement keep their order.
     bool is_open = true;
     for (auto at = unsent.begin(); is_open && at != unsent.end();) {
@@ -229,14 +209,16 @@ struct Transport::Connection {
       next_step = now;
     } else if (!unsent.empty() && now >= next_step) {
       zmq::message_t request = identify_request();
-      if (try_send(request)) next_step = now + kAttemptTimeout;
+      if (try_send(request)) next_step = now + kAnswerTimeout;
     }
     return true;
   }
 
   /// Returns false and keeps the message if there is no connection, or a signal arrived.
   bool try_send(zmq::message_t& message) {
-    return zmq_msg_send(message.handle(), socket->handle(), ZMQ_DONTWAIT) >= 0;
+    if (zmq_msg_send(message.handle(), socket->handle(), ZMQ_DONTWAIT) < 0) return false;
+    ++unanswered;
+    return true;
   }
 
   /// Two looks tell.
@@ -255,6 +237,7 @@ struct Transport::Connection {
   /// The next message, if one is there. A message of several parts is none of ours: it comes out empty.
   bool next(zmq::message_t& message, zmq::recv_flags flags = zmq::recv_flags::dontwait) {
     if (!socket->recv(message, flags)) return false;
+    if (unanswered > 0) --unanswered;
     if (!message.more()) return true;
     while (message.more() && socket->recv(message, zmq::recv_flags::dontwait)) {
     }
@@ -267,11 +250,13 @@ struct Transport::State {
   // The context is declared first, so that it outlives the sockets.
   std::shared_ptr<zmq::context_t> context = shared_context();
   int max_replies = 0;
+  CredentialsSource credentials;
   std::deque<Connection> connections;  // by Peer; a deque, whose elements stay put while a handler adds some
   std::map<std::string, Peer, std::less<>> numbers;
   std::vector<zmq::pollitem_t> items;
   std::vector<std::size_t> polled;  // whose items these are
   std::vector<Peer> unreachable;
+  std::set<Peer> refusing;
 
   void note_unreachable(Peer peer) {
     const auto& unsent = connections[peer.value].unsent;
@@ -281,14 +266,32 @@ struct Transport::State {
     unreachable.push_back(peer);
   }
 
+  void note_refusal(Peer peer) {
+    connections[peer.value].unreachable_at = Clock::now();
+    refusing.insert(peer);
+  }
+
   /// For a connection that has messages waiting. Returns when it is due again.
   Time advance(Peer peer, Time now) {
     Connection& connection = connections[peer.value];
-    if (!connection.socket && now >= connection.next_step && !connection.open(*context, max_replies))
+    if (connection.replace_by && (connection.unanswered == 0 || now >= *connection.replace_by))
+      connection.close(now);
+    if (connection.is_closed() && now >= connection.next_step &&
+        !connection.open(*context, max_replies, credentials))
       connection.close(now + kReconnectPause);
+    if (connection.dialer) {
+      const Dialer::State state = connection.dial(now);
+      if (state == Dialer::State::failed) note_unreachable(peer);
+      if (state == Dialer::State::refused) {
+        note_refusal(peer);
+        return now;
+      }
+    }
     if (connection.socket && !connection.advance(now)) note_unreachable(peer);
+    if (connection.unsent.empty()) return Time::max();
     // The loss of a connection wakes nobody.
-    return connection.unsent.empty() ? Time::max() : std::min(connection.next_step, now + kReconnectPause);
+    const Time check_at = now + kReconnectPause;
+    return connection.dialer || connection.replace_by ? check_at : std::min(connection.next_step, check_at);
   }
 
   /// Whether nothing but a message from this peer needs attention.
@@ -305,12 +308,10 @@ struct Transport::State {
     for (std::size_t i = 0; i < connections.size(); ++i) {
       Connection& connection = connections[i];
       if (!connection.unsent.empty()) until = std::min(until, advance(Peer{i}, now));
-      if (!connection.socket) continue;
-      if (!connection.monitor) {
+      if (connection.socket) {
         items.push_back({connection.socket->handle(), 0, ZMQ_POLLIN, 0});
-      } else if (!connection.unsent.empty()) {
-        items.push_back({connection.socket->handle(), 0, ZMQ_POLLOUT, 0});
-        items.push_back({connection.monitor->handle(), 0, ZMQ_POLLIN, 0});
+      } else if (connection.dialer && !connection.unsent.empty()) {
+        connection.dialer->add_poll_items(items);
       }
       polled.resize(items.size(), i);
     }
@@ -318,10 +319,13 @@ struct Transport::State {
   }
 };
 
-Transport::Transport(int max_replies) : state_(std::make_unique<State>()) {
+Transport::Transport(int max_replies, CredentialsSource credentials) : state_(std::make_unique<State>()) {
   state_->max_replies = max_replies;
+  state_->credentials = std::move(credentials);
 }
 Transport::~Transport() = default;
+
+bool Transport::has_credentials() const { return state_->credentials.is_configured(); }
 
 Result<Peer> Transport::peer(const std::string& endpoint) {
   if (const auto found = state_->numbers.find(endpoint); found != state_->numbers.end()) return found->second;
@@ -338,8 +342,9 @@ const std::string& Transport::endpoint(Peer peer) const { return state_->connect
 
 Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Membership required) {
   Connection& connection = state_->connections[peer.value];
-  if (!connection.socket && Clock::now() >= connection.next_step) {
-    if (auto opened = connection.open(*state_->context, state_->max_replies); !opened) return opened;
+  if (connection.is_closed() && Clock::now() >= connection.next_step) {
+    auto opened = connection.open(*state_->context, state_->max_replies, state_->credentials);
+    if (!opened) return opened;
   }
   zmq::message_t message = to_zmq_message(std::move(bytes));
   // In the order of sending: nothing overtakes what still waits.
@@ -364,8 +369,28 @@ bool Transport::was_unreachable(Peer peer) const {
   return at && Clock::now() < *at + kUnreachableFor;
 }
 
+void Transport::log_in_again(Peer peer) {
+  Connection& connection = state_->connections[peer.value];
+  if (connection.replace_by) return;
+  state_->credentials.reload();
+  connection.replace_by = Clock::now() + kAnswerTimeout;
+  connection.record_failure(state_->credentials.why_login_fails(connection.endpoint));
+  state_->note_refusal(peer);
+}
+
+std::vector<Peer> Transport::take_refusing() {
+  std::vector<Peer> peers(state_->refusing.begin(), state_->refusing.end());
+  state_->refusing.clear();
+  return peers;
+}
+
+bool Transport::is_refusing(Peer peer) const { return !state_->connections[peer.value].refusal.empty(); }
+
+bool Transport::has_failed(Peer peer) const { return state_->connections[peer.value].has_failed; }
+
 std::string Transport::obstacle(Peer peer) const {
   const Connection& connection = state_->connections[peer.value];
+  if (!connection.refusal.empty()) return connection.refusal;
   if (connection.membership == Membership::foreign)
     return connection.endpoint + " belongs to another cluster";
   if (connection.membership == Membership::unconfirmed)
@@ -401,7 +426,7 @@ void Transport::receive(Time until, const std::function<void(Peer, std::string_v
     zmq::poll(state_->items, wait);
     for (std::size_t i = 0; i < state_->items.size(); ++i) {
       Connection& connection = state_->connections[state_->polled[i]];
-      if ((state_->items[i].revents & ZMQ_POLLIN) == 0) continue;
+      if ((state_->items[i].revents & ZMQ_POLLIN) == 0 || !connection.socket) continue;
       for (int taken = 0; taken < kBurst && connection.next(message); ++taken) {
         handler(Peer{state_->polled[i]}, {message.data<char>(), message.size()});
       }

@@ -1,5 +1,5 @@
-// A client's connections: one DEALER socket per node, opened when the first message goes there. The only
-// file of the client that knows ZeroMQ is transport.cpp.
+// A client's connections: one DEALER socket per node, opened when the first message goes there. Only
+// transport.cpp and its dialer know ZeroMQ.
 //
 // What waits for a connection waits here and not in ZeroMQ, so that it can be withdrawn: a request that
 // never left this process was certainly not executed, which is worth knowing of a write.
@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/client/credentials_source.hpp"
 #include "messages/result.hpp"
 #include "topology/lineage.hpp"
 
@@ -42,11 +43,13 @@ class Transport {
   static constexpr std::uint64_t kIdentifyRequest = UINT64_MAX;
 
   /// `max_replies`: how many messages may wait to be received from one node; the requests in flight.
-  explicit Transport(int max_replies);
+  explicit Transport(int max_replies, CredentialsSource credentials = {});
   /// Closes every connection; what was not sent is dropped.
   ~Transport();
   Transport(const Transport&) = delete;
   Transport& operator=(const Transport&) = delete;
+
+  bool has_credentials() const;
 
   /// The number of "host:port". Errors: overloaded when there are kMaxPeers already.
   Result<Peer> peer(const std::string& endpoint);
@@ -62,6 +65,15 @@ class Transport {
   std::vector<Peer> take_unreachable();
   /// Whether take_unreachable() has named it within the last second.
   bool was_unreachable(Peer peer) const;
+  /// Call it when the peer answers `unauthenticated`. Rereads the credentials, and replaces the connection
+  /// once its other requests are answered.
+  void log_in_again(Peer peer);
+  /// The peers that have refused a login since the last call.
+  std::vector<Peer> take_refusing();
+  /// Whether the last login was refused. obstacle() then names the cause.
+  bool is_refusing(Peer peer) const;
+  /// Whether the last attempt to connect or to log in has failed.
+  bool has_failed(Peer peer) const;
   /// Why messages to the peer have not left, for people.
   std::string obstacle(Peer peer) const;
   /// Whether there is a connection just now. Without one, no answer to what was sent can come any more.

@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,9 @@ struct WatchOptions {
   bool keys_only = false;          ///< leaves the values out
   /// Of the cluster to watch, as from Client::topology(). Without it, the first node that answers decides.
   TopologyPtr topology{};
+  /// As in ClientOptions. With credentials the watch uses HTTPS, and verifies each node's certificate.
+  std::optional<std::string> credentials{};
+  bool allow_open = false;
 };
 
 struct WatchEvent {
