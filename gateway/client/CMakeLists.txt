@@ -1,8 +1,8 @@
 dkv_library(dkv_client
-  SOURCES batch_table.cpp client.cpp credentials_source.cpp dialer.cpp dispatcher.cpp logins.cpp sending.cpp route_table.cpp
-          scan_round.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
+  SOURCES batch_table.cpp client.cpp credentials_source.cpp dialer.cpp dispatcher.cpp http_connection.cpp http_requester.cpp
+          logins.cpp sending.cpp route_table.cpp scan_round.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
   LINKS dkv_topology
-  USES PkgConfig::zmq nlohmann_json::nlohmann_json)
+  USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 # Its clock and time are the ones that client.cpp means by other names.
 set_source_files_properties(watch.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_library(distrikv::client ALIAS dkv_client)

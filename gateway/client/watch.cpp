@@ -1,19 +1,13 @@
 #include "gateway/client/watch.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <deque>
-#include <fcntl.h>
-#include <netdb.h>
-#include <poll.h>
-#include <sys/socket.h>
 #include <thread>
-#include <unistd.h>
 
+#include "gateway/client/http_requester.hpp"
+#include "gateway/client/login_grace.hpp"
 #include "gateway/client/watch_nodes.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/operation.hpp"
-#include "topology/endpoint.hpp"
 
 namespace dkv {
 
@@ -31,18 +25,6 @@ constexpr std::chrono::milliseconds kLongestPause{1'000};
 constexpr std::size_t kMaxLineBytes = std::size_t{128} << 20;
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
 
-/// Waits for an event on it; false at `until`.
-bool wait_for(int fd, short events, Time until) {
-  for (;;) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now()).count();
-    pollfd item{fd, events, 0};
-    const int ready = ::poll(&item, 1, static_cast<int>(std::clamp<std::int64_t>(left, 0, 60'000)));
-    if (ready > 0) return true;
-    if (ready == 0 && Clock::now() >= until) return false;
-    if (ready < 0 && errno != EINTR) return false;
-  }
-}
-
 std::string percent_encoded(std::string_view bytes) {
   constexpr std::string_view kDigits = "0123456789ABCDEF";
   std::string text;
@@ -58,42 +40,24 @@ std::string percent_encoded(std::string_view bytes) {
   return text;
 }
 
-/// A TCP connection, -1 where there is none by `until`.
-int connect_to(const std::string& endpoint, Time until) {
-  const auto parts = parse_endpoint(endpoint);
-  if (!parts) return -1;
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(parts->host.c_str(), std::to_string(parts->port).c_str(), &hints, &found) != 0) return -1;
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
-  const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return -1;
-  int failed = ::connect(fd, found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
-  if (failed == EINPROGRESS && wait_for(fd, POLLOUT, until)) {
-    socklen_t size = sizeof failed;
-    ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size);
-  }
-  if (failed == 0) return fd;
-  ::close(fd);
-  return -1;
+/// The whole response with its head, or as much of it as has come. HTTP/1.0 rules out chunks.
+std::string fetch_topology(client::HttpRequester& requester, const std::string& endpoint) {
+  const auto connection =
+      requester.send(endpoint, "GET /v1/topology HTTP/1.0\r\n", Clock::now() + kConnectPatience);
+  std::string response;
+  bool is_open = connection.has_value();
+  while (is_open && response.size() < kMaxLineBytes && (*connection)->wait(Clock::now() + kConnectPatience))
+    is_open = (*connection)->receive(response);
+  return response;
 }
 
-/// The whole response with its head, or as much of it as has come. HTTP/1.0 rules out chunks.
-std::string fetch_topology(const std::string& endpoint) {
-  const int fd = connect_to(endpoint, Clock::now() + kConnectPatience);
-  if (fd < 0) return {};
-  const std::string request = "GET /v1/topology HTTP/1.0\r\nHost: " + endpoint + "\r\n\r\n";
-  std::string response;
-  std::string buffer(kReadBytes, '\0');
-  auto moved = ::send(fd, request.data(), request.size(), MSG_NOSIGNAL);
-  while (moved > 0 && response.size() < kMaxLineBytes &&
-         wait_for(fd, POLLIN, Clock::now() + kConnectPatience)) {
-    moved = ::recv(fd, buffer.data(), buffer.size(), 0);
-    if (moved > 0) response.append(buffer, 0, static_cast<std::size_t>(moved));
-  }
-  ::close(fd);
-  return response;
+bool is_refusal(Errc code) { return code == Errc::unauthenticated || code == Errc::forbidden; }
+
+/// A field of an error in JSON, as a response or an event carries it. Empty if there is none.
+std::string error_field(const std::string& text, const char* name) {
+  const Json json = Json::parse(text, nullptr, false);
+  const Json& error = json.contains("error") ? json["error"] : json;
+  return error.contains(name) && error[name].is_string() ? error[name].get<std::string>() : "";
 }
 
 /// Nothing where it makes no sense.
@@ -126,31 +90,24 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
 class Watch::Impl {
  public:
   explicit Impl(WatchOptions options)
-      : options_(std::move(options)), nodes_(options_.nodes, options_.topology), place_(options_.after) {}
-  ~Impl() { disconnect(); }
+      : options_(std::move(options)),
+        requester_(client::CredentialsSource(options_.credentials, options_.allow_open)),
+        nodes_(options_.nodes, options_.topology),
+        place_(options_.after) {}
 
   Result<WatchEvent> next(std::chrono::milliseconds timeout) {
     const Time until = Clock::now() + timeout;
     if (options_.nodes.empty()) return Error{Errc::bad_request, "a watch requires at least one node"};
     for (;;) {
       if (auto event = take_event()) return std::move(*event);
-      if (fd_ < 0) {
+      if (failure_) return *std::exchange(failure_, std::nullopt);
+      if (!connection_) {
         if (!wait_to_connect(until)) return none();
-        if (auto connected = connect(); !connected) {
-          if (connected.error().code == Errc::bad_request) {
-            disconnect();
-            return connected.error();
-          }
-          problem_ = connected.error().message;
-          set_back();
-        } else {
-          pause_ = kFirstPause;
-          lost_at_.reset();
-        }
+        on_attempt(connect());
         continue;
       }
       const Time silent = heard_ + kSilenceLimit;
-      if (!wait_for(fd_, POLLIN, std::min(until, silent))) {
+      if (!connection_->wait(std::min(until, silent))) {
         if (Clock::now() < silent) return none();
         problem_ = node() + " stopped responding";
         set_back();
@@ -170,13 +127,12 @@ class Watch::Impl {
  private:
   Error none() const {
     return {Errc::unavailable,
-            fd_ >= 0 ? "no event within the timeout" : "no node is reachable: " + problem_};
+            connection_ ? "no event within the timeout" : "no node is reachable: " + problem_};
   }
   const std::string& node() const { return node_; }
 
   void disconnect() {
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = -1;
+    connection_.reset();
     unread_.clear();
     taken_ = searched_ = 0;
     name_.clear();
@@ -193,6 +149,43 @@ class Watch::Impl {
     try_at_ = Clock::now() + (turn_ == 0 ? pause_ : kFirstPause);
   }
 
+  void on_attempt(const Result<void>& connected) {
+    if (connected) {
+      pause_ = kFirstPause;
+      lost_at_.reset();
+      refused_at_.reset();
+      return;
+    }
+    const Error& error = connected.error();
+    if (error.code == Errc::bad_request) {
+      failure_ = error;
+      return disconnect();
+    }
+    failed_attempts_ = refused_at_ ? failed_attempts_ + 1 : 1;
+    problem_ = error.message;
+    set_back();
+    if (!is_refusal(error.code)) return;
+    requester_.reload_credentials();
+    if (!refused_at_) refused_at_ = Clock::now();
+    if (failed_attempts_ > nodes_.endpoints().size() &&
+        Clock::now() >= *refused_at_ + client::LoginGrace::kLength) {
+      failure_ = error;
+      refused_at_.reset();
+    }
+  }
+
+  /// The server ends the stream. After a rotation of the token, the next connection succeeds.
+  void on_error_event(const std::string& data) {
+    const std::string code = error_field(data, "code");
+    problem_ = node() + " ended the watch: " + error_field(data, "message");
+    set_back();
+    for (const Errc refusal : {Errc::unauthenticated, Errc::forbidden}) {
+      if (code != name_of(refusal)) continue;
+      requester_.reload_credentials();
+      if (ended_.is_over(Clock::now())) failure_ = Error{refusal, problem_};
+    }
+  }
+
   bool wait_to_connect(Time until) {
     std::this_thread::sleep_until(std::min(try_at_, until));
     return Clock::now() >= try_at_;
@@ -202,24 +195,24 @@ class Watch::Impl {
     node_ = nodes_.endpoints()[turn_];
     const Time until = Clock::now() + kConnectPatience;
     const Error silent{Errc::unavailable, node() + " does not answer"};
-    fd_ = connect_to(node(), until);
-    if (fd_ < 0) return silent;
     std::string request = "GET /v1/watch?prefix=" + percent_encoded(options_.prefix) +
-                          (options_.keys_only ? "&keys_only=true" : "") + " HTTP/1.1\r\nHost: " + node() +
-                          "\r\n";
+                          (options_.keys_only ? "&keys_only=true" : "") + " HTTP/1.1\r\n";
     if (!place_.empty()) request += "Last-Event-ID: " + place_ + "\r\n";
-    request += "\r\n";
-    if (::send(fd_, request.data(), request.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(request.size()))
-      return silent;
+    auto sent = requester_.send(node(), std::move(request), until);
+    if (!sent) return sent.error();
+    connection_ = std::move(*sent);
     std::size_t end = std::string::npos;
     while ((end = unread_.find("\r\n\r\n")) == std::string::npos) {
-      if (!wait_for(fd_, POLLIN, until) || !receive()) return silent;
+      if (!connection_->wait(until) || !receive()) return silent;
     }
     const std::string status = unread_.substr(0, unread_.find("\r\n"));
     unread_.erase(0, end + 4);
     if (status.find(" 200 ") != std::string::npos) return check_cluster();
     // What it says about it comes with the head, or soon after.
-    if (unread_.empty() && wait_for(fd_, POLLIN, until)) static_cast<void>(receive());
+    if (unread_.empty() && connection_->wait(until)) static_cast<void>(receive());
+    if (status.find(" 401 ") != std::string::npos) return requester_.login_error(node());
+    if (status.find(" 403 ") != std::string::npos)
+      return Error{Errc::forbidden, node() + " refused the watch: " + error_field(unread_, "message")};
     const bool is_ours = status.find(" 400 ") != std::string::npos;
     return Error{is_ours ? Errc::bad_request : Errc::unavailable,
                  node() + " returned " + status + ": " + unread_};
@@ -227,7 +220,7 @@ class Watch::Impl {
 
   /// After the stream has begun, because that reports only later changes.
   Result<void> check_cluster() {
-    const std::string response = fetch_topology(node());
+    const std::string response = fetch_topology(requester_, node());
     const std::string status = response.substr(0, response.find("\r\n"));
     for (const char* refusal : {" 401 ", " 403 ", " 404 "}) {
       if (status.find(refusal) != std::string::npos) return {};  // a proxy may forward only watches
@@ -239,17 +232,15 @@ class Watch::Impl {
   bool receive() {
     if (unread_.size() > kMaxLineBytes) return false;
     const std::size_t before = unread_.size();
-    unread_.resize(before + kReadBytes);
-    const auto got = ::recv(fd_, unread_.data() + before, kReadBytes, 0);
-    unread_.resize(before + static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
-    if (got > 0) heard_ = Clock::now();
-    return got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR));
+    const bool is_open = connection_->receive(unread_);
+    if (unread_.size() > before) heard_ = Clock::now();
+    return is_open;
   }
 
   /// The next whole event of what has come. (The format is that of the HTML standard, 9.2.6; this server ends
   /// lines with LF, and has one line of data.)
   std::optional<WatchEvent> take_event() {
-    while (fd_ >= 0) {
+    while (connection_) {
       const std::size_t end = unread_.find('\n', searched_);
       if (end == std::string::npos) {
         searched_ = unread_.size();
@@ -289,6 +280,10 @@ class Watch::Impl {
   }
 
   std::optional<WatchEvent> dispatch() {
+    if (name_ == "error") {
+      on_error_event(std::exchange(data_, {}));
+      return std::nullopt;
+    }
     if (!id_.empty()) place_ = std::exchange(id_, {});
     auto event = data_.empty() ? std::nullopt : event_of(name_, data_);
     name_.clear();
@@ -297,16 +292,21 @@ class Watch::Impl {
   }
 
   WatchOptions options_;
+  client::HttpRequester requester_;
   client::WatchNodes nodes_;
   std::string node_;
   std::optional<Time> lost_at_ = Clock::now();
   std::string place_;
-  int fd_ = -1;
+  std::unique_ptr<client::HttpConnection> connection_;
   std::size_t turn_ = 0;  // the node that is asked
   std::chrono::milliseconds pause_ = kFirstPause;
   Time try_at_{};
   Time heard_{};
   std::string problem_;
+  std::optional<Time> refused_at_;   // the first refusal since the last connection
+  std::size_t failed_attempts_ = 0;  // since then
+  client::LoginGrace ended_;         // for servers that accept a watch and then end it
+  std::optional<Error> failure_;     // for next() to return
   std::string unread_;
   std::size_t taken_ = 0;                   // of unread_
   std::size_t searched_ = 0;                // for a line's end

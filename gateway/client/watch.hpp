@@ -57,7 +57,9 @@ class Watch {
   Watch& operator=(Watch&&) noexcept;
 
   /// The next event, in the order of its shard. Errors: unavailable, none came within `timeout` (the message
-  /// says so) or no node could be asked: call again; bad_request, a node refuses what is asked for.
+  /// says so) or no node could be asked: call again; bad_request, a node refuses what is asked for;
+  /// unauthenticated or forbidden, nodes have refused the credentials for a second, and none has accepted
+  /// them.
   Result<WatchEvent> next(std::chrono::milliseconds timeout);
   /// Behind the last event that next() returned: for WatchOptions::after. Empty before the first `open`.
   const std::string& place() const;

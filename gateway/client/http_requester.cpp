@@ -1,0 +1,84 @@
+#include "gateway/client/http_requester.hpp"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+namespace dkv::client {
+
+namespace {
+
+/// False if `pem` holds no certificate.
+bool trust(SSL_CTX* context, const std::string& pem) {
+  if (pem.empty()) return SSL_CTX_set_default_verify_paths(context) == 1;
+  const std::unique_ptr<BIO, decltype(&BIO_free)> reader(
+      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+  bool has_any = false;
+  while (X509* certificate = PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr)) {
+    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1 || has_any;
+    X509_free(certificate);
+  }
+  return has_any;
+}
+
+}  // namespace
+
+Result<SSL_CTX*> HttpRequester::tls_context() {
+  if (credentials_.get() == nullptr) return Error{Errc::unauthenticated, credentials_.problem()};
+  if (context_ && context_generation_ == credentials_.generation()) return context_.get();
+  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  if (!context) return Error{Errc::unavailable, "OpenSSL cannot create a TLS context"};
+  SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
+  // As in curl, an intermediate CA can be the trusted one.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
+  const bool has_ca = trust(context.get(), credentials_.get()->ca_pem);
+  ERR_clear_error();
+  if (!has_ca) {
+    return Error{Errc::unauthenticated,
+                 "credentials: " + credentials_.path() + ": \"ca\" holds no certificate in PEM format"};
+  }
+  context_ = std::move(context);
+  context_generation_ = credentials_.generation();
+  return context_.get();
+}
+
+Result<std::unique_ptr<HttpConnection>> HttpRequester::send(const std::string& endpoint, std::string head,
+                                                            HttpConnection::Time until) {
+  const Error silent{Errc::unavailable, endpoint + " does not answer"};
+  const auto address = parse_endpoint(endpoint);
+  if (!address) return silent;
+  const auto context = credentials_.is_configured() ? tls_context() : Result<SSL_CTX*>(nullptr);
+  if (!context) return context.error();
+  auto connection = HttpConnection::open(*address, until);
+  if (connection && *context != nullptr) {
+    switch (connection->start_tls(*context, address->host, until)) {
+      case HttpConnection::Handshake::done:
+        if (const std::string& token = credentials_.get()->token; !token.empty())
+          head += "Authorization: Bearer " + token + "\r\n";
+        break;
+      case HttpConnection::Handshake::bad_certificate:
+        return Error{Errc::unauthenticated, "cannot verify the certificate of " + endpoint + " with " +
+                                                credentials_.path() + ": " +
+                                                connection->certificate_problem()};
+      case HttpConnection::Handshake::not_tls:
+        if (!credentials_.allows_open())
+          return Error{Errc::unauthenticated, credentials_.why_open_port_fails(endpoint)};
+        connection = HttpConnection::open(*address, until);
+        break;
+      case HttpConnection::Handshake::failed:
+        return Error{Errc::unavailable, "the TLS handshake with " + endpoint + " failed"};
+    }
+  }
+  if (!connection || !connection->send(head + "Host: " + endpoint + "\r\n\r\n", until)) return silent;
+  return connection;
+}
+
+Error HttpRequester::login_error(const std::string& endpoint) const {
+  if (credentials_.get() != nullptr && credentials_.get()->token.empty()) {
+    return {Errc::unauthenticated, "a watch needs a credentials file with a token, but " +
+                                       credentials_.path() + " is a node's folder"};
+  }
+  return {Errc::unauthenticated, credentials_.why_login_fails(endpoint)};
+}
+
+}  // namespace dkv::client
