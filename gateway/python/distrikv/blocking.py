@@ -1,13 +1,15 @@
 """The I/O of the synchronous client. It blocks on the caller's thread, so its coroutines never suspend."""
 
 import http.client
+import ssl
 import time
 from collections.abc import Coroutine, Mapping
-from typing import Any, TypeVar
+from typing import Any, Optional, TypeVar
 
 import zmq
 
-from .connection import POLLIN, POLLOUT, Connection
+from .connection import Connection
+from .dialer import POLLIN
 from .network import HTTP_READ_BYTES, HttpResponse, Network
 
 T = TypeVar("T")
@@ -47,12 +49,19 @@ class _Response:
         self._connection.close()
 
 
+class _BlockingConnection(Connection):
+    def _adopt(self, socket: Any) -> None:
+        socket.setsockopt(zmq.RCVTIMEO, RECEIVE_TIMEOUT_MS)
+        super()._adopt(socket)
+
+
 class BlockingNetwork(Network):
     async def wait(self, subject: object, until: float) -> None:
         self.check_usable()
-        connections = {connection.socket: connection for connection in self.connections.values()}
+        connections = {one.socket: one for one in self._all_connections() if one.socket is not None}
         if not connections:
             time.sleep(_milliseconds(until) / 1000)
+            return
         for socket, _ in zmq.zmq_poll([(socket, POLLIN) for socket in connections], _milliseconds(until)):
             connection = connections[socket]
             self.deliver(connection, connection.receive())
@@ -62,8 +71,10 @@ class BlockingNetwork(Network):
     def wake(self, subject: object) -> None:
         """There is one caller, and wait() returns after every message."""
 
-    async def http_get(self, endpoint: str, target: str, headers: Mapping[str, str], timeout: float) -> HttpResponse:
-        connection = http.client.HTTPConnection(endpoint, timeout=timeout)
+    async def http_get(self, endpoint: str, target: str, headers: Mapping[str, str], timeout: float,
+                       tls: Optional[ssl.SSLContext]) -> HttpResponse:
+        connection = (http.client.HTTPConnection(endpoint, timeout=timeout) if tls is None
+                      else http.client.HTTPSConnection(endpoint, timeout=timeout, context=tls))
         try:
             connection.request("GET", target, headers=headers)
             return _Response(connection)
@@ -73,10 +84,8 @@ class BlockingNetwork(Network):
 
     def _open(self, endpoint: str) -> Connection:
         self._context = self._context or zmq.Context()
-        connection = Connection(self._context, endpoint)
-        connection.socket.setsockopt(zmq.RCVTIMEO, RECEIVE_TIMEOUT_MS)
-        return connection
+        return _BlockingConnection(self._context, endpoint, self.credentials)
 
     async def _wait_connecting(self, connection: Connection, until: float) -> None:
-        if connection.monitor is not None:
-            zmq.zmq_poll([(connection.socket, POLLOUT), (connection.monitor, POLLIN)], _milliseconds(until))
+        if connection.dialer is not None:
+            zmq.zmq_poll(connection.dialer.poll_items(), _milliseconds(until))

@@ -1,77 +1,51 @@
 """One TCP connection to a node. It never reconnects, because another cluster may take over the address."""
 
-import itertools
-import time
 from typing import Any, Optional
 
 import zmq
 
-from . import protocol
+from .credentials import CredentialsSource
+from .dialer import DONTWAIT, POLLIN, POLLOUT, Dialer, State, has_event
 from .errors import Unavailable
-
-# Some failures cause no event, such as a host name that cannot be resolved.
-_ATTEMPT_TIMEOUT = 3.0
-# Arithmetic on pyzmq's enums takes microseconds.
-POLLIN, POLLOUT, DONTWAIT = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.DONTWAIT)
-_monitor_numbers = itertools.count()
-
-
-def _has_event(socket: Any, event: int) -> bool:
-    # Not getsockopt(): reading the events resets the socket's descriptor, and zmq.asyncio notices that only in get().
-    return not socket.closed and bool(socket.get(zmq.EVENTS) & event)
 
 
 class Connection:
     """Begins to connect. Raises Unavailable for a malformed endpoint."""
 
-    def __init__(self, context: "zmq.Context[Any]", endpoint: str) -> None:
+    def __init__(self, context: "zmq.Context[Any]", endpoint: str, credentials: CredentialsSource) -> None:
         self.endpoint = endpoint
         self.identity: Optional[bytes] = None  # a topology that the node has sent and that awaits checking
         self.is_confirmed = False  # the node belongs to the client's cluster
         self.rejection: Optional[str] = None  # why its last answer did not confirm that
+        self.refusal: Optional[str] = None  # why the node does not accept the login, or no longer does
         self.identify_at = 0.0  # when it may be asked again
-        self.socket = socket = context.socket(zmq.DEALER)
-        socket.setsockopt(zmq.LINGER, 0)
-        socket.setsockopt(zmq.IMMEDIATE, 1)
-        socket.setsockopt(zmq.SNDHWM, 0)  # so that nothing but the lack of a connection keeps it from sending
-        socket.setsockopt(zmq.MAXMSGSIZE, protocol.MAX_MESSAGE_BYTES)
-        socket.setsockopt(zmq.HANDSHAKE_IVL, 3000)
-        # A node that has vanished is noticed by what TCP leaves unacknowledged. Not by ZeroMQ's heartbeats: their
-        # answers wait behind a large reply, and would end a slow connection in the midst of it.
-        socket.setsockopt(zmq.TCP_MAXRT, 3000)
-        socket.setsockopt(zmq.TCP_KEEPALIVE, 1)
-        socket.setsockopt(zmq.TCP_KEEPALIVE_IDLE, 1)
-        socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 1)
-        socket.setsockopt(zmq.TCP_KEEPALIVE_CNT, 3)
-        socket.setsockopt(zmq.IPV6, endpoint.startswith("["))
-        socket.setsockopt(zmq.RECONNECT_IVL, -1)
-        self._give_up_at = time.monotonic() + _ATTEMPT_TIMEOUT
-        self.monitor: Any = socket.get_monitor_socket(  # until it is connected
-            zmq.EVENT_CLOSED | zmq.EVENT_DISCONNECTED, f"inproc://connect-monitor-{next(_monitor_numbers)}")
+        self.socket: Any = None  # once it has connected
         try:
-            socket.connect(f"tcp://{endpoint}")
+            self.dialer: Optional[Dialer] = Dialer(context, endpoint, credentials)  # until it connects or fails
         except zmq.ZMQError as error:
-            self.close()
             raise Unavailable(f"cannot connect to {endpoint!r}: {error} (an endpoint is HOST:PORT)") from error
 
     def close(self) -> None:
-        self._stop_monitor()
-        self.socket.close(linger=0)
+        if self.dialer is not None:
+            self.dialer.close()
+            self.dialer = None
+        elif self.socket is not None:
+            self.socket.close(linger=0)
 
     def is_connected(self) -> bool:
-        if not _has_event(self.socket, POLLOUT):
-            return False
-        self._stop_monitor()
-        return True
+        """Also takes the next step of connecting."""
+        if self.dialer is not None and (state := self.dialer.advance()) is not State.DIALING:
+            if state is State.CONNECTED:
+                self._adopt(self.dialer.socket)
+            self.refusal, self.dialer = self.dialer.refusal, None
+        return self.socket is not None and has_event(self.socket, POLLOUT)
 
     def has_failed(self) -> bool:
         """Whether it was refused or lost."""
-        if self.is_connected():
-            return False
-        return self.monitor is None or _has_event(self.monitor, POLLIN) or time.monotonic() >= self._give_up_at
+        return (not self.is_connected() and self.dialer is None) or self.refusal is not None
 
     def has_message(self) -> bool:
-        return _has_event(self.socket, POLLIN)
+        return self.socket is not None and has_event(self.socket, POLLIN)
 
     def receive(self) -> bytes:
         """Requires has_message()."""
@@ -80,7 +54,7 @@ class Connection:
 
     def try_send(self, data: bytes) -> bool:
         """False if there is no connection."""
-        if self.socket.closed:
+        if (self.socket is None and not self.is_connected()) or self.socket.closed or self.refusal is not None:
             return False
         try:
             self._send(data)
@@ -88,11 +62,8 @@ class Connection:
             return False
         return True
 
+    def _adopt(self, socket: Any) -> None:
+        self.socket = socket
+
     def _send(self, data: bytes) -> None:
         self.socket.send(data, DONTWAIT)
-
-    def _stop_monitor(self) -> None:
-        if self.monitor is not None:
-            self.socket.disable_monitor()  # first: libzmq would block on a monitor without a reader
-            self.monitor.close(linger=0)
-            self.monitor = None

@@ -287,7 +287,7 @@ class ClientTest(FakeNodeTest):
                 self.assertEqual(client.get("k"), b"v")
 
     def test_reaches_a_node_by_ipv6(self):
-        self.assertTrue(self.client("[::1]:1")._cluster.network.connect("[::1]:1").socket.ipv6)
+        self.assertTrue(self.client("[::1]:1")._cluster.network.connect("[::1]:1").dialer.socket.ipv6)
         self.assertFalse(self.client("127.0.0.1:1")._cluster.network.connect("127.0.0.1:1").socket.ipv6)
         try:
             node = FakeNode(host="[::1]")
