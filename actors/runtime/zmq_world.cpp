@@ -15,11 +15,13 @@
 #include <zmq.hpp>
 
 #include "actors/runtime/zmq/actor_thread.hpp"
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/local_door.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
 #include "actors/runtime/zmq/time_slice.hpp"
 #include "actors/runtime/zmq/watch_door.hpp"
+#include "topology/access/access_control.hpp"
 
 namespace dkv {
 
@@ -52,6 +54,7 @@ class ZmqWorld::Impl {
   // The context outlives every socket, and what libzmq's own threads still refer to outlives the context.
   runtime::Shared shared_;
   zmq::context_t context_ = runtime::make_context();
+  std::unique_ptr<runtime::Authenticator> authenticator_;  // outlives the ports
   runtime::LocalDoor door_;
   runtime::WatchDoor watch_door_;
 
@@ -119,15 +122,21 @@ Result<void> ZmqWorld::Impl::start() {
   const std::lock_guard lock(changing_);
   DKV_ASSERT(state_ == State::new_);
   runtime::ActorThread& main_thread = *homes_.front().actors;
+  if (const auto& access = shared_.options.access; access && access->mode() != SecurityMode::allow) {
+    authenticator_ = std::make_unique<runtime::Authenticator>(context_, shared_);
+    shared_.authenticator = authenticator_.get();
+  }
   auto ports = std::make_unique<runtime::Ports>(context_, shared_, door_);
-  if (auto bound = ports->bind(); !bound) return bound;
-  main_thread.set_ports(std::move(ports));
   const Address watcher{shared_.options.self, Role::watcher, {}};
   const auto watchers_home = residents_->find(watcher);
-  if (watchers_home != residents_->end()) {
-    auto port = std::make_unique<runtime::WatchPort>(context_, shared_);
-    if (auto bound = port->bind(); !bound) return bound;
-    watchers_home->second->set_watch_port(std::move(port));
+  auto watch_port =
+      watchers_home == residents_->end() ? nullptr : std::make_unique<runtime::WatchPort>(context_, shared_);
+  if (authenticator_) authenticator_->start();
+  if (auto bound = ports->bind(); !bound) return bound;
+  main_thread.set_ports(std::move(ports));
+  if (watch_port) {
+    if (auto bound = watch_port->bind(); !bound) return bound;
+    watchers_home->second->set_watch_port(std::move(watch_port));
   }
   connect(0);
   run(0);
@@ -236,6 +245,7 @@ void ZmqWorld::Impl::stop() {
   door_.close();
   std::for_each(homes_.begin() + 1, homes_.end(), end);
   join(homes_);
+  authenticator_.reset();
   context_.close();
 }
 

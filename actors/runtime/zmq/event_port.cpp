@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::runtime {
@@ -17,6 +18,8 @@ constexpr int kFrameQueue = 256;
 /// For all subscribers; a shared frame counts once. More than a full queue of ordinary frames, so one stalled
 /// subscriber does not affect the others.
 constexpr std::size_t kMaxUnreadBytes = kFrameQueue * kTargetFrameBytes * 5 / 4;
+/// A connection that ends sooner is not replaced at once, so a publisher cannot make a subscriber spin.
+constexpr Duration kStableAfter = 1s;
 
 // TCP detects dead peers here. ZeroMQ heartbeats would wake idle nodes, and libzmq 4.3 asserts if it handles
 // one on a connection that was reset while its receive queue was full.
@@ -39,7 +42,8 @@ EventPort::EventPort(zmq::context_t& context, Shared& shared)
     : context_(context),
       shared_(shared),
       topology_(shared.options.topology),
-      publisher_(make_socket(context, kPublisherSocket)) {}
+      publisher_(make_socket(context, kPublisherSocket)),
+      guard_(guard_port(shared, publisher_, "events", PortGuard::Admits::nodes)) {}
 
 Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
 
@@ -64,7 +68,9 @@ void EventPort::subscribe(const Address& member, NodeId node) {
   const bool known = std::any_of(subscriptions_.begin(), subscriptions_.end(), [&](const Subscription& one) {
     return one.member == member && one.node == node;
   });
-  if (!known) connect(subscriptions_.emplace_back(Subscription{member, node}));
+  if (known) return;
+  connect(
+      subscriptions_.emplace_back(Subscription{member, node, Dialer(context_, shared_, cannot_connect_)}));
 }
 
 void EventPort::end_subscriptions(const Address& member) {
@@ -82,25 +88,43 @@ void EventPort::connect(Subscription& subscription) {
   const std::string endpoint = publisher == nullptr ? "" : inner_addresses(*publisher).events;
   const TimePoint now = boot_now();
   auto& connection = subscription.connection;
-  if (endpoint == subscription.endpoint && connection &&
-      connection->refresh(now) != OutgoingSocket::State::closed)
-    return;
+  if (endpoint == subscription.endpoint && connection && !subscription.dialer.used_dropped_key()) {
+    if (connection->refresh(now) != OutgoingSocket::State::closed) return;
+    subscription.dialer.try_next(*connection);
+  }
   subscription.reader.reset();
   subscription.endpoint = endpoint;
-  connection = endpoint.empty() ? nullptr : OutgoingSocket::open(context_, kSubscriberSocket, endpoint, now);
+  subscription.dialed_at = now;
+  connection = endpoint.empty() ? nullptr : subscription.dialer.dial(kSubscriberSocket, endpoint, now);
   if (!connection) return;
   connection->socket().set(zmq::sockopt::subscribe, topic_of(subscription.member.shard));
   subscription.reader.emplace(connection->socket(), std::size_t{1});
 }
 
+void EventPort::follow_connection(Subscription& subscription) {
+  auto& connection = subscription.connection;
+  if (!connection || !connection->state_changes().is_ready()) return;
+  const TimePoint now = boot_now();
+  if (connection->refresh(now) != OutgoingSocket::State::closed) return;
+  const bool was_stable = connection->handshake() == OutgoingSocket::Handshake::succeeded &&
+                          now >= subscription.dialed_at + kStableAfter;
+  const bool has_candidate = subscription.dialer.try_next(*connection);
+  subscription.reader.reset();
+  connection.reset();
+  if (has_candidate || was_stable) connect(subscription);
+}
+
 void EventPort::tidy() {
+  if (guard_ != nullptr) guard_->disconnect_dropped_keys();
   for (Subscription& one : subscriptions_) connect(one);
   poll_events(publisher_);
 }
 
 void EventPort::add_awaited(std::vector<Awaited*>& all) {
   for (Subscription& one : subscriptions_) {
-    if (one.reader) all.push_back(&one.reader->awaited());
+    if (!one.reader) continue;
+    all.push_back(&one.reader->awaited());
+    if (shared_.options.access) all.push_back(&one.connection->state_changes());
   }
 }
 
@@ -108,6 +132,7 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
   for (Subscription& one : subscriptions_) {
     if (one.reader && one.reader->awaited().is_ready())
       one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
+    if (shared_.options.access) follow_connection(one);
   }
 }
 

@@ -9,8 +9,9 @@
 #include <vector>
 
 #include "actors/runtime/zmq/counted_message.hpp"
+#include "actors/runtime/zmq/dialer.hpp"
 #include "actors/runtime/zmq/message_reader.hpp"
-#include "actors/runtime/zmq/outgoing_socket.hpp"
+#include "actors/runtime/zmq/port_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "messages/frame.hpp"
 
@@ -40,22 +41,28 @@ class EventPort {
   struct Subscription {
     Address member;
     NodeId node;
+    Dialer dialer;
     std::string endpoint{};  // of its publisher; empty while the node is not in the topology
     std::unique_ptr<OutgoingSocket> connection{};
     std::optional<MessageReader> reader{};  // of the connection
+    TimePoint dialed_at{};
   };
 
   void connect(Subscription& subscription);
+  /// On a secure node, which reconnects without waiting for tidy().
+  void follow_connection(Subscription& subscription);
   void take(const Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived);
 
   zmq::context_t& context_;
   Shared& shared_;
   TopologyPtr topology_;
   zmq::socket_t publisher_;
+  PortGuard* guard_;  // null if the port is open
   std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
   std::vector<Subscription> subscriptions_;
   Complaint refused_;
   Complaint unsent_;
+  Complaint cannot_connect_;
 };
 
 }  // namespace dkv::runtime

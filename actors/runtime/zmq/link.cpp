@@ -52,15 +52,20 @@ void Link::call_now(TimePoint now) {
 }
 
 void Link::refresh(TimePoint now) {
+  if (now >= waits_until_) waiting_.clear();
   if (connection_ && connection_->refresh(now) == OutgoingSocket::State::closed) {
-    connection_.reset();
-    batch_.clear();
+    const bool has_candidate = dialer_.try_next(*connection_);
+    disconnect();
+    if (has_candidate) {
+      if (calls(now)) waits_until_ = now + kOpensWithin;
+      connect(now);
+    }
   }
   if (is_connected()) {
     pause_ = {};
     waits_until_ = {};
+    waiting_.clear();
   }
-  if (now >= waits_until_) waiting_.clear();
 }
 
 /// Starts to connect if there is no connection, unless the last attempt was too recent.
@@ -69,10 +74,19 @@ void Link::reach(TimePoint now) {
   if (connection_ || now < calls_again_at_) return;
   pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
   calls_again_at_ = now + pause_;
-  connection_ = OutgoingSocket::open(context_, kLinkSocket, endpoint_, now);
+  connect(now);
+}
+
+void Link::connect(TimePoint now) {
+  connection_ = dialer_.dial(kLinkSocket, endpoint_, now);
   if (!connection_) return;
   if (!introduction_.empty()) send_part(connection_->socket(), to_message(introduction_));
   for (const std::string& message : waiting_) send_part(connection_->socket(), to_message(message));
+}
+
+void Link::disconnect() {
+  connection_.reset();
+  batch_.clear();
 }
 
 zmq::message_t Link::to_message(std::string bytes) const {
@@ -108,6 +122,7 @@ std::size_t Link::flush() {
 
 void Link::tidy(TimePoint now) {
   if (!is_open_) return;
+  if (connection_ && dialer_.used_dropped_key()) disconnect();
   now < used_at_ + kClosesAfter ? reach(now) : close();
 }
 

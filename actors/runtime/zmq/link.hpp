@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "actors/runtime/zmq/counted_message.hpp"
+#include "actors/runtime/zmq/dialer.hpp"
 #include "actors/runtime/zmq/greeting.hpp"
-#include "actors/runtime/zmq/outgoing_socket.hpp"
 #include "actors/runtime/zmq/pieces.hpp"
 
 namespace dkv::runtime {
@@ -24,8 +24,8 @@ class Link {
  public:
   /// `endpoint`: the other node's `peer`.
   /// `introduction` must outlive the link. Unless empty, it is the first message on each connection.
-  Link(zmq::context_t& context, std::string endpoint, const std::string& introduction)
-      : context_(context), endpoint_(std::move(endpoint)), introduction_(introduction) {}
+  Link(Dialer dialer, std::string endpoint, const std::string& introduction)
+      : dialer_(std::move(dialer)), endpoint_(std::move(endpoint)), introduction_(introduction) {}
 
   const std::string& endpoint() const { return endpoint_; }
   bool is_open() const { return is_open_; }
@@ -33,6 +33,7 @@ class Link {
   void close();
   /// A lost connection is noticed by the next flush(), tidy() or call_now().
   bool is_connected() const;
+  bool is_connecting() const { return connection_ && !is_connected(); }
   /// Ready when tidy() would notice a change of the connection. Null without one.
   Awaited* state_changes() { return connection_ ? &connection_->state_changes() : nullptr; }
   /// Connects at once if there is no connection, whatever earlier calls came to.
@@ -56,9 +57,11 @@ class Link {
  private:
   void refresh(TimePoint now);
   void reach(TimePoint now);
+  void connect(TimePoint now);
+  void disconnect();
   zmq::message_t to_message(std::string bytes) const;
 
-  zmq::context_t& context_;
+  Dialer dialer_;
   std::string endpoint_;
   const std::string& introduction_;
   std::unique_ptr<OutgoingSocket> connection_;

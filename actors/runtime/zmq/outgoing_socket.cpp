@@ -1,8 +1,5 @@
 #include "actors/runtime/zmq/outgoing_socket.hpp"
 
-#include <atomic>
-#include <cstring>
-
 namespace dkv::runtime {
 
 namespace {
@@ -14,37 +11,34 @@ constexpr Duration kAttemptTimeout = 5s;
 /// fails. A SUB still wants the messages it has received, so its reconnection is only postponed.
 constexpr int kNeverReconnect = -1;
 constexpr int kPostponedReconnectMs = 3'600'000;
+constexpr int kStateEvents = ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
+                             ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED;
 
 }  // namespace
 
 OutgoingSocket::OutgoingSocket(zmq::context_t& context, const SocketOptions& options, TimePoint now)
-    : socket_(make_socket(context, options)),
-      monitor_(context, zmq::socket_type::pair),
-      deadline_(now + kAttemptTimeout) {
+    : socket_(make_socket(context, options)), monitor_(context, zmq::socket_type::pair), opened_at_(now) {
   socket_.set(zmq::sockopt::connect_timeout, kConnectTimeoutMs);
   socket_.set(zmq::sockopt::reconnect_ivl,
               options.type == zmq::socket_type::sub ? kPostponedReconnectMs : kNeverReconnect);
 }
 
 std::unique_ptr<OutgoingSocket> OutgoingSocket::open(zmq::context_t& context, const SocketOptions& options,
-                                                     const std::string& endpoint, TimePoint now) {
+                                                     const std::string& endpoint, const CurveKeys& keys,
+                                                     TimePoint now) {
   try {
     std::unique_ptr<OutgoingSocket> outgoing(new OutgoingSocket(context, options, now));
-    outgoing->start_monitor();
+    if (!keys.server_key.empty()) {
+      outgoing->socket_.set(zmq::sockopt::curve_serverkey, keys.server_key);
+      outgoing->socket_.set(zmq::sockopt::curve_publickey, keys.own.public_key);
+      outgoing->socket_.set(zmq::sockopt::curve_secretkey, keys.own.secret_key);
+    }
+    start_monitor(outgoing->socket_, kStateEvents, outgoing->monitor_);
     connect_socket(outgoing->socket_, endpoint);
     return outgoing;
   } catch (const zmq::error_t&) {
     return nullptr;
   }
-}
-
-/// zmq::monitor_t hides its socket, which a thread needs in order to wait for it among others.
-void OutgoingSocket::start_monitor() {
-  static std::atomic<std::uint64_t> monitors{0};
-  const std::string address = "inproc://monitor-" + std::to_string(++monitors);
-  constexpr int kEvents = ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED;
-  if (zmq_socket_monitor(socket_.handle(), address.c_str(), kEvents) != 0) throw zmq::error_t();
-  monitor_.connect(address);
 }
 
 OutgoingSocket::~OutgoingSocket() {
@@ -57,12 +51,19 @@ OutgoingSocket::~OutgoingSocket() {
 
 OutgoingSocket::State OutgoingSocket::refresh(TimePoint now) {
   for (zmq::message_t part; state_changes_.receive(part);) {
-    if (!part.more()) continue;  // the second part of an event is the endpoint
-    std::uint16_t event = 0;
-    std::memcpy(&event, part.data(), sizeof event);
-    state_ = event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED ? State::connected : State::closed;
+    const auto event = monitor_event_of(part);
+    if (!event) continue;
+    if (event->type == ZMQ_EVENT_HANDSHAKE_SUCCEEDED) {
+      handshake_ = Handshake::succeeded;
+    } else if (event->type == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
+      handshake_ = Handshake::distrusted;
+    } else if (event->type == ZMQ_EVENT_DISCONNECTED && state_ == State::connecting &&
+               now < opened_at_ + kHandshakeTimeout) {
+      handshake_ = Handshake::cut_short;
+    }
+    state_ = event->type == ZMQ_EVENT_HANDSHAKE_SUCCEEDED ? State::connected : State::closed;
   }
-  if (state_ == State::connecting && now >= deadline_) state_ = State::closed;
+  if (state_ == State::connecting && now >= opened_at_ + kAttemptTimeout) state_ = State::closed;
   return state_;
 }
 

@@ -12,17 +12,30 @@
 #include "actors/runtime/time.hpp"
 #include "actors/runtime/zmq/awaited.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
+#include "topology/access/keys.hpp"
 
 namespace dkv::runtime {
+
+struct CurveKeys {
+  std::string server_key;  // public; empty for an open connection
+  KeyPair own;
+};
 
 class OutgoingSocket {
  public:
   enum class State : std::uint8_t { connecting, connected, closed };
+  enum class Handshake : std::uint8_t {
+    unanswered,  ///< not yet, or never: nobody listens, or it timed out
+    succeeded,
+    cut_short,   ///< the server closed the connection, as it does for a wrong server key or mechanism
+    distrusted,  ///< the server refused our key
+  };
 
   /// Starts to connect. Messages can be queued at once. Returns null if the process is out of file
   /// descriptors or `endpoint` is malformed.
   static std::unique_ptr<OutgoingSocket> open(zmq::context_t& context, const SocketOptions& options,
-                                              const std::string& endpoint, TimePoint now);
+                                              const std::string& endpoint, const CurveKeys& keys,
+                                              TimePoint now);
   /// Lingers only if connected.
   ~OutgoingSocket();
   OutgoingSocket(const OutgoingSocket&) = delete;
@@ -31,6 +44,8 @@ class OutgoingSocket {
   zmq::socket_t& socket() { return socket_; }
   /// As of the last refresh(). `connected` means that the handshake has finished.
   State state() const { return state_; }
+  /// Likewise.
+  Handshake handshake() const { return handshake_; }
   /// Reads the monitor, which takes system calls.
   State refresh(TimePoint now);
   /// Ready when refresh() has something to read.
@@ -38,12 +53,12 @@ class OutgoingSocket {
 
  private:
   OutgoingSocket(zmq::context_t& context, const SocketOptions& options, TimePoint now);
-  void start_monitor();
 
   zmq::socket_t socket_;
   zmq::socket_t monitor_;
   Awaited state_changes_{monitor_};
-  TimePoint deadline_;  // for the handshake
+  TimePoint opened_at_;
+  Handshake handshake_ = Handshake::unanswered;
   State state_ = State::connecting;
 };
 

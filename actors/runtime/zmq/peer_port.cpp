@@ -4,8 +4,10 @@
 #include <optional>
 #include <type_traits>
 
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/peer.hpp"
+#include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::runtime {
@@ -137,7 +139,10 @@ Address address(NodeId node, Role role, ShardId shard) {
 }  // namespace
 
 PeerPort::PeerPort(zmq::context_t& context, Shared& shared)
-    : context_(context), shared_(shared), socket_(make_socket(context, kPeerSocket)) {
+    : context_(context),
+      shared_(shared),
+      socket_(make_socket(context, kPeerSocket)),
+      guard_(guard_port(shared, socket_, "peer", PortGuard::Admits::nodes)) {
   learn(*shared.options.topology);
 }
 
@@ -168,7 +173,8 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
       if (known->second.endpoint() == node.peer) continue;
       outgoing_.erase(known);
     }
-    Link& link = outgoing_.try_emplace(node.id, context_, node.peer, introduction_).first->second;
+    const Dialer dialer(context_, shared_, cannot_connect_);
+    Link& link = outgoing_.try_emplace(node.id, dialer, node.peer, introduction_).first->second;
     if (nodes.size() <= kFewNodes) link.open(boot_now());
   }
 }
@@ -183,6 +189,17 @@ void PeerPort::add_awaited(std::vector<Awaited*>& all) {
   // Only the loss of this connection is urgent enough to wake the thread.
   if (Link* first = first_node_link(); first != nullptr && first->is_connected())
     all.push_back(first->state_changes());
+  if (!shared_.options.access) return;
+  for (auto& [node, link] : outgoing_) {
+    if (link.is_connecting()) all.push_back(link.state_changes());
+  }
+}
+
+void PeerPort::follow_handshakes() {
+  if (!shared_.options.access) return;
+  for (auto& [node, link] : outgoing_) {
+    if (link.is_connecting() && link.state_changes()->is_ready()) link.tidy(boot_now());
+  }
 }
 
 bool PeerPort::misses_first_node() {
@@ -201,9 +218,19 @@ void PeerPort::report_introduction(const std::string& bytes) const {
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
   reader_.read_burst([&](MessageParts parts) {
+    if (guard_ != nullptr && !is_from_node(parts.back())) return;
     if (parts.size() != 2 || parts[1].empty()) return refuse("empty or multipart message");
     take(std::hash<std::string_view>{}(parts[0].to_string_view()), parts[1].to_string_view(), arrived);
   });
+}
+
+bool PeerPort::is_from_node(const zmq::message_t& part) {
+  AccessControl& access = *shared_.options.access;
+  if (const auto caller = access.by_key(public_key_of(part)); caller && is_node(*caller)) return true;
+  ++shared_.counters.peer_refused;
+  access.log_refusal(guard_->name(), peer_address_of(part), "its key is no longer in this node's node.key");
+  guard_->disconnect(connection_of(part));
+  return false;
 }
 
 void PeerPort::take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived) {

@@ -10,6 +10,7 @@
 
 #include "actors/runtime/zmq/link.hpp"
 #include "actors/runtime/zmq/message_reader.hpp"
+#include "actors/runtime/zmq/port_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
@@ -26,6 +27,8 @@ class PeerPort {
 
   /// One burst of messages, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
+  /// After each wait: a link whose handshake was refused tries its next candidate.
+  void follow_handshakes();
   /// `message` must be one of peer::Body's. One that the other node may not know is lost.
   void send(const Address& to, Message message);
   /// Sends what this turn has queued.
@@ -43,6 +46,8 @@ class PeerPort {
   Link* first_node_link();
   void link_to(const std::vector<NodeInfo>& nodes);
   void report_introduction(const std::string& bytes) const;
+  /// Disconnects a sender whose key was dropped from node.key.
+  bool is_from_node(const zmq::message_t& part);
   void take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived);
   void take(Link& link, const peer::Piece& piece, TimePoint now, std::vector<Envelope>& arrived);
   /// Refuses messages of other clusters, and all but a chosen topology from unknown nodes.
@@ -64,6 +69,7 @@ class PeerPort {
   zmq::context_t& context_;
   Shared& shared_;
   zmq::socket_t socket_;
+  PortGuard* guard_;  // null if the port is open
   MessageReader reader_{socket_, 2};
   std::uint64_t layout_ = 0;
   /// The topology, once commands have changed the layout. It lets a node with an empty or old folder find us.
@@ -72,6 +78,7 @@ class PeerPort {
   std::map<NodeId, Link> outgoing_;
   std::vector<Link*> unflushed_;  // into outgoing_
   Complaint refused_;
+  Complaint cannot_connect_;
 };
 
 }  // namespace dkv::runtime

@@ -1,5 +1,8 @@
 #include "actors/runtime/zmq/ports.hpp"
 
+#include "actors/runtime/zmq/authenticator.hpp"
+#include "topology/access/access_control.hpp"
+
 namespace dkv::runtime {
 
 namespace {
@@ -24,6 +27,7 @@ void Ports::add_awaited(std::vector<Awaited*>& all) {
 }
 
 void Ports::drain(std::vector<Envelope>& arrived) {
+  peer_.follow_handshakes();
   if (peer_.awaited().is_ready()) peer_.drain(arrived);
   if (rpc_.awaited().is_ready()) rpc_.drain(arrived);
   events_.drain(arrived);
@@ -34,6 +38,7 @@ void Ports::tidy(TimePoint now) {
   if (now < tidy_at_) return;
   peer_.tidy();
   events_.tidy();
+  if (shared_.authenticator != nullptr) shared_.authenticator->check_own_key();
   tidy_at_ = now + (peer_.calls(now) || peer_.misses_first_node() ? kCallInterval : kTidyInterval);
 }
 
@@ -66,6 +71,9 @@ void Ports::reply(ClientReply reply) {
   Measures& measures = *shared_.options.measures;
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);
+  if (auto* status = std::get_if<NodeStatus>(&reply.reply.body);
+      status != nullptr && status->security && shared_.options.access)
+    status->security = shared_.options.access->status();
   if (reply.origin.door == kRpcDoor) {
     rpc_.reply(std::move(reply));
   } else {

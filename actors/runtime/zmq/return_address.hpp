@@ -3,6 +3,8 @@
 //
 //   address := part+
 //   part    := size:uint8 byte[size]
+//
+// On a secured port, a routing id that the client chose is followed by a part with its ConnectionId.
 #pragma once
 
 #include <cstddef>
@@ -28,6 +30,9 @@ inline std::string_view pop_address_part(std::string_view& address) {
   address.remove_prefix(1 + part.size());
   return part;
 }
+
+/// libzmq names a connection with a zero byte and a 32-bit counter, unless the client chose a routing id.
+inline bool is_generated(std::string_view routing_id) { return routing_id.size() == 5 && routing_id[0] == 0; }
 
 inline std::string_view routing_id_of(std::string_view address) { return pop_address_part(address); }
 

@@ -1,11 +1,15 @@
 #include "actors/runtime/zmq/rpc_door.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/return_address.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
+#include "messages/authorizer.hpp"
 #include "messages/limits.hpp"
+#include "topology/access/access_control.hpp"
 
 namespace dkv::runtime {
 
@@ -26,14 +30,15 @@ constexpr std::size_t kReceiveBufferBytes = 8'192;
 constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
 constexpr const char* kClientGone = "dropped an rpc reply: the client disconnected";
 
-/// The bytes of `body`, and their new owner.
+/// The bytes of `body`, and their new owner. `body` stays valid.
 std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& body) {
   if (body.size() < kReceiveBufferBytes) {
     auto copy = std::make_shared<const std::string>(body.to_string_view());
     const std::string_view bytes = *copy;
     return {bytes, std::move(copy)};
   }
-  auto kept = std::make_shared<const zmq::message_t>(std::move(body));
+  auto kept = std::make_shared<zmq::message_t>();
+  kept->copy(body);  // shares the bytes
   const std::string_view bytes = kept->to_string_view();
   return {bytes, std::move(kept)};
 }
@@ -43,7 +48,10 @@ bool fits_address(const zmq::message_t& part) { return part.size() <= kMaxAddres
 }  // namespace
 
 RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared)
-    : shared_(shared), socket_(make_socket(context, kRpcSocket)), reader_(socket_, kMaxEnvelopeParts + 2) {
+    : shared_(shared),
+      socket_(make_socket(context, kRpcSocket)),
+      guard_(guard_port(shared, socket_, "rpc", PortGuard::Admits::users_and_nodes)),
+      reader_(socket_, kMaxEnvelopeParts + 2) {
   socket_.set(zmq::sockopt::router_mandatory, true);
   learn(*shared_.options.topology);
 }
@@ -62,6 +70,10 @@ void RpcDoor::take(MessageParts parts, TimePoint now, std::vector<Envelope>& arr
   }
   std::string address;
   append_address_part(address, parts.front().to_string_view());
+  if (guard_ != nullptr && !is_generated(routing_id_of(address))) {
+    const ConnectionId connection = connection_of(parts.back());
+    append_address_part(address, {reinterpret_cast<const char*>(&connection), sizeof connection});
+  }
   const MessageParts envelope = parts.subspan(1, parts.size() - 2);
   if (envelope.size() > kMaxEnvelopeParts || !std::all_of(envelope.begin(), envelope.end(), fits_address)) {
     return refuse(std::move(address), 0,
@@ -83,15 +95,42 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
         std::move(address),
         {request_id, Error{Errc::unavailable, "the node is shutting down; retry on another node"}});
   }
+  TypedPlaces typed = join_types(request->operations);
+  if (shared_.options.access) {
+    if (auto known = identify(body, *request); !known)
+      return refuse(std::move(address), request_id, known.error());
+  }
   if (auto refusal = scans_.check(routing_id_of(address), *request))
     return refuse(std::move(address), request_id, std::move(*refusal));
   request->owner = std::move(owner);  // the operations are views into the bytes
-  Origin origin{kRpcDoor, std::move(address), Asked::node, now, join_types(request->operations)};
+  Origin origin{kRpcDoor, std::move(address), Asked::node, now, std::move(typed)};
   origin.asked = asked_by(*request);
   ++owed_;
   arrived.push_back({Address{shared_.options.self, Role::client, {}},
                      Address{shared_.options.self, Role::router, {}},
                      ClientRequest{std::move(origin), std::move(*request)}});
+}
+
+Result<void> RpcDoor::identify(const zmq::message_t& body, rpc::Request& request) {
+  AccessControl& access = *shared_.options.access;
+  const auto refused = [&](const Error& error) {
+    access.log_refusal("rpc", peer_address_of(body), error.message);
+    return error;
+  };
+  if (guard_ != nullptr) {
+    auto caller = access.by_key(public_key_of(body));
+    if (!caller) return refused(caller.error());
+    request.caller = std::move(*caller);
+    request.client_id = scoped_client_id(request.caller, request.client_id);
+  }
+  if (request.type == rpc::Type::control)
+    access.log_command(request.caller, peer_address_of(body), *request.control);
+  if (const auto allowed = authorize(request.caller, request); !allowed) {
+    refused(allowed.error());
+    if (!access.is_current())
+      return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
+  }
+  return {};
 }
 
 void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error) {
@@ -122,14 +161,25 @@ void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
 void RpcDoor::flush() {
   if (replies_.empty()) return;
   for (QueuedReply& queued : replies_) {
-    SendResult result = SendResult::queued;
-    for (std::string_view rest = queued.address; !rest.empty() && result == SendResult::queued;)
+    std::string_view rest = queued.address;
+    const std::string_view routing_id = pop_address_part(rest);
+    SendResult result = has_left(routing_id, rest) ? SendResult::unreachable
+                                                   : send_part(socket_, copied_message(routing_id), true);
+    while (!rest.empty() && result == SendResult::queued)
       result = send_part(socket_, copied_message(pop_address_part(rest)), true);
     if (result == SendResult::queued) result = send_part(socket_, std::move(queued.body));
     if (result != SendResult::queued) drop(result == SendResult::full ? kClientStalled : kClientGone);
   }
   replies_.clear();
   awaited().touched();
+}
+
+bool RpcDoor::has_left(std::string_view routing_id, std::string_view& rest_of_address) {
+  if (guard_ == nullptr || is_generated(routing_id)) return false;
+  ConnectionId connection;
+  std::memcpy(&connection, pop_address_part(rest_of_address).data(), sizeof connection);
+  guard_->catch_up();
+  return !guard_->is_open(connection);
 }
 
 void RpcDoor::drop(const char* why) {

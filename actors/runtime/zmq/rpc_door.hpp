@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "actors/runtime/zmq/message_reader.hpp"
+#include "actors/runtime/zmq/port_guard.hpp"
 #include "actors/runtime/zmq/reply_budget.hpp"
 #include "actors/runtime/zmq/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -44,12 +45,18 @@ class RpcDoor {
 
   void take(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived);
   void take_request(std::string address, zmq::message_t& body, TimePoint now, std::vector<Envelope>& arrived);
+  /// On a node with credentials: sets the request's caller, scopes its client id, and writes the audit log.
+  /// The router authorizes the request.
+  Result<void> identify(const zmq::message_t& body, rpc::Request& request);
+  /// Whether a reply must be dropped because another client may have its routing id by now.
+  bool has_left(std::string_view routing_id, std::string_view& rest_of_address);
   void refuse(std::string address, std::uint64_t request_id, Error error);
   void queue_reply(std::string address, const rpc::Reply& reply);
   void drop(const char* why);
 
   Shared& shared_;
   zmq::socket_t socket_;
+  PortGuard* guard_;  // null if the port is open
   MessageReader reader_;
   ReplyBudget budget_;
   std::vector<QueuedReply> replies_;

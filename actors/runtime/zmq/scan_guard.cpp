@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/runtime/zmq/return_address.hpp"
+
 namespace dkv::runtime {
 
 namespace {
@@ -17,9 +19,9 @@ Error scan_must_restart() {
           "repeat it with a new client object, or upgrade the client"};
 }
 
-/// libzmq names a connection with a zero byte and a big-endian counter, unless the client chose a routing id.
+/// The counter in a generated routing id, which is big-endian.
 std::optional<std::uint32_t> serial_of(std::string_view routing_id) {
-  if (routing_id.size() != 1 + sizeof(std::uint32_t) || routing_id.front() != 0) return std::nullopt;
+  if (!is_generated(routing_id)) return std::nullopt;
   std::uint32_t serial = 0;
   for (const char byte : routing_id) serial = serial << 8 | static_cast<unsigned char>(byte);
   return serial;

@@ -31,9 +31,12 @@ struct Counters {
   Counter undeliverable{0};
 };
 
+class Authenticator;
+
 struct Shared {
   ZmqWorldOptions options;
   Counters counters;
+  Authenticator* authenticator = nullptr;  // null if the ports are open
 
   /// Where it listens.
   NodeInfo self() const { return inner_addresses(*options.topology->find_node(options.self)); }

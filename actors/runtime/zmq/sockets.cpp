@@ -1,6 +1,8 @@
 #include "actors/runtime/zmq/sockets.hpp"
 
+#include <atomic>
 #include <cerrno>
+#include <cstring>
 
 #include "actors/runtime/tcp.hpp"
 #include "actors/runtime/zmq/hand_over.hpp"
@@ -23,7 +25,6 @@ constexpr int kIoThreads = 2;
 /// Each outgoing connection takes three sockets. libzmq's default is 1,023.
 constexpr int kMaxSockets = 16'384;
 constexpr int kListenBacklog = 1'024;
-constexpr int kHandshakeTimeoutMs = 3'000;
 
 /// A signal can interrupt even a libzmq call that does not wait.
 template <class Call>
@@ -55,7 +56,7 @@ zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options)
   socket.set(zmq::sockopt::rcvhwm, options.receive_queue);
   socket.set(zmq::sockopt::linger, static_cast<int>(options.linger.count()));
   socket.set(zmq::sockopt::backlog, kListenBacklog);
-  socket.set(zmq::sockopt::handshake_ivl, kHandshakeTimeoutMs);
+  socket.set(zmq::sockopt::handshake_ivl, static_cast<int>(kHandshakeTimeout.count()));
   socket.set(zmq::sockopt::tcp_maxrt, static_cast<int>(options.stall_timeout.count()));
   socket.set(zmq::sockopt::tcp_keepalive, 1);
   socket.set(zmq::sockopt::tcp_keepalive_idle, static_cast<int>(options.keepalive.count()));
@@ -75,6 +76,21 @@ Result<void> bind_socket(zmq::socket_t& socket, const std::string& endpoint, std
 
 void connect_socket(zmq::socket_t& socket, const std::string& endpoint) {
   socket.connect(prepare_address(socket, endpoint));
+}
+
+void start_monitor(zmq::socket_t& socket, int events, zmq::socket_t& reader) {
+  static std::atomic<std::uint64_t> monitors{0};
+  const std::string address = "inproc://monitor-" + std::to_string(++monitors);
+  if (zmq_socket_monitor(socket.handle(), address.c_str(), events) != 0) throw zmq::error_t();
+  reader.connect(address);
+}
+
+std::optional<MonitorEvent> monitor_event_of(const zmq::message_t& part) {
+  if (!part.more()) return std::nullopt;
+  MonitorEvent event;
+  std::memcpy(&event.type, part.data(), sizeof event.type);
+  std::memcpy(&event.value, part.data<char>() + sizeof event.type, sizeof event.value);
+  return event;
 }
 
 SendResult send_part(zmq::socket_t& socket, zmq::message_t part, bool more) {

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <zmq.hpp>
@@ -12,6 +14,8 @@ namespace dkv::runtime {
 
 /// The values are ZMQ_AFFINITY masks. Watchers have their own I/O thread, so they cannot delay a shard.
 enum class IoThread : std::uint8_t { shards = 1, watchers = 2 };
+
+inline constexpr std::chrono::milliseconds kHandshakeTimeout{3'000};
 
 /// A context with one thread for each IoThread.
 zmq::context_t make_context();
@@ -39,6 +43,17 @@ zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options)
 Result<void> bind_socket(zmq::socket_t& socket, const std::string& endpoint, std::string_view port_name);
 /// Does not wait. Throws zmq::error_t if `endpoint` is malformed.
 void connect_socket(zmq::socket_t& socket, const std::string& endpoint);
+
+/// Connects the PAIR socket `reader` to a monitor of `socket`. `events` is a mask of ZMQ_EVENT_ values.
+/// zmq::monitor_t hides its socket, which a thread needs in order to wait for it among others.
+void start_monitor(zmq::socket_t& socket, int events, zmq::socket_t& reader);
+
+struct MonitorEvent {
+  std::uint16_t type = 0;
+  std::uint32_t value = 0;
+};
+/// Nothing for the second part of an event, which is the endpoint.
+std::optional<MonitorEvent> monitor_event_of(const zmq::message_t& part);
 
 enum class SendResult : std::uint8_t { queued, full, unreachable };
 /// Does not wait. If the first part of a message is queued, so are the others.

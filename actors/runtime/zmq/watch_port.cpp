@@ -1,5 +1,6 @@
 #include "actors/runtime/zmq/watch_port.hpp"
 
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
 #include "messages/limits.hpp"
 
@@ -14,6 +15,8 @@ constexpr int kMostPerTurn = 256;
 /// Who subscribes sends a topic, nothing larger.
 constexpr std::size_t kMaxPrefixBytes = 1'024;
 constexpr Duration kCountsInterval = 1s;
+/// How soon a revoked subscriber is disconnected if nothing is published.
+constexpr Duration kRecheckInterval = 1s;
 /// What the system has taken of a large value may be under way for so long before the answer to a heartbeat
 /// comes.
 constexpr int kWatcherTimeoutMs = 10'000;
@@ -33,25 +36,32 @@ WatchPort::WatchPort(zmq::context_t& context, Shared& shared)
   // take.
   socket_.set(zmq::sockopt::heartbeat_ivl, kHeartbeatMs);
   socket_.set(zmq::sockopt::heartbeat_timeout, kWatcherTimeoutMs);
+  if (PortGuard* port = guard_port(shared, socket_, "watch", PortGuard::Admits::users_and_nodes))
+    guard_.emplace(socket_, *port, *shared.options.access);
 }
 
 Result<void> WatchPort::bind() { return bind_socket(socket_, shared_.self().watch, "watch"); }
 
-/// libzmq tells of the first subscriber to a topic, and when its last one has gone.
+/// On an open port, libzmq tells of the first subscriber to a topic, and when its last one has gone.
 void WatchPort::drain(std::vector<Envelope>& arrived) {
   const Address watcher{shared_.options.self, Role::watcher, {}};
   const Address door{shared_.options.self, Role::client, {}};
-  zmq::message_t part;
-  for (int i = 0; i < kMostPerTurn && awaited_.receive(part); ++i) {
-    const std::string_view text = part.to_string_view();
-    // Anything else is another topic's, or none of ours.
-    if (text.empty() || (text[0] != 0 && text[0] != 1) || (text.size() > 1 && text[1] != kWatchTopic))
-      continue;
-    const bool wanted = text[0] == 1;
-    const std::string prefix(text.substr(std::min<std::size_t>(text.size(), 2)));
+  const WatchGuard::OnChange on_change = [&](std::string_view changed, bool wanted) {
+    const std::string prefix(changed);
     if (wanted ? subscribe(prefix) : unsubscribe(prefix))
       arrived.push_back({door, watcher, WatchSubscription{prefix, wanted}});
+  };
+  zmq::message_t part;
+  int taken = 0;
+  for (; taken < kMostPerTurn && awaited_.receive(part); ++taken) {
+    const std::string_view text = part.to_string_view();
+    if (guard_) {
+      guard_->take(part, on_change);
+    } else if (is_subscription_change(text)) {
+      if (const auto prefix = watched_prefix(text.substr(1))) on_change(*prefix, text[0] == 1);
+    }
   }
+  if (guard_) guard_->end_burst(taken < kMostPerTurn, on_change);
 }
 
 /// Whether it is a new one.
@@ -71,6 +81,7 @@ bool WatchPort::unsubscribe(const std::string& prefix) {
 }
 
 void WatchPort::publish(const WatchBroadcast& broadcast) {
+  if (guard_) guard_->recheck();
   for (const WatchedEvent& event : broadcast.events) {
     count(event.key);
     if (counts_.empty()) continue;  // its last subscriber has just gone
@@ -92,6 +103,10 @@ void WatchPort::count(std::string_view key) {
 }
 
 void WatchPort::tidy(TimePoint now) {
+  if (guard_) {
+    guard_->recheck();
+    recheck_at_ = guard_->has_subscribers() ? now + kRecheckInterval : kNever;
+  }
   if (now < tidy_at_) return;
   tidy_at_ = kNever;
   for (auto& [prefix, subscription] : subscriptions_) {

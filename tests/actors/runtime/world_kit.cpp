@@ -124,7 +124,8 @@ Address router_of(NodeId node) { return {node, Role::router, {}}; }
 Address member_of(NodeId node, ShardId shard) { return {node, Role::member, shard}; }
 Address log_of(NodeId node, ShardId shard) { return {node, Role::log, shard}; }
 
-TestWorld::TestWorld(TopologyPtr topology_in, NodeId self_in, std::chrono::milliseconds grace)
+TestWorld::TestWorld(TopologyPtr topology_in, NodeId self_in, std::chrono::milliseconds grace,
+                     std::shared_ptr<AccessControl> access)
     : topology(std::move(topology_in)),
       self(self_in),
       world({self,
@@ -132,7 +133,12 @@ TestWorld::TestWorld(TopologyPtr topology_in, NodeId self_in, std::chrono::milli
              [kept = lines](LogLevel, std::string_view text) { kept->add(std::string(text)); },
              grace,
              {},
-             [kept = replies](Replies some) { kept->add(std::move(some)); }}) {}
+             [kept = replies](Replies some) { kept->add(std::move(some)); },
+             std::make_shared<Measures>(),
+             {},
+             {},
+             {},
+             std::move(access)}) {}
 
 void TestWorld::start() {
   const auto started = world.start();
@@ -174,12 +180,14 @@ Script echo_router() {
   return script;
 }
 
-RawSocket::RawSocket(zmq::socket_type type, const std::string& endpoint, int queue)
+RawSocket::RawSocket(zmq::socket_type type, const std::string& endpoint, int queue,
+                     const std::function<void(zmq::socket_t&)>& prepare)
     : socket_(context_, type) {
   socket_.set(zmq::sockopt::rcvhwm, queue);
   socket_.set(zmq::sockopt::linger, 0);
   socket_.set(zmq::sockopt::rcvtimeo, static_cast<int>(std::chrono::milliseconds(kPatience).count()));
   socket_.set(zmq::sockopt::sndtimeo, static_cast<int>(std::chrono::milliseconds(kPatience).count()));
+  if (prepare) prepare(socket_);
   socket_.connect("tcp://" + endpoint);
 }
 

@@ -78,7 +78,8 @@ inline const Address kClient{kSelf, Role::client, {}};
 /// A world whose lines are kept.
 class TestWorld {
  public:
-  explicit TestWorld(TopologyPtr topology, NodeId self = NodeId{1}, std::chrono::milliseconds grace = 500ms);
+  explicit TestWorld(TopologyPtr topology, NodeId self = NodeId{1}, std::chrono::milliseconds grace = 500ms,
+                     std::shared_ptr<AccessControl> access = nullptr);
 
   void spawn(const std::string& thread, const Address& address, Script script) {
     world.spawn(thread, address, actor(std::move(script)));
@@ -108,8 +109,10 @@ Script echo_router();
 /// A raw ZeroMQ peer, with a deadline on everything.
 class RawSocket {
  public:
-  /// `queue`: messages that it takes before somebody receives them.
-  RawSocket(zmq::socket_type type, const std::string& endpoint, int queue = 10'000);
+  /// `queue`: messages that it takes before somebody receives them. `prepare` sets options before it
+  /// connects.
+  RawSocket(zmq::socket_type type, const std::string& endpoint, int queue = 10'000,
+            const std::function<void(zmq::socket_t&)>& prepare = {});
   bool send(const std::vector<std::string>& parts);
   /// All parts of the next message; empty when none comes.
   std::vector<std::string> receive();
