@@ -41,7 +41,7 @@ Result<ControlAction> user_action(std::string_view method, std::string_view suff
 /// Adds one parameter of the query to `user`.
 Result<void> read_right(std::string_view parameter, bool revokes, User& user) {
   Parameters one;
-  const auto added = revokes ? one.add(parameter, {"role", "prefix", "all"})
+  const auto added = revokes ? one.add(parameter, {"role", "prefix", "all-prefixes"})
                              : one.add(parameter, {"role", "read", "write", "read-all", "write-all"});
   if (!added) return added.error();
   if (const std::string* name = one.find("role")) {
@@ -58,11 +58,11 @@ Result<void> read_right(std::string_view parameter, bool revokes, User& user) {
     if (prefix->empty()) {
       return Error{Errc::bad_request, std::string("the parameter '") + name +
                                           "' is empty; for all keys, use " +
-                                          (revokes ? "all" : std::string(name) + "-all") + "=true"};
+                                          (revokes ? "all-prefixes" : std::string(name) + "-all") + "=true"};
     }
     user.grants.push_back({*prefix, access});
   }
-  for (const char* name : {"read-all", "write-all", "all"}) {
+  for (const char* name : {"read-all", "write-all", "all-prefixes"}) {
     const auto is_set = read_confirmation(one, name);
     if (!is_set) return is_set.error();
     if (*is_set) user.grants.push_back({"", access});

@@ -3,6 +3,8 @@
 #include <array>
 #include <cerrno>
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
@@ -58,6 +60,11 @@ Transport::Status Transport::shake_hands(TlsContext& context, std::string& probl
   const int result = SSL_accept(session_.get());
   const Status status = result == 1 ? Status::done : status_after(result);
   problem = take_tls_error();
+  if (status == Status::done) {
+    // Nothing answers the client's last message. With Nagle's algorithm, it would wait 40 ms for the ACK.
+    const int on = 1;
+    ::setsockopt(fd_, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+  }
   return status;
 }
 

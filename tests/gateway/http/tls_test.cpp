@@ -1,4 +1,6 @@
 // TLS on the HTTP port.
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 
 #include "tests/gateway/http/secure_fixture.hpp"
@@ -80,6 +82,8 @@ TEST_F(Tls, StalledHandshakesDisplaceNoUser) {
 
 TEST_F(Tls, EndlessKeyUpdatesCloseTheConnection) {
   auto client = connect_tls();
+  const int on = 1;
+  ::setsockopt(SSL_get_fd(client.tls()), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   int answered = 0;
   while (answered < 100 && SSL_key_update(client.tls(), SSL_KEY_UPDATE_REQUESTED) == 1 &&
          status_on(client) == 200)
