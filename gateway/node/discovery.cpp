@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <numeric>
+#include <optional>
 #include <thread>
 
+#include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/peer_port.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/node/addresses.hpp"
@@ -121,7 +123,11 @@ TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& 
   shared.options.access = security.access();
   shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
   auto context = runtime::make_context();
+  // An introduction replaces this node's topology and users, so only a node may send it.
+  std::optional<runtime::Authenticator> authenticator;
+  if (security.has_secure_ports()) shared.authenticator = &authenticator.emplace(context, shared);
   runtime::PeerPort port(context, shared);
+  if (authenticator) authenticator->start();
   if (!port.bind()) return nullptr;  // the node's start reports why
   std::vector<Envelope> ignored;
   for (auto left = kListenTime; !heard && left > 0ms; left -= kListenStep) {

@@ -167,7 +167,7 @@ class Node::Impl {
     for (const ShardInfo& shard : setup_.topology->shards) {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
-    return (setup_.security.requires_tls() ? "https://" : "http://") + self_.http + " (node " + self_.name +
+    return (setup_.security.has_secure_ports() ? "https://" : "http://") + self_.http + " (node " + self_.name +
            copies + "; rpc " + self_.rpc + ")";
   }
 

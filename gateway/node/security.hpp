@@ -27,8 +27,8 @@ class NodeSecurity {
   const std::string& folder() const { return folder_; }
   /// Whether this node may connect to open ports although it has credentials.
   bool allows_open() const { return access_ && access_->mode() != SecurityMode::require; }
-  /// Whether HTTP needs TLS.
-  bool requires_tls() const { return access_ && access_->mode() != SecurityMode::allow; }
+  /// Whether its own ports need credentials.
+  bool has_secure_ports() const { return access_ && access_->mode() != SecurityMode::allow; }
 
   /// For a client that acts as this node. It ignores the environment.
   ClientOptions client_options(std::vector<std::string> seeds, std::chrono::milliseconds deadline) const;
