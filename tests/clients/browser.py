@@ -15,11 +15,17 @@ fetch(url, {method, headers, body}).then(async got => done({status: got.status, 
     .catch(problem => done({error: String(problem)}));
 """
 EVENTS = """
+const [url, withCredentials, done] = arguments;
 window.lines = [];
-const events = new EventSource(arguments[0]);
-for (const name of ["ready", "put", "delete"])
-  events.addEventListener(name, event => lines.push("event: " + name, "data: " + event.data));
-arguments[1]();
+const events = new EventSource(url, {withCredentials});
+for (const name of ["ready", "put", "delete", "error"])
+  events.addEventListener(name, event => lines.push("event: " + name, "data: " + (event.data ?? "{}")));
+done();
+"""
+COOKIE = """
+const [url, headers, done] = arguments;
+fetch(new URL("/v1/watch/cookie", url), {method: "POST", headers, credentials: "include"})
+    .then(got => done(got.status), problem => done(String(problem)));
 """
 NEW_LINES = """
 const done = arguments[0], look = () => lines.length ? done(lines.splice(0)) : setTimeout(look, 10);
@@ -46,7 +52,8 @@ class Browser:
         self.server = "127.0.0.1:" + started.split()[-1].rstrip(".")
         options = {"args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]}
         self.path = ""
-        wanted = {"browserName": "chrome", "goog:chromeOptions": options, "timeouts": {"script": SECONDS * 1000}}
+        wanted = {"browserName": "chrome", "goog:chromeOptions": options, "timeouts": {"script": SECONDS * 1000},
+                  "acceptInsecureCerts": True}  # chromedriver cannot add a CA
         self.path = "/" + self.tell("session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
 
     def __enter__(self) -> "Browser":
@@ -108,8 +115,10 @@ def main() -> None:
             raise OSError(found["error"])
         return Answer(**found)
 
-    def watch(url: str) -> Iterator[str]:
-        browser.run(EVENTS, url)
+    def watch(url: str, headers: dict[str, str]) -> Iterator[str]:
+        if headers and (status := browser.run(COOKIE, url, headers)) != 204:
+            raise OSError(f"no watch cookie: {status}")
+        browser.run(EVENTS, url, bool(headers))
         while True:
             yield from browser.run(NEW_LINES)
 

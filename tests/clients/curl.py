@@ -24,8 +24,11 @@ def ask(request: Request) -> Answer:
         return Answer(int(done.stdout), body.read().decode())
 
 
-def watch(url: str) -> Iterator[str]:
-    with subprocess.Popen(["curl", "--silent", "--no-buffer", *sys.argv[1:], url], stdout=subprocess.PIPE, text=True) as process:
+def watch(url: str, headers: dict[str, str]) -> Iterator[str]:
+    command = ["curl", "--silent", "--no-buffer", *sys.argv[1:], url]
+    for name, value in headers.items():
+        command += ["--header", f"{name}: {value}"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         for line in process.stdout:
             yield line.rstrip("\n")

@@ -18,8 +18,8 @@ const clients = {
       const answer = await fetch(url, { method, headers, ...sent, signal: AbortSignal.timeout(SECONDS * 1000) });
       return { status: answer.status, body: await answer.text() };
     },
-    async watch(url) {
-      return Readable.fromWeb((await fetch(url)).body);
+    async watch(url, headers) {
+      return Readable.fromWeb((await fetch(url, { headers })).body);
     },
   },
   http: {
@@ -38,8 +38,8 @@ const clients = {
         else sent.end(body ?? undefined);
       });
     },
-    watch(url) {
-      return new Promise((resolve, reject) => http.get(url, resolve).on("error", reject));
+    watch(url, headers) {
+      return new Promise((resolve, reject) => http.get(url, { headers }, resolve).on("error", reject));
     },
   },
 };
@@ -50,7 +50,7 @@ for await (const line of readline.createInterface({ input: process.stdin })) {
   const request = JSON.parse(line);
   try {
     if (request.watch) {
-      for await (const text of readline.createInterface({ input: await client.watch(request.watch) })) print({ line: text });
+      for await (const text of readline.createInterface({ input: await client.watch(request.watch, request.headers) })) print({ line: text });
     } else {
       print(await client.ask(request));
     }

@@ -28,13 +28,13 @@ class Request(NamedTuple):
         return (content[at:at + PIECE] for at in range(0, len(content), PIECE))
 
 
-def serve(ask: Callable[[Request], Answer], watch: Callable[[str], Iterable[str]]) -> None:
-    """`watch` yields the lines of an event stream as they come."""
+def serve(ask: Callable[[Request], Answer], watch: Callable[[str, dict[str, str]], Iterable[str]]) -> None:
+    """`watch` takes a URL and headers, and yields the lines of an event stream as they come."""
     for line in sys.stdin:
         asked = json.loads(line)
         try:
             if "watch" in asked:
-                for text in watch(asked["watch"]):
+                for text in watch(asked["watch"], asked["headers"]):
                     print(json.dumps({"line": text}), flush=True)
             else:
                 print(json.dumps(ask(Request(**asked))._asdict()), flush=True)

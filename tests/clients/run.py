@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """scripts/test --clients: HTTP clients as people use them, against clusters of three nodes. README.md says what they do.
 
-    run.py FOLDER [OPTION of unittest]...          FOLDER: with distrikvd
+    run.py FOLDER [OPTION of unittest]...          FOLDER: with distrikvd and distrikv
 
 All of it runs in a network of its own, from which nothing else can be reached."""
 
@@ -16,16 +16,18 @@ import tempfile
 import threading
 import time
 import unittest
+import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Callable, Iterator, NamedTuple, Optional
 from urllib.parse import quote
 
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "bench"))
+sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench")]
 
-from browser import FETCH, IMAGE, Browser  # noqa: E402
-from cluster import RING, Cluster  # noqa: E402
+import nodes  # noqa: E402
+from browser import COOKIE, EVENTS, FETCH, IMAGE, NEW_LINES, Browser  # noqa: E402
+from cluster import NAMES, RING, Cluster  # noqa: E402
 from servers import Server  # noqa: E402
 
 LAN = "10.117.0"  # browsers trust it less than 127.0.0.1
@@ -103,8 +105,8 @@ class Client:
         answer = self.next()
         return answer["status"], answer["body"]
 
-    def events(self, url: str) -> Iterator[tuple[str, dict[str, Any]]]:
-        self.tell(watch=url)
+    def events(self, url: str, **headers: str) -> Iterator[tuple[str, dict[str, Any]]]:
+        self.tell(watch=url, headers=headers)
         name, since = "", time.monotonic()
         while time.monotonic() - since < SILENCE_SECONDS:  # a stream without events has lines too, which keep it open
             line = self.next()["line"]
@@ -339,9 +341,79 @@ class Redirecting(OnACluster):
     kinds = {name: kind for name, kind in CLIENTS.items() if kind.follows}
 
 
+class Secure(unittest.TestCase):
+    """HTTPS and tokens, with the credentials that `distrikv credentials` makes."""
+
+    kinds = ("curl", "curl_http2", "urllib", "requests", "node_fetch", "chromium")
+    cluster: nodes.Cluster
+    urls: list[str]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        running = contextlib.ExitStack()
+        cls.addClassCleanup(running.close)
+        folder = Path(running.enter_context(tempfile.TemporaryDirectory()))
+        nodes.PROGRAMS = PROGRAMS
+        cls.cluster = running.enter_context(contextlib.closing(nodes.Cluster(folder, RING, NAMES, secure=True)))
+        cls.cluster.options = ["--allow-origin", "*"]
+        cls.cluster.start(*NAMES)
+        cls.cluster.wait_ready(*NAMES)
+        cls.urls = [f"https://{host}:8080" for host in cls.cluster.hosts.values()]
+        trust = dict.fromkeys(("CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"),
+                              str(cls.cluster.credentials_folder / "ca.pem"))
+        running.enter_context(unittest.mock.patch.dict(os.environ, trust))
+        running.enter_context(page_at(PAGE))
+
+    def add_user(self, name: str) -> str:
+        """Returns the Authorization header of a user who may write keys under "NAME/", once all nodes know it."""
+        added = self.cluster.http(NAMES[0], "POST", f"/v1/users/{name}?write={name}/")
+        self.assertEqual(added.status, 201, added.body)
+        for node in NAMES:
+            nodes.eventually(lambda: self.cluster.http(node, "GET", f"/v1/users/{name}").status == 200, f"{node} knows {name}")
+        return f"Bearer {added.json()['token']}"
+
+    def test_keys_and_watches(self) -> None:
+        for name in self.kinds:
+            with self.subTest(name), Client(CLIENTS[name]) as client, Client(CLIENTS[name]) as watcher:
+                user = name.replace("_", "-")
+                token = self.add_user(user)
+                self.check_keys(client, user, token, CLIENTS[name].streams)
+                events = watcher.events(f"{self.urls[2]}/v1/watch?prefix={user}/&open=ready", Authorization=token)
+                self.assertEqual(next(events)[0], "ready")
+                client.ask("PUT", f"{self.urls[0]}/v1/kv/{user}/watched", "Köln", Authorization=token)
+                self.assertEqual(next(events)[1]["value"], "Köln")
+                self.assertEqual(self.cluster.http(NAMES[0], "DELETE", f"/v1/users/{user}").status, 200)
+                event, data = next(events)
+                self.assertEqual((event, data["error"]["code"]), ("error", "unauthenticated"))
+                self.assertEqual(client.ask("GET", f"{self.urls[2]}/v1/kv/{user}/a", Authorization=token)[0], 401)
+
+    def check_keys(self, client: Client, user: str, token: str, streams: bool) -> None:
+        """One key through every node, so two of them forward."""
+        for url, other, value in zip(self.urls, self.urls[1:] + self.urls[:1], ("Köln", LARGE, LARGE + "!")):
+            stream = streams and url == self.urls[2]
+            self.assertIn(client.ask("PUT", f"{url}/v1/kv/{user}/a", value, stream, Authorization=token)[0], (200, 201))
+            self.assertTrue(client.ask("GET", f"{other}/v1/kv/{user}/a", Authorization=token) == (200, value))
+        self.assertEqual(client.ask("GET", f"{url}/v1/kv?prefix={user}/&count", Authorization=token), (200, '{"count":1}\n'))
+        self.assertEqual(client.ask("PUT", f"{url}/v1/kv/other", LARGE, Authorization=token)[0], 403)
+        self.assertEqual(client.ask("PUT", f"{url}/v1/kv/{user}/a", LARGE)[0], 401)
+        self.assertEqual(client.ask("GET", f"{url}/readyz"), (200, "ready\n"))
+        self.assertEqual(client.ask("GET", f"{url.replace('https', 'http')}/readyz")[0], 400)
+
+    def test_only_the_page_that_asked_can_use_the_watch_cookie(self) -> None:
+        """The other page is on the same site, so the browser sends the cookie for it too."""
+        url, other = f"{self.urls[0]}/v1/watch?prefix=page/&open=ready", "127.0.0.1:8001"
+        with page_at(other), Browser() as browser:
+            browser.open(f"http://{PAGE}/")
+            self.assertEqual(browser.run(COOKIE, url, {"Authorization": self.add_user("page")}), 204)
+            for page, event in ((other, "error"), (PAGE, "ready")):
+                browser.open(f"http://{page}/")
+                browser.run(EVENTS, url, True)
+                self.assertEqual(browser.run(NEW_LINES)[0], f"event: {event}")
+
+
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting)))
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure)))
 
 
 def enter_own_network() -> None:

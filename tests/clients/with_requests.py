@@ -14,8 +14,8 @@ def ask(request: Request) -> Answer:
     return Answer(answer.status_code, answer.content.decode())
 
 
-def watch(url: str) -> Iterator[str]:
-    with session.get(url, stream=True) as stream:
+def watch(url: str, headers: dict[str, str]) -> Iterator[str]:
+    with session.get(url, headers=headers, stream=True) as stream:
         for line in stream.iter_lines(chunk_size=1):
             yield line.decode()
 

@@ -17,8 +17,8 @@ def ask(request: Request) -> Answer:
         return Answer(answer.code, answer.read().decode())
 
 
-def watch(url: str) -> Iterator[str]:
-    with urllib.request.urlopen(url) as stream:
+def watch(url: str, headers: dict[str, str]) -> Iterator[str]:
+    with urllib.request.urlopen(urllib.request.Request(url, headers=headers)) as stream:
         for line in stream:
             yield line.decode().rstrip("\n")
 
