@@ -23,7 +23,8 @@ struct Help {
   const char* details = "";
   const char* examples = "";  // one per line
   const char* exit_codes =
-      "0 success, 1 key not found or condition failed, 2 usage error, 3 cluster unavailable or outcome "
+      "0 success, 1 key not found or condition failed, 2 usage error or access denied, 3 cluster unavailable "
+      "or outcome "
       "unknown";
   Globals globals = Globals::all;
 };

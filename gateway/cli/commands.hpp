@@ -20,6 +20,7 @@ void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);
 
 // access/
+void add_user_commands(Commands& commands);
 void add_credentials_commands(Commands& commands);
 
 }  // namespace dkv::cli

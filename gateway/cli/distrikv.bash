@@ -2,17 +2,24 @@
 
 _distrikv() {
   local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
-  local help choices placeholder='' i
+  local help choices placeholder='' arguments=0 i
   local -a command=("${COMP_WORDS[0]}")
   COMPREPLY=()
   help=$("${command[@]}" --help 2>/dev/null) || return
   for ((i = 1; i < COMP_CWORD; i++)); do
-    grep -qxF -e "${COMP_WORDS[i]}" <<<"$(_distrikv_commands <<<"$help")" || continue
+    if ! grep -qxF -e "${COMP_WORDS[i]}" <<<"$(_distrikv_commands <<<"$help")"; then
+      if [[ ${COMP_WORDS[i]} != -* && -z $(_distrikv_placeholder "${COMP_WORDS[i - 1]}" <<<"$help") ]]; then
+        arguments=$((arguments + 1))
+      fi
+      continue
+    fi
     command+=("${COMP_WORDS[i]}")
     help=$("${command[@]}" --help 2>/dev/null) || return
   done
-  if [[ $previous =~ ^--[a-z-]+$ ]]; then
-    placeholder=$(sed -nE "s/^ {2,12}$previous ([^ ]+).*/\1/p" <<<"$help")
+  placeholder=$(_distrikv_placeholder "$previous" <<<"$help")
+  if [[ -z $placeholder && $word != -* ]]; then
+    placeholder=$(sed -n '/^Positionals:/I,/^$/p' <<<"$help" | grep '^  [A-Z]' |
+      sed -nE "$((arguments + 1))s/^  [A-Z]+ (\{[^ ]+\}).*/\1/p")
   fi
   if [[ $placeholder == '{'* ]]; then
     choices=${placeholder//[\{\},]/ }
@@ -24,6 +31,11 @@ _distrikv() {
     choices=$(_distrikv_commands <<<"$help")
   fi
   mapfile -t COMPREPLY < <(compgen -W "$choices" -- "$word")
+}
+
+# What stands for the value of option $1 in a help text on stdin.
+_distrikv_placeholder() {
+  if [[ $1 =~ ^--[a-z-]+$ ]]; then sed -nE "s/^ {2,12}$1 ([^ ]+).*/\1/p"; fi
 }
 
 # The commands that a help text on stdin lists.

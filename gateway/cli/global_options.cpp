@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
 
@@ -72,6 +73,11 @@ void GlobalOptions::declare(Usage& usage, Globals accepted) {
     usage.flag("--allow-open", allow_open, "With credentials, also use nodes that are not secured yet");
   }
   if (accepted != Globals::none) usage.flag("--json", json, "Print the result as JSON");
+}
+
+std::string credentials_path(const GlobalOptions& options) {
+  const char* named = std::getenv(kCredentialsVariable);
+  return options.credentials.value_or(named != nullptr ? named : "");
 }
 
 Result<ClientOptions> client_options(const GlobalOptions& options,

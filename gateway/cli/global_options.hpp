@@ -27,6 +27,9 @@ struct GlobalOptions {
   void declare(Usage& usage, Globals accepted);
 };
 
+/// From --credentials or DISTRIKV_CREDENTIALS. Empty: none.
+std::string credentials_path(const GlobalOptions& options);
+
 /// Takes the seeds from --node, --topology, DISTRIKV_NODES or the sample cluster, in that order. Errors:
 /// bad_request.
 Result<ClientOptions> client_options(const GlobalOptions& options,

@@ -16,6 +16,7 @@ int main(int argc, char** argv) {
   add_primary_commands(commands);
   add_layout_commands(commands);
   add_topology_commands(commands);
+  add_user_commands(commands);
   add_credentials_commands(commands);
   add_check_command(commands);
   return parse_and_run(commands, argc, argv);

@@ -11,13 +11,12 @@ namespace dkv::cli {
 namespace {
 
 /// Replaces the status of each node that belongs to another cluster with the error in_use.
-void reject_foreign_nodes(const Topology& known, std::vector<Result<NodeStatus>>& statuses) {
+void reject_foreign_nodes(const Observer& observer, const Topology& known,
+                          std::vector<Result<NodeStatus>>& statuses) {
   for (std::size_t i = 0; i < statuses.size(); ++i) {
     if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
     const std::string& endpoint = known.nodes[i].rpc;
-    // A client that knows its cluster would not return a foreign topology.
-    const auto other =
-        Client({.seeds = {endpoint}, .deadline = std::chrono::seconds(1)}).whole_topology_of(endpoint);
+    const auto other = observer.any_topology_of(endpoint);
     if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
       statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
   }
@@ -43,6 +42,14 @@ TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vecto
 }
 
 }  // namespace
+
+Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
+  // A client that knows its cluster would not return a foreign topology.
+  ClientOptions options = options_;
+  options.seeds = {endpoint};
+  options.deadline = std::chrono::seconds(1);
+  return Client(std::move(options)).whole_topology_of(endpoint);
+}
 
 std::string list(const std::vector<std::string>& names) {
   std::string text;
@@ -158,14 +165,25 @@ SyncState ClusterView::sync_state(const ShardInfo& shard, NodeId node) const {
   return contains(shard.in_sync, node) ? SyncState::in_sync : SyncState::behind;
 }
 
-Result<ClusterView> look_at_cluster(Client& client) {
+Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses) {
+  Result<void> admitted;
+  for (const auto& status : statuses) {
+    if (status) return {};
+    if (status.error().code == Errc::forbidden) return status.error();
+    if (status.error().code == Errc::unauthenticated) admitted = status.error();
+  }
+  return admitted;
+}
+
+Result<ClusterView> look_at_cluster(Observer& client) {
   auto known = client.topology();
   if (!known) return known.error();
   while (true) {
     std::vector<std::string> endpoints;
     for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
     auto statuses = client.status(endpoints);
-    reject_foreign_nodes(**known, statuses);
+    if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
+    reject_foreign_nodes(client, **known, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
     const bool are_its_nodes = newest->nodes == (*known)->nodes;
     known = std::move(newest);

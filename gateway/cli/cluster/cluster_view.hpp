@@ -10,6 +10,18 @@
 
 namespace dkv::cli {
 
+/// A client that can also ask a node which may belong to another cluster.
+class Observer : public Client {
+ public:
+  explicit Observer(const ClientOptions& options) : Client(options), options_(options) {}
+
+  /// The whole topology of whichever cluster answers at this rpc endpoint.
+  Result<Topology> any_topology_of(const std::string& endpoint) const;
+
+ private:
+  ClientOptions options_;
+};
+
 /// A node of the topology and what it answered.
 struct Answer {
   const NodeInfo* node;
@@ -58,7 +70,10 @@ bool is_read_only(const MemberStatus& member);
 /// How many events a replica is behind. If it is not ready, those that it has not written count too.
 std::uint64_t lag_of(const MemberStatus& member);
 
-/// Asks every node, all at once. Errors: unavailable when none tells a topology.
-Result<ClusterView> look_at_cluster(Client& client);
+/// If no node has answered and one has refused the caller, returns that error: forbidden or unauthenticated.
+Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses);
+
+/// Asks every node, all at once. Errors: unavailable when none tells a topology; those of check_admitted().
+Result<ClusterView> look_at_cluster(Observer& client);
 
 }  // namespace dkv::cli

@@ -48,6 +48,11 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
                        ". Stop that process and start " + name + ".");
     return;
   }
+  if (!answer.status && (answer.status.error().code == Errc::unauthenticated ||
+                         answer.status.error().code == Errc::forbidden)) {
+    problems.push_back(name + " cannot be checked with these credentials: " + answer.status.error().message);
+    return;
+  }
   if (!answer.status) {
     const std::string duties = duties_of(*view.topology, answer.node->id);
     problems.push_back(

@@ -100,6 +100,7 @@ class Sender {
     std::vector<std::string> endpoints;
     for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.rpc);
     auto statuses = observer.status(endpoints);
+    if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
     const auto is_usable = [](const Result<NodeStatus>& status) { return status && !status->isolated; };
     if (std::none_of(statuses.begin(), statuses.end(), is_usable)) {  // the topology's addresses may be old
       endpoints.insert(endpoints.end(), seeds_.begin(), seeds_.end());
@@ -173,7 +174,7 @@ bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control&
 /// who does not answer.
 class LayoutProgress {
  public:
-  std::string look(Client& observer, const rpc::Control& command) {
+  std::string look(Observer& observer, const rpc::Control& command) {
     const auto view = look_at_cluster(observer);
     if (!view) return {};
     const auto now = std::chrono::steady_clock::now();
@@ -212,7 +213,7 @@ class LayoutProgress {
 };
 
 /// New keepers vote only once they have been admitted. Until then the cluster may have no majority.
-void await_keepers(Client& observer, std::chrono::duration<double> patience) {
+void await_keepers(Observer& observer, std::chrono::duration<double> patience) {
   const auto until = std::chrono::steady_clock::now() + patience;
   while (std::chrono::steady_clock::now() < until) {
     if (const auto view = look_at_cluster(observer); view && view->has_register_majority()) return;
@@ -227,7 +228,7 @@ int change_layout(const GlobalOptions& options, rpc::Control command) {
   if (!made) return report(made.error(), options.json);
   ClientOptions observing = *made;
   observing.deadline = kStatusAnswersWithin;
-  Client observer(std::move(observing));
+  Observer observer(observing);
   // Of each question: a node that dies is not waited for, and another one is asked.
   made->deadline = kLayoutAnswersWithin;
   Sender sender(std::move(*made));

@@ -42,7 +42,7 @@ class Attempt {
   double seconds() const { return std::chrono::duration<double>(Clock::now() - began_).count(); }
   /// A question about the cluster.
   Result<ClusterView> look() const {
-    Client client(with_deadline(std::min(kQuestionTime, left())));
+    Observer client(with_deadline(std::min(kQuestionTime, left())));
     return look_at_cluster(client);
   }
   Result<std::string> ask(const NodeInfo& node, rpc::Control control) const {

@@ -1,8 +1,10 @@
 // `distrikv status`: prints a ClusterView and its Diagnosis as a table or as JSON.
 #include <cstdio>
+#include <ctime>
 
 #include "gateway/cli/cluster/diagnosis.hpp"
 #include "gateway/cli/cluster/moves.hpp"
+#include "gateway/cli/cluster/security_findings.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -88,10 +90,12 @@ void print_keepers(const ClusterView& view) {
               names.c_str(), reached, topology.keepers.size());
 }
 
-void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis) {
+void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
+  if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
+  for (const std::string& warning : security.warnings) std::printf("Warning: %s\n", warning.c_str());
   for (const std::string& notice : diagnosis.notices) std::printf("%s\n", notice.c_str());
   for (const std::string& problem : diagnosis.problems) std::printf("! %s\n", problem.c_str());
   if (!diagnosis.problems.empty()) return;
@@ -111,7 +115,7 @@ Json move_json(const Move& move) {
           {"waits_until", move.awaits}};
 }
 
-void print_json(const ClusterView& view, const Diagnosis& diagnosis) {
+void print_json(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   Json json{{"cluster", topology.name},        {"topology_version", topology.version},
             {"shards", Json::array()},         {"keepers", Json::array()},
@@ -145,6 +149,7 @@ void print_json(const ClusterView& view, const Diagnosis& diagnosis) {
   for (const Move& move : moves_of(view)) json["moves"].push_back(move_json(move));
   for (const NodeId node : topology.leaving) json["leaving"].push_back(view.name_of(node));
   json["problems"] = diagnosis.problems;
+  json["warnings"] = security.warnings;
   print(json);
 }
 
@@ -153,26 +158,32 @@ class StatusCommand final : public Command {
   Help help() const override {
     return {.name = "status",
             .summary = "Show cluster health, problems and how to fix them",
+            .details =
+                "With credentials, which need the role monitor or admin, it also shows when certificates "
+                "expire and which ports are still open.",
             .examples =
                 "distrikv status\n"
                 "distrikv status --json --timeout 1\n",
             .exit_codes =
-                "0 every shard with slots accepts writes, 2 usage error, 3 a shard is unavailable or "
+                "0 every shard with slots accepts writes, 2 usage error or credentials refused, 3 a shard is "
+                "unavailable or "
                 "read-only, or no node is reachable"};
   }
 
   int run(const GlobalOptions& options) override {
     auto made = client_options(options);
     if (!made) return report(made.error(), options.json);
-    Client client(std::move(*made));
+    Observer client(*made);
     const auto view = look_at_cluster(client);
     if (!view) return report(view.error(), options.json);
-    const Diagnosis diagnosis = diagnose(*view);
+    Diagnosis diagnosis = diagnose(*view);
+    const SecurityFindings security = inspect_security(*view, std::time(nullptr));
+    diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     if (options.json) {
-      print_json(*view, diagnosis);
+      print_json(*view, diagnosis, security);
     } else {
       print_table(*view);
-      print_diagnosis(*view, diagnosis);
+      print_diagnosis(*view, diagnosis, security);
     }
     return diagnosis.is_writable ? kOk : kUnavailable;
   }

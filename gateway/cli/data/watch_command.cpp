@@ -87,7 +87,8 @@ class WatchCommand final : public Command {
     if (!topology) return report(topology.error(), options.json);
     std::vector<std::string> nodes;
     for (const NodeInfo& node : (*topology)->nodes) nodes.push_back(node.http);
-    Watch watch({std::move(nodes), prefix_, after_, keys_only_, *topology});
+    Watch watch(
+        {std::move(nodes), prefix_, after_, keys_only_, *topology, options.credentials, options.allow_open});
     const auto patience = options.timeout.value_or(kDefaultTimeout);
     bool has_begun = false;
     while (remaining_ > 0) {

@@ -15,6 +15,8 @@ PROGRAMS = os.environ["DKV_PROGRAMS"]
 
 
 class OneNodeTest(unittest.TestCase):
+    is_secure = False  # if so, `admin` is the credentials file that distrikv() uses by default
+
     @classmethod
     def setUpClass(cls):
         folder = tempfile.TemporaryDirectory()
@@ -25,9 +27,14 @@ class OneNodeTest(unittest.TestCase):
         topology = cls.folder / "one.toml"
         topology.write_text(f'[cluster]\nname = "c"\n[[node]]\nname = "a"\nhost = "{host}"\n'
                             '[[shard]]\nname = "s"\nprimary = "a"\nstore = "memory"\n', encoding="utf-8")
+        cls.admin, security = "", []
+        if cls.is_secure:
+            secrets = cls.folder / "secrets"
+            subprocess.check_output([os.path.join(PROGRAMS, "distrikv"), "credentials", "new", secrets, "--topology", topology])
+            cls.admin, security = secrets / "admin.json", ["--credentials", secrets / "nodes/a"]
         with open(cls.folder / "log", "wb") as log:
             node = subprocess.Popen([os.path.join(PROGRAMS, "distrikvd"), "--topology", topology, "--node", "a",
-                                     "--data", cls.folder / "data"], stdin=subprocess.DEVNULL, stderr=log)
+                                     "--data", cls.folder / "data", *security], stdin=subprocess.DEVNULL, stderr=log)
         cls.addClassCleanup(node.wait)
         cls.addClassCleanup(node.kill)
         ends = time.monotonic() + 60
@@ -38,6 +45,7 @@ class OneNodeTest(unittest.TestCase):
     @classmethod
     def distrikv(cls, *arguments, text=b""):
         return subprocess.run([os.path.join(PROGRAMS, "distrikv"), "--node", cls.node, *arguments], input=text,
+                              env={**os.environ, "DISTRIKV_CREDENTIALS": str(cls.admin)},
                               capture_output=True, timeout=60, check=False)
 
     def stored(self):

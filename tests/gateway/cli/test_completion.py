@@ -40,6 +40,11 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(complete("import", "--format", "t"), ["tsv"])
         self.assertEqual(complete("export", "--format", ""), ["json", "msgpack"])
 
+    def test_offers_the_words_that_an_argument_takes(self):
+        self.assertEqual(complete("credentials", "rotate", ""), [])
+        self.assertEqual(complete("credentials", "rotate", "dir", ""), ["ca", "node-key"])
+        self.assertEqual(complete("credentials", "rotate", "--days", "9", "dir", "ca", "s"), ["switch"])
+
     def test_offers_a_command_after_a_flag_but_not_as_the_value_of_an_option(self):
         self.assertEqual(complete("--json", "exp"), ["export"])
         self.assertEqual(complete("--node", "exp"), [])

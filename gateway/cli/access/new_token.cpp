@@ -1,0 +1,204 @@
+#include "gateway/cli/access/new_token.hpp"
+
+#include <cstdio>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "gateway/cli/access/credentials_folder.hpp"
+#include "gateway/cli/access/token_copies.hpp"
+#include "gateway/cli/access/user_registry.hpp"
+#include "gateway/cli/console.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+bool is_rotation(const rpc::Control& command) { return command.action == rpc::ControlAction::rotate_token; }
+
+/// After these the command has had no effect, and will have none.
+bool is_refusal(const Error& error) {
+  return error.code == Errc::bad_request || error.code == Errc::forbidden ||
+         error.code == Errc::unauthenticated;
+}
+
+std::string done_message(const rpc::Control& command) {
+  return (is_rotation(command) ? "replaced the token of user " : "added user ") + command.user.name;
+}
+
+/// The hash of the user's present token. Empty if it is unknown.
+std::string present_hash(const GlobalOptions& options, const UserRegistry& registry,
+                         const std::string& name) {
+  const auto user = registry.find(name);
+  if (!user) return {};
+  if (!user->token_hash.empty()) return user->token_hash;
+  // The first admin is the only user, so the caller is that user or holds a node's folder.
+  const std::string path = credentials_path(options);
+  if (const auto node = read_node_credentials(path)) return node->first_admin.token_hash;
+  const auto caller = read_client_credentials(path);
+  return caller ? hash_token(caller->token) : std::string();
+}
+
+int print_token(const GlobalOptions& options, rpc::Control command) {
+  auto registry = UserRegistry::open(options);
+  if (!registry) return report(registry.error(), options.json);
+  const std::string token = new_token();
+  set_token(command.user, token);
+  if (const auto allowed = registry->rehearse(command); !allowed)
+    return report(allowed.error(), options.json);
+  if (options.json) {
+    print({{"user", command.user.name}, {"token", token}});
+  } else {
+    std::printf("%s\n", token.c_str());
+  }
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
+    return report({Errc::io_error, "the token could not be printed, so nothing was changed"}, false);
+  if (const auto changed = registry->change(command); !changed) {
+    const char* advice = is_refusal(changed.error()) ? ". The printed token is not valid"
+                                                     : ". Keep the printed token: it may be in effect";
+    return report({changed.error().code, changed.error().message + advice}, false);
+  }
+  std::fprintf(stderr, "%s; the token is shown only once\n", done_message(command).c_str());
+  if (is_rotation(command))
+    warn_of_stale_copies({command.user.name, present_hash(options, *registry, command.user.name), token},
+                         {credentials_path(options)});
+  return kOk;
+}
+
+/// The credentials file that a command writes, and its pending version.
+class TokenFile {
+ public:
+  TokenFile(const GlobalOptions& options, rpc::Control command, const Path& path)
+      : options_(options),
+        command_(std::move(command)),
+        path_(path),
+        pending_(link_target(path) += '.' + command_.user.name + ".pending") {}
+
+  /// Returns a message for the operator.
+  Result<std::string> issue() {
+    if (auto prepared = prepare(); !prepared) return prepared.error();
+    Result<void> changed = change_as(options_);
+    // An admin that has replaced its own token is refused with the old one.
+    if (!changed && is_staged_ && is_rotation(command_) &&
+        (changed.error().code == Errc::unknown_outcome || changed.error().code == Errc::unauthenticated)) {
+      GlobalOptions with_new_token = options_;
+      with_new_token.credentials = pending_;
+      if (change_as(with_new_token)) changed = {};
+    }
+    if (!changed) return give_up(changed.error());
+    if (const auto moved = move_into_place(pending_, path_); !moved)
+      return Error{Errc::io_error,
+                   moved.error().message + ". The new credentials are in " + pending_.string()};
+    std::string message = done_message(command_) + "; its credentials are in " + path_.string();
+    if (!is_rotation(command_)) return message;
+    const ReplacedToken replaced{command_.user.name, old_hash_, credentials_.token};
+    for (const Path& copy : update_copies(replaced, path_)) message += "\nalso updated " + copy.string();
+    warn_of_stale_copies(replaced, {path_, credentials_path(options_)});
+    return message;
+  }
+
+ private:
+  /// Chooses the token, and takes the other fields from the credentials in use.
+  Result<void> prepare() {
+    if (credentials_path(options_).empty())
+      return Error{Errc::bad_request,
+                   "--out needs --credentials, from which it copies the CA and the node keys"};
+    auto in_use = read_client_credentials(credentials_path(options_));
+    if (!in_use) return in_use.error();
+    credentials_ = std::move(*in_use);
+    if (auto read = read_replaced_file(); !read) return read;
+    credentials_.token = new_token();
+    if (is_present(pending_)) {
+      if (auto resumed = resume(); !resumed) return resumed;
+    }
+    set_token(command_.user, credentials_.token);
+    return {};
+  }
+
+  Result<void> read_replaced_file() {
+    std::error_code failure;
+    if (!is_present(path_)) return {};
+    if (!std::filesystem::is_regular_file(path_, failure))
+      return file_error(path_, "it is not a regular file");
+    if (std::filesystem::is_empty(path_, failure)) return {};
+    const auto old = read_client_credentials(path_);
+    if (!old || !share_a_key(old->server_keys, credentials_.server_keys))
+      return file_error(path_,
+                        "it is not a credentials file of this cluster. Delete it, or choose another --out");
+    replaced_hash_ = old_hash_ = hash_token(old->token);
+    return {};
+  }
+
+  Result<void> resume() {
+    // Somebody else who can write to the folder must not be able to choose the token.
+    struct stat status {};
+    if (::lstat(pending_.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_uid != ::geteuid() ||
+        (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+      return file_error(pending_, "it is not a private file of yours. Delete it, or choose another --out");
+    const auto earlier = read_client_credentials(pending_);
+    if (!earlier) return file_error(pending_, "it is incomplete. Delete it and try again");
+    if (hash_token(earlier->token) == replaced_hash_) {  // it was copied into place by hand
+      ::unlink(pending_.c_str());
+      return {};
+    }
+    warn("finishing an interrupted command, with its token from " + pending_.string());
+    credentials_.token = earlier->token;
+    is_staged_ = is_resumed_ = true;
+    return {};
+  }
+
+  Result<void> change_as(const GlobalOptions& caller) {
+    auto registry = UserRegistry::open(caller);
+    if (!registry) return registry.error();
+    if (auto allowed = registry->rehearse(command_); !allowed) return allowed;
+    for (const User& user : registry->users()) {
+      std::string hash =
+          user.token_hash.empty() ? present_hash(caller, *registry, user.name) : user.token_hash;
+      if (hash.empty() || hash == command_.user.token_hash) continue;
+      if (user.name == command_.user.name) {
+        old_hash_ = std::move(hash);
+      } else if (hash == replaced_hash_) {
+        return file_error(path_, "it holds the token of user " + user.name + ". Choose another --out");
+      }
+    }
+    if (!is_staged_) {
+      if (auto staged = create_private_file(pending_, format_client_credentials(credentials_)); !staged)
+        return staged;
+      is_staged_ = true;
+    }
+    return registry->change(command_);
+  }
+
+  Error give_up(const Error& error) const {
+    if (!is_staged_) return error;
+    if (!is_resumed_ && is_refusal(error)) {
+      ::unlink(pending_.c_str());
+      return error;
+    }
+    return {error.code, error.message + ". The new token may be in effect, and is kept in " +
+                            pending_.string() + ". Run the same command again to finish"};
+  }
+
+  const GlobalOptions& options_;
+  rpc::Control command_;
+  const Path path_;
+  const Path pending_;
+  ClientCredentials credentials_;
+  std::string replaced_hash_;  // of the token that the file holds now
+  std::string old_hash_;       // of the user's token before the command
+  bool is_staged_ = false;     // the pending file exists
+  bool is_resumed_ = false;    // an earlier run created it
+};
+
+}  // namespace
+
+int issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out) {
+  if (out.empty()) return print_token(options, std::move(command));
+  const std::string user = command.user.name;
+  const auto message = TokenFile(options, std::move(command), out).issue();
+  if (!message) return report(message.error(), options.json);
+  if (!options.json) return print_message(*message, false);
+  print({{"user", user}, {"file", out}, {"message", *message}});
+  return kOk;
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,84 @@
+#include "gateway/cli/cluster/security_findings.hpp"
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <map>
+
+#include "topology/endpoint.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::int64_t kSecondsPerDay = 86'400;
+constexpr std::int64_t kRenewalDays = 30;
+
+std::string date_of(std::int64_t unix_time) {
+  const std::time_t time = unix_time;
+  std::tm parts{};
+  std::array<char, 32> text{};
+  if (::gmtime_r(&time, &parts) != nullptr) std::strftime(text.data(), text.size(), "%Y-%m-%d", &parts);
+  return text.data();
+}
+
+std::string expiry_problem(const std::string& node, std::int64_t expires, std::int64_t now) {
+  const std::string when = expires <= now ? " expired on " : " expires on ";
+  return "the certificate of " + node + when + date_of(expires) +
+         ". Renew it with distrikv credentials issue DIR --node " + node +
+         ", and copy cert.pem and key.pem to the node. If the date stays, its CA expires: see distrikv "
+         "credentials rotate --help";
+}
+
+/// A node listens on the host of its peer port.
+bool is_exposed(const NodeInfo& node) {
+  const auto endpoint = parse_endpoint(node.peer);
+  return endpoint && !endpoint->host.starts_with("127.") && endpoint->host != "::1";
+}
+
+std::string open_nodes_warning(const SecurityStatus& status, const std::vector<std::string>& nodes) {
+  const std::string open = status.open_ports.empty() ? "connections to open nodes are still allowed"
+                                                     : "open ports are " + list(status.open_ports);
+  const char* next = status.mode == "off"     ? "--credentials FOLDER --security allow"
+                     : status.mode == "allow" ? "--security prefer, once no node is off"
+                                              : "--security require, once no node has open ports";
+  return "Security is " + status.mode + " on " + list(nodes) + ": " + open + ". Next, restart with " + next +
+         '.';
+}
+
+}  // namespace
+
+SecurityFindings inspect_security(const ClusterView& view, std::int64_t now) {
+  SecurityFindings findings;
+  std::map<std::string, std::pair<SecurityStatus, std::vector<std::string>>> by_mode;
+  std::int64_t first_expiry = INT64_MAX;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status) continue;
+    // Only a client with credentials asks for this, and others reach only open ports.
+    const SecurityStatus status = answer.status->security.value_or(open_node_status());
+    by_mode[status.mode].first = status;
+    by_mode[status.mode].second.push_back(answer.node->name);
+    const std::int64_t expires = status.certificate_expires;
+    if (expires == 0) continue;
+    if (expires <= now + kRenewalDays * kSecondsPerDay)
+      findings.problems.push_back(expiry_problem(answer.node->name, expires, now));
+    if (expires >= first_expiry) continue;
+    first_expiry = expires;
+    findings.summary = "Certificates are valid until " + date_of(expires) + "; that of " + answer.node->name +
+                       " expires first.";
+  }
+  if (first_expiry <= now) findings.summary.clear();
+  if (by_mode.size() == 1 && by_mode.contains("off")) {
+    if (std::any_of(view.topology->nodes.begin(), view.topology->nodes.end(), is_exposed))
+      findings.warnings.emplace_back(
+          "The cluster is open and has addresses beyond loopback: anybody who reaches a port can read and "
+          "delete all data. To secure it, start with distrikv credentials new.");
+    return findings;
+  }
+  for (const auto& [mode, group] : by_mode) {
+    if (mode != "require") findings.warnings.push_back(open_nodes_warning(group.first, group.second));
+  }
+  return findings;
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,22 @@
+// What `status` says about certificates and open ports. Does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "gateway/cli/cluster/cluster_view.hpp"
+
+namespace dkv::cli {
+
+/// Each text is one line for an operator.
+struct SecurityFindings {
+  std::vector<std::string> problems;  // certificates that have expired, or will within 30 days
+  std::vector<std::string> warnings;  // what is open; the cluster is healthy nevertheless
+  std::string summary;                // empty for a cluster without certificates
+};
+
+/// `now` is a Unix time.
+SecurityFindings inspect_security(const ClusterView& view, std::int64_t now);
+
+}  // namespace dkv::cli
