@@ -5,8 +5,8 @@ if("crypto" IN_LIST httplib_STATIC_LIBRARIES)
 endif()
 dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors dkv_http CLI11::CLI11)
 dkv_program(distrikv-load
-  SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp
-  USES dkv_client nlohmann_json::nlohmann_json CLI11::CLI11)
+  SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp tls.cpp
+  USES dkv_client PkgConfig::openssl nlohmann_json::nlohmann_json CLI11::CLI11)
 dkv_program(distrikv-bench
   SOURCES engine/main.cpp engine/load.cpp engine/trickle.cpp engine/outcome.cpp engine/append_floor.cpp engine/round_trip.cpp
           engine/etcd.cpp engine/drive.cpp engine/grpc_connection.cpp engine/redis.cpp engine/stream.cpp

@@ -87,7 +87,7 @@ void get_one(HttpClient& client, const Doors& doors, Plan& plan, std::size_t i, 
 PhaseResult run_http(const LoadOptions& options, const Topology& topology, Phase phase, Plan& plan,
                      std::atomic<std::size_t>& progress) {
   return run_callers(options.callers, plan.pairs(), [&](std::size_t, const auto& next, Tally& tally) {
-    HttpClient client(options.timeout_ms);
+    HttpClient client(options.timeout_ms, options.https.get());
     const Doors doors(topology, options.direct);
     for (std::size_t i = 0; next(i); ++progress) {
       phase == Phase::sets ? set_one(client, doors, plan, i, tally) : get_one(client, doors, plan, i, tally);

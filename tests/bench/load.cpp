@@ -135,6 +135,7 @@ void print_shares(const Topology& topology, const Plan& plan) {
 }
 
 std::string manner_of(const LoadOptions& options) {
+  if (options.https) return options.direct ? "HTTPS directly to the owners" : "HTTPS through all nodes";
   if (!options.zmq)
     return options.direct ? "HTTP directly to the owners" : "HTTP through all nodes, redirects followed";
   const std::string window = std::to_string(options.pipeline) + " in flight each";
@@ -202,7 +203,7 @@ int report(const LoadOptions& options, const Topology& topology, const Plan& pla
 /// What the cluster says, where a node of it was named.
 Result<Topology> find_topology(const LoadOptions& options) {
   if (options.nodes.empty()) return load_topology(options.topology_file);
-  const auto topology = Client({.seeds = options.nodes}).topology();
+  const auto topology = Client({.seeds = options.nodes, .credentials = options.credentials}).topology();
   if (!topology) return topology.error();
   return **topology;
 }
@@ -240,6 +241,9 @@ int main_of(int argc, char** argv) {
   cluster->add_option("--node", options.nodes, "or rpc endpoints of nodes to fetch the topology from")
       ->type_name("HOST:PORT")
       ->allow_extra_args(false);
+  app.add_option("--credentials", options.credentials, "of a secure cluster (default: $DISTRIKV_CREDENTIALS)")
+      ->type_name("FILE")
+      ->envname("DISTRIKV_CREDENTIALS");
   app.add_option("-n", options.pairs, "number of pairs")
       ->check(CLI::Range(1, 1000000000))
       ->capture_default_str();
@@ -274,6 +278,14 @@ int main_of(int argc, char** argv) {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? kAllRight : kUsage;
+  }
+  if (!options.credentials.empty() && !options.zmq) {
+    const auto login = read_https_login(options.credentials);
+    if (!login) {
+      std::fprintf(stderr, "distrikv-load: %s\n", login.error().message.c_str());
+      return kUsage;
+    }
+    options.https = *login;
   }
   return run(options);
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/bench/load_plan.hpp"
+#include "tests/bench/tls.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::bench {
@@ -25,6 +26,8 @@ struct LoadOptions {
   std::string floor;  // endpoint of a plain HTTP server to compare with
   bool json = false;
   int timeout_ms = 10000;
+  std::string credentials;                  // empty: an open cluster
+  std::shared_ptr<const HttpsLogin> https;  // read from `credentials`
 };
 
 enum class Phase { sets, gets };

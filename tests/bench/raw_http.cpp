@@ -42,12 +42,13 @@ Error no_answer(const std::string& endpoint) {
 
 }  // namespace
 
-HttpConnection::HttpConnection(std::string endpoint, int timeout_ms)
-    : endpoint_(std::move(endpoint)), timeout_ms_(timeout_ms) {}
+HttpConnection::HttpConnection(std::string endpoint, int timeout_ms, const HttpsLogin* login)
+    : endpoint_(std::move(endpoint)), timeout_ms_(timeout_ms), login_(login) {}
 
 HttpConnection::~HttpConnection() { close(); }
 
 void HttpConnection::close() {
+  tls_.reset();
   if (socket_ >= 0) ::close(socket_);
   socket_ = -1;
   buffer_.clear();
@@ -74,9 +75,20 @@ bool HttpConnection::open() {
   return false;
 }
 
+Result<void> HttpConnection::start_tls() {
+  if (login_ == nullptr || tls_) return {};
+  auto session = TlsSession::start(*login_, socket_, endpoint_.substr(0, endpoint_.rfind(':')));
+  if (!session) {
+    close();
+    return Error{Errc::unavailable, endpoint_ + ": " + session.error().message};
+  }
+  tls_ = std::move(*session);
+  return {};
+}
+
 bool HttpConnection::send(std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const ssize_t sent = tls_ ? tls_->send(bytes) : ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
     if (sent <= 0) return false;
     bytes.remove_prefix(static_cast<std::size_t>(sent));
@@ -87,7 +99,8 @@ bool HttpConnection::send(std::string_view bytes) {
 bool HttpConnection::fill() {
   char chunk[65536];
   for (;;) {
-    const ssize_t received = recv(socket_, chunk, sizeof chunk, 0);
+    const ssize_t received =
+        tls_ ? tls_->receive(chunk, sizeof chunk) : recv(socket_, chunk, sizeof chunk, 0);
     if (received < 0 && errno == EINTR) continue;
     if (received <= 0) return false;
     buffer_.append(chunk, static_cast<std::size_t>(received));
@@ -100,10 +113,12 @@ Result<HttpAnswer> HttpConnection::request(std::string_view method, std::string_
   std::string bytes;
   bytes.reserve(method.size() + path.size() + body.size() + 128);
   bytes.append(method).append(" ").append(path).append(" HTTP/1.1\r\nHost: ").append(endpoint_);
+  if (login_ != nullptr) bytes.append("\r\nAuthorization: Bearer ").append(login_->token);
   if (method != "GET") bytes.append("\r\nContent-Length: ").append(std::to_string(body.size()));
   bytes.append("\r\n\r\n").append(body);
   if (!open())
     return Error{Errc::unavailable, "cannot connect to " + endpoint_ + ": " + std::strerror(errno)};
+  if (const auto started = start_tls(); !started) return started.error();
   if (!send(bytes)) {
     close();
     return no_answer(endpoint_);
@@ -145,13 +160,13 @@ Result<HttpAnswer> HttpClient::request(const std::string& endpoint, std::string_
   std::string target(path);
   for (int hops = 0; hops <= kMaxRedirects; ++hops) {
     auto& connection = connections_[host];
-    if (!connection) connection = std::make_unique<HttpConnection>(host, timeout_ms_);
+    if (!connection) connection = std::make_unique<HttpConnection>(host, timeout_ms_, login_);
     auto answer = connection->request(method, target, body);
     if (!answer || answer->status != 307) return answer;
     ++redirects;
-    constexpr std::string_view kScheme = "http://";
-    if (!answer->location.starts_with(kScheme)) break;
-    const std::string rest = answer->location.substr(kScheme.size());
+    const std::string_view scheme = login_ != nullptr ? "https://" : "http://";
+    if (!answer->location.starts_with(scheme)) break;
+    const std::string rest = answer->location.substr(scheme.size());
     const std::size_t slash = std::min(rest.find('/'), rest.size());
     host = rest.substr(0, slash);
     target = rest.substr(slash);

@@ -5,10 +5,12 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "messages/result.hpp"
+#include "tests/bench/tls.hpp"
 
 namespace dkv::bench {
 
@@ -23,8 +25,9 @@ enum class Sent : std::uint8_t { no, maybe };
 
 class HttpConnection {
  public:
-  /// `endpoint`: "IPv4:port". Connects at the first request, and again after a failure.
-  HttpConnection(std::string endpoint, int timeout_ms);
+  /// `endpoint`: "IPv4:port". Connects at the first request, and again after a failure. Without
+  /// `login` it uses plain HTTP.
+  HttpConnection(std::string endpoint, int timeout_ms, const HttpsLogin* login);
   ~HttpConnection();
   HttpConnection(const HttpConnection&) = delete;
   HttpConnection& operator=(const HttpConnection&) = delete;
@@ -34,6 +37,7 @@ class HttpConnection {
 
  private:
   bool open();
+  Result<void> start_tls();
   void close();
   bool send(std::string_view bytes);
   bool fill();
@@ -41,14 +45,17 @@ class HttpConnection {
 
   std::string endpoint_;
   int timeout_ms_;
+  const HttpsLogin* login_;
   int socket_ = -1;
+  std::optional<TlsSession> tls_;
   std::string buffer_;  // received and not used yet
 };
 
 /// One thread's connections, kept alive, by endpoint. Follows redirects, at most five.
 class HttpClient {
  public:
-  explicit HttpClient(int timeout_ms) : timeout_ms_(timeout_ms) {}
+  explicit HttpClient(int timeout_ms, const HttpsLogin* login = nullptr)
+      : timeout_ms_(timeout_ms), login_(login) {}
 
   /// `redirects` is raised by each 307 followed.
   Result<HttpAnswer> request(const std::string& endpoint, std::string_view method, std::string_view path,
@@ -56,6 +63,7 @@ class HttpClient {
 
  private:
   int timeout_ms_;
+  const HttpsLogin* login_;
   std::map<std::string, std::unique_ptr<HttpConnection>, std::less<>> connections_;
 };
 

@@ -20,7 +20,8 @@ void settle(Phase phase, Plan& plan, std::size_t i, const OperationResult& resul
     // Only these say that nothing was done.
     const bool refused = result.code == Errc::unavailable || result.code == Errc::overloaded ||
                          result.code == Errc::disk_full || result.code == Errc::bad_request ||
-                         result.code == Errc::too_large;
+                         result.code == Errc::too_large || result.code == Errc::unauthenticated ||
+                         result.code == Errc::forbidden;
     plan.note_write(i, refused ? Write::none : Write::unknown);
     ++(refused ? tally.failed : tally.unknown);
     return;
@@ -70,6 +71,7 @@ PhaseResult run_zmq(const LoadOptions& options, const Topology& topology, Phase 
                     std::atomic<std::size_t>& progress) {
   ClientOptions client;
   client.deadline = std::chrono::milliseconds(options.timeout_ms);
+  client.credentials = options.credentials;
   for (const NodeInfo& node : topology.nodes) client.seeds.push_back(node.rpc);
   const std::size_t threads = options.shared ? 1 : options.callers;
   const std::size_t window = options.shared ? options.callers * options.pipeline : options.pipeline;
