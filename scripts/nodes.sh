@@ -11,6 +11,8 @@ run_marker=.distrikv-run
 node_list=.distrikv-nodes
 # What stands before a command that asks nodes something; empty where they are reached from here.
 asking=()
+# shellcheck source=scripts/secure.sh
+source "$root/scripts/secure.sh"
 
 # lock_run_folder DIR: waits for other scripts that start or stop nodes in it.
 lock_run_folder() {
@@ -80,8 +82,11 @@ nodes_of_run() {
   return 0
 }
 
+# node_curl ARGUMENT...: curl, with the run folder's credentials and without the user's settings.
+node_curl() { "${asking[@]}" curl -q --noproxy '*' --silent "${curl_options[@]}" "$@"; }
+
 # is_ready HTTP: the node answers 200 on /readyz.
-is_ready() { "${asking[@]}" curl -q --noproxy '*' --silent --fail --output /dev/null --max-time 2 "http://$1/readyz"; }
+is_ready() { node_curl --fail --output /dev/null --max-time 2 "$scheme://$1/readyz"; }
 
 # stop_nodes RUN_DIR SECONDS [NODE]: asks all running nodes, or this one, to end, waits, and kills those that
 # do not. Says nothing when none runs. Sets stopped to their number.
@@ -191,7 +196,7 @@ forget_node() {
   local node others=()
   stop_nodes "$1" 10 "$2"
   refuse_data_in_use "$1" "$2"
-  rm -rf -- "${1:?}/${2:?}"
+  rm -rf -- "${1:?}/${2:?}" ${credentials:+"$credentials/nodes/$2"}
   for node in "${names[@]}"; do [[ $node == "$2" ]] || others+=("$node"); done
   names=("${others[@]}")
   unset "http[$2]"

@@ -15,6 +15,7 @@ open_cluster() {
   find_cluster
   bin=$(programs_folder distrikvd distrikv) || exit 1
   lock_run_folder "$run_dir"
+  use_credentials
   read_nodes "$bin" "$run_dir"
   for node in "${names[@]}"; do
     [[ ${http[$node]} == 127.* ]] || fail "node $node is at ${http[$node]%:*}, which is not a loopback address." \

@@ -38,10 +38,12 @@ what_it_joins() {
 # start_node NAME: in a session of its own, with no terminal and no descriptor of ours. It writes its pid down before
 # it is a node: so whoever ends this script leaves no node that nobody knows of.
 start_node() {
-  local node=$1 folder=$run_dir/$1 within=() joining
+  local node=$1 folder=$run_dir/$1 within=() security=() joining
   if [[ -n $namespaces ]]; then within=(ip netns exec "$namespaces-$node"); fi
+  if [[ -n $credentials ]]; then security=(--credentials "$credentials/nodes/$node"); fi
   mkdir -p -- "$folder/data" || fail "cannot create the folder $folder/data." "Check its permissions, or choose another folder with --run-dir."
-  log_size[$node]=$(stat --format %s -- "$folder/log" 2>/dev/null || echo 0)
+  : >>"$folder/log"  # has_opened may read it before the node has started
+  log_size[$node]=$(stat --format %s -- "$folder/log")
   what_it_joins "$node"
   (
     printf '%s\n' "$BASHPID" >"$folder/pid"
@@ -50,7 +52,8 @@ start_node() {
       if ((fd > 2)); then eval "exec $fd>&-"; fi
     done
     cd /
-    exec "${within[@]}" setsid "$bin/distrikvd" "${joining[@]}" --node "$node" --data "$folder/data" "${node_options[@]}"
+    unset DISTRIKV_CREDENTIALS
+    exec "${within[@]}" setsid "$bin/distrikvd" "${joining[@]}" --node "$node" --data "$folder/data" "${security[@]}" "${node_options[@]}"
   ) </dev/null >>"$folder/log" 2>&1 &
   started[$node]=$!
 }
@@ -71,15 +74,15 @@ newest='' knower=''
 read_newest() {
   local node url answers urls=()
   for node in "${names[@]}"; do
-    if has_opened "$node"; then urls+=("http://${http[$node]}/v1/topology"); fi
+    if has_opened "$node"; then urls+=("$scheme://${http[$node]}/v1/topology"); fi
   done
   ((${#urls[@]})) || return 1
-  answers=$("${asking[@]}" curl -q --noproxy '*' --silent --max-time 5 --write-out '%{url_effective}\n' "${urls[@]}" |
+  answers=$(node_curl --max-time 5 --write-out '%{url_effective}\n' "${urls[@]}" |
     awk '/^\{"version":/ { json = $0; next } json { print json, $0; json = "" }') || true
   newest=$(sort -t : -k 2n <<<"$answers" | tail -n 1)
   [[ -n $newest ]] || return 1
   for node in "${names[@]}"; do
-    url=" http://${http[$node]}/v1/topology"
+    url=" $scheme://${http[$node]}/v1/topology"
     if [[ $newest == *"$url" ]]; then knower=${rpc[$node]}; fi
     if [[ $answers == *"$url"* && $newest != *"\"name\":\"$node\",\"http\""* ]]; then take_removal "$node"; fi
   done
@@ -91,7 +94,7 @@ declare -A roles_now=() http_now=()
 read_cluster() {
   local lines='' node endpoint roles
   if read_newest; then lines=$("${asking[@]}" "$bin/distrikv" topology show --plain --node "$knower") || true; fi
-  [[ -n $lines ]] || fail "the cluster is not responding." "Try again in a moment."
+  [[ -n $lines ]] || fail "the cluster is not responding." "$(advice_for_silence)"
   roles_now=() http_now=()
   while read -r node endpoint _ roles; do
     roles_now["$node"]=$roles
@@ -142,7 +145,7 @@ wait_until_ready() {
     if ((SECONDS >= deadline)); then
       printf '\n'
       fail "nodes not ready after $timeout s: ${waiting[*]}" \
-        "Details: ${asking[*]:+${asking[*]} }curl http://${http[${waiting[0]}]}/v1/status" \
+        "Details: $(curl_command) $scheme://${http[${waiting[0]}]}/v1/status" \
         "Logs: $(display_path "$run_dir")/<node>/log"
     fi
     if ((SECONDS >= look)); then read_newest || true; look=$((SECONDS + 5)); fi
