@@ -57,7 +57,7 @@ Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
     if (exists) users.erase(at);
     return {};
   }
-  if (!exists) return refusal("there is no user \"" + given.name + '"');
+  if (!exists) return Error{Errc::not_found, "there is no user \"" + given.name + '"'};
   if (command.action == rpc::ControlAction::revoke) return remove_grants(*at, given);
   if (command.action == rpc::ControlAction::grant) {
     at->role = std::max(at->role, given.role);

@@ -6,7 +6,7 @@
 namespace dkv {
 
 /// `first_admin` is the only user while the topology has none. The first change stores it there.
-/// Errors: bad_request.
+/// Errors: not_found (the user), bad_request.
 Result<Step> next_user_step(const Topology& topology, const rpc::Control& command, const User& first_admin);
 
 }  // namespace dkv

@@ -16,11 +16,8 @@ struct UserCommand {
   std::string token;  // of a new or rotated user
 };
 
-/// How next_user_step() refuses a missing user.
-constexpr std::string_view kNoUser = "there is no user";
-
 Answer missing_user(const std::string& name) {
-  return answer_to(Error{Errc::not_found, std::string(kNoUser) + " \"" + name + '"'});
+  return answer_to(Error{Errc::not_found, "there is no user \"" + name + '"'});
 }
 
 const User* user_named(const std::vector<User>& users, std::string_view name) {
@@ -124,7 +121,6 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
 
 Answer user_failure(const UserCommand& command, const Error& error) {
   const std::string& name = command.control.user.name;
-  if (error.message.starts_with(kNoUser)) return missing_user(name);
   Answer answer = answer_to(error);
   // The change may still take effect, and then this is the only copy of the token.
   if (answer.status >= 500 && !command.token.empty()) answer.body = token_json(name, command.token, &error);
