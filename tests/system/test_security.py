@@ -1,0 +1,157 @@
+"""Secure clusters as operators run them: rights over rpc, restarts, lost tokens, and the way from an open cluster."""
+
+import json
+import shutil
+import threading
+
+import distrikv
+import zmq
+from distrikv import protocol
+from nodes import PATIENCE_S, eventually, log_in, request
+from system_test import SystemTest
+
+OK, UNAUTHENTICATED, FORBIDDEN = 0, 18, 19
+OPERATIONS = {"get": distrikv.get, "put": lambda key: distrikv.put(key, "1"), "increment": distrikv.increment,
+              "touch": lambda key: distrikv.touch(key, 1000), "delete": distrikv.delete}
+
+
+class SecurityTest(SystemTest):
+    def add_user(self, cluster, name, *options):
+        file = cluster.folder / f"{name}.json"
+        self.succeeds(cluster.cli("user", "add", name, *options, f"--out={file}"))
+        return file
+
+    def status_for(self, cluster, node, credentials):
+        return cluster.http(node, "GET", "/v1/kv/app/k", credentials=credentials).status
+
+    def rpc_socket(self, cluster, credentials):
+        socket = self.enterContext(self.enterContext(zmq.Context()).socket(zmq.DEALER))
+        socket.linger, socket.rcvtimeo = 0, int(PATIENCE_S * 1000)
+        log_in(socket, credentials)
+        socket.connect(f"tcp://{cluster.rpc('a')}")
+        return socket
+
+    def codes(self, socket, *operations, **options):
+        socket.send(protocol.encode_request(protocol.TYPE_OPERATIONS, 1, list(operations), **options))
+        body = protocol.decode_reply(socket.recv(), [one.code for one in operations]).body
+        return [result.code for result in body] if isinstance(body, list) else body.code
+
+    def test_every_operation_over_rpc_needs_its_grant(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        reader, writer, revoked = (self.rpc_socket(cluster, self.add_user(cluster, name, grant)) for name, grant in (
+            ("reader", "--read=app/"), ("writer", "--write=app/"), ("revoked", "--write=app/")))
+        self.assertEqual(self.codes(revoked, distrikv.put("app/k", "1")), [OK])
+        self.succeeds(cluster.cli("user", "remove", "revoked"))
+        self.assertEqual({operation("k").code for operation in OPERATIONS.values()}, set(distrikv.operations.KINDS))
+        for name, operation in OPERATIONS.items():
+            with self.subTest(name):
+                self.assertEqual(self.codes(revoked, operation("app/k")), UNAUTHENTICATED)
+                self.assertEqual(self.codes(reader, operation("app/k")), [OK if name == "get" else FORBIDDEN])
+                self.assertEqual(self.codes(writer, operation("apple"), operation("app/k")), [FORBIDDEN, OK])
+        self.assertEqual(self.codes(writer, distrikv.put("app/{t}", "1"), distrikv.put("{t}", "1"), atomic=True), FORBIDDEN)
+        self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "0")
+        self.succeeds(cluster.cli("set", "app/k", "v"))
+        for command in ("status",), ("user", "list"), ("rebalance",), ("scan",), ("count", "app"), ("del-all", "app/"):
+            refused = cluster.cli(*command, credentials=cluster.folder / "reader.json")
+            self.assertEqual(refused.returncode, 2, refused)
+            self.assertIn("forbidden", refused.stderr)
+
+    def test_an_idempotency_key_belongs_to_its_user_on_every_path(self):
+        cluster = self.cluster({"s1": ["b"]}, ["a"], secure=True)
+        one, two = (self.add_user(cluster, name, "--write=app/") for name in ("one", "two"))
+        for user, expected in (one, 1), (two, 2):
+            for node in "ab":
+                eventually(lambda: self.status_for(cluster, node, user) != 401, f"{node} knows the user")
+                answer = cluster.http(node, "POST", "/v1/kv/app/n/incr", b"", {"Idempotency-Key": "order"}, credentials=user)
+                self.assertEqual(int(answer.body), expected)
+            with distrikv.Client([cluster.rpc("a")], PATIENCE_S, credentials=user) as client:
+                self.assertEqual(client.increment("app/n", once="order"), expected)
+
+    def test_users_survive_restarts_and_a_node_key_replaces_a_lost_token(self):
+        cluster = self.cluster(secure=True)
+        app, lost = self.add_user(cluster, "app", "--read=app/"), cluster.credentials
+        cluster.credentials = cluster.folder / "new-admin.json"
+        self.succeeds(cluster.cli("user", "rotate", "admin", f"--out={cluster.credentials}", credentials=cluster.node_credentials("a")))
+        cluster.wait_healthy()
+        cluster.kill("a", "b", "c")
+        cluster.wipe("c")
+        cluster.start("a", "b", "c")
+        cluster.join("d", "a")
+        cluster.wait_ready(*"abcd")
+        for node in "abcd":
+            self.assertEqual([self.status_for(cluster, node, user) for user in (app, cluster.credentials, lost)], [404, 404, 401])
+        secrets = [json.loads(file.read_text())["token"] for file in (app, lost, cluster.credentials)]
+        secrets.append((cluster.node_credentials("a") / "node.key").read_text().strip())
+        for file in [*cluster.folder.glob("*.log"), *cluster.folder.glob("?/data/topology"), *cluster.folder.glob("?/data/keeper/*")]:
+            self.assertEqual([secret for secret in secrets if secret.encode() in file.read_bytes()], [], file)
+        self.assertRegex("".join(map(cluster.log, "abc")), r'audit: a holder of the node key at \S+ sent: user rotate "admin"')
+        cluster.stop("b")
+        cluster.credentials = None
+        cluster.start("b")
+        self.assertEqual(cluster.processes["b"].wait(PATIENCE_S), 2)
+        self.assertIn("start it with --credentials", cluster.log("b"))
+
+    def test_a_node_of_another_key_cannot_join(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        other = self.cluster({"s1": ["x"]}, ["x"], start=False, secure=True)
+        other.start("x", source=["--join", cluster.rpc("a"), "--host", other.hosts["x"]])
+        self.assertEqual(other.processes["x"].wait(PATIENCE_S), 2)
+        self.assertIn("key", other.log("x"))
+        self.assertEqual(len(cluster.http("a", "GET", "/v1/topology").json()["nodes"]), 1)
+
+    def test_a_wiped_first_node_finds_its_secure_cluster(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        for command in ("set", "k", "v"), ("shard", "add-copy", "s1", "b"), ("node", "keepers", "b"):
+            self.succeeds(cluster.cli(*command))
+        cluster.wait_healthy()
+        cluster.kill("a")
+        cluster.wipe("a")
+        cluster.start("a")
+        eventually(lambda: cluster.http("a", "GET", "/v1/kv/k").body == b"v", "node a serves the cluster's key")
+
+    def test_unusable_files_leave_the_previous_credentials_in_use(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        folder = cluster.node_credentials("a")
+        shutil.copy(folder / "ca.pem", folder / "cert.pem")
+        eventually(lambda: "the previous credentials remain in use" in cluster.log("a"), "the node reports the wrong file")
+        metrics = cluster.http("a", "GET", "/metrics").body.decode()
+        self.assertRegex(metrics, r"\ndistrikv_certificate_expiry_timestamp_seconds \d{10}\n")
+        self.assertIn("\ndistrikv_open_ports 0\n", metrics)
+        cluster.stop("a")
+        for damage, cause in (lambda: None, "not the key of"), (lambda: (folder / "node.key").chmod(0o644), "chmod 600"):
+            damage()
+            cluster.start("a")
+            self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 2)
+            self.assertIn(cause, cluster.log("a").splitlines()[-1])
+
+    def test_an_open_cluster_becomes_secure_without_an_error(self):
+        cluster = self.cluster()
+        cluster.secure()
+        cluster.credentials.write_text(json.dumps({**json.loads(cluster.credentials.read_text()), "allow_open": True}))
+        client = self.enterContext(distrikv.Client([cluster.rpc("a")], PATIENCE_S, credentials=cluster.credentials))
+        stop, sums = threading.Event(), []
+
+        def write():
+            while not stop.wait(0.01):
+                sums.append(sum(client.increment(f"n{number}") for number in range(10)))
+            sums.append("no error")
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        self.addCleanup(stop.set)
+        for mode in "allow", "prefer", "require":
+            cluster.options = ["--security", mode]
+            for node in "abc":
+                cluster.stop(node)
+                cluster.start(node)
+                cluster.wait_ready(node)
+            open_answer = request(f"{cluster.hosts['a']}:8080", "GET", "/v1/kv/app/k")
+            self.assertEqual(open_answer.status == 404, mode == "allow", open_answer)
+            if mode == "allow":
+                app = self.add_user(cluster, "app", "--read=app/")
+        stop.set()
+        writer.join()
+        self.assertEqual(sums, [*range(10, 10 * len(sums), 10), "no error"])
+        self.assertEqual(self.status_for(cluster, "a", app), 404)
