@@ -8,6 +8,7 @@ add_dependencies(chaos chaos_judge conformance_driver distrikv distrikvd)
 add_dependencies(tests-e2e chaos)
 
 add_test(NAME chaos.short COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 15)
+add_test(NAME chaos.secure COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 2 --seconds 15 --secure)
 add_test(NAME chaos.cities COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --cities)
-set_tests_properties(chaos.short chaos.cities PROPERTIES LABELS e2e TIMEOUT 500 COST 500 SKIP_RETURN_CODE 3
+set_tests_properties(chaos.short chaos.secure chaos.cities PROPERTIES LABELS e2e TIMEOUT 500 COST 500 SKIP_RETURN_CODE 3
   ENVIRONMENT DISTRIKV_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

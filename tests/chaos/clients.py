@@ -1,6 +1,7 @@
 """The clients of tests/conformance, adapted to a cluster that changes and fails."""
 
 import http.client
+import os
 import pathlib
 import random
 import subprocess
@@ -9,12 +10,13 @@ from typing import Any
 
 import distrikv
 import doors
+import zmq
 from doors import Answer
-from nodes import NO_ANSWER
+from nodes import NO_ANSWER, connect, log_in
 
 TIMEOUT_S = 2.0
 CODES = {**doors.NAMES, 2: "moved", 5: "wrong_version", 6: "overloaded", 7: "unavailable", 8: "unknown_outcome",
-         9: "disk_full", 10: "io_error", 11: "corrupt", 13: "internal"}
+         9: "disk_full", 10: "io_error", 11: "corrupt", 13: "internal", 18: "unauthenticated", 19: "forbidden"}
 TRANSIENT = ("overloaded", "unavailable", "unknown_outcome", "disk_full")
 doors.NAMES.update(CODES)
 Hosts = Callable[[], list[str]]
@@ -51,7 +53,7 @@ class Http(doors.Http):
 
     def _ask_once(self, endpoint: str, method: str, target: str, body: bytes | None,
                   headers: dict[str, str] | None) -> http.client.HTTPResponse:
-        connection = self._connections.setdefault(endpoint, http.client.HTTPConnection(endpoint, timeout=TIMEOUT_S))
+        connection = self._connections[endpoint] = self._connections.get(endpoint) or connect(endpoint, TIMEOUT_S)
         try:
             connection.request(method, target, body, headers or {})
             response = connection.getresponse()
@@ -73,6 +75,12 @@ class Http(doors.Http):
 
 class Forward(Http, doors.Forward):
     name = "forward"
+
+
+class Rpc(doors.Rpc):
+    def prepare(self, socket: zmq.Socket) -> None:
+        if path := os.environ.get("DISTRIKV_CREDENTIALS"):
+            log_in(socket, pathlib.Path(path))
 
 
 class Cpp(doors.Cpp):

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from commands import Commands, probe
 from machines import RESERVE_BYTES, Machines, by_name
 
+RELOAD_S = 3  # nodes read their credentials every second
+
 
 class Faults:
     def __init__(self, cluster: Machines, commands: Commands, choice: random.Random) -> None:
@@ -16,9 +18,15 @@ class Faults:
         # A full disk shortens the log. The gaps that follow hide missing watch events, so most seeds do without.
         if choice.random() < 0.4:
             self._overlapping += [self.fill_disk] * 3
+        self._rotations = choice.sample([self.rotate_ca, self.rotate_node_key], 2) if cluster.credentials else []
+        self._injected = 0
 
     def inject(self) -> None:
-        if self.choice.random() < 0.3:
+        self._injected += 1
+        if self._rotations and self._injected % 3 == 1:
+            self._rotations.reverse()
+            faults = self._rotations[:1]
+        elif self.choice.random() < 0.3:
             faults = [self.choice.choice([self.lose_folder, self.lose_folder, self.restart_all, self.move])]
         else:
             faults = self.choice.choices(self._overlapping, k=self.choice.choice([1, 1, 2]))
@@ -106,6 +114,24 @@ class Faults:
                     self.commands.run(f"shard remove-copy {shard['name']} {shard['in_sync'][0]} --copies 1", 0.5)
         yield
         self.cluster.revive(node, by_join=self.choice.random() < 0.5)
+
+    def rotate_ca(self, _: str) -> Iterator[None]:
+        """This also replaces every node's certificate."""
+        self.cluster.manage_credentials("rotate", "ca", "add")
+        self.cluster.manage_credentials("rotate", "ca", "switch")
+        time.sleep(RELOAD_S)
+        yield
+        self.cluster.manage_credentials("rotate", "ca", "drop")
+
+    def rotate_node_key(self, _: str) -> Iterator[None]:
+        self.cluster.manage_credentials("rotate", "node-key", "add")
+        time.sleep(RELOAD_S)
+        self.cluster.manage_credentials("rotate", "node-key", "switch")
+        for node in self.cluster.running():
+            self._stop(node)
+            self.cluster.revive(node)
+        yield
+        self.cluster.manage_credentials("rotate", "node-key", "drop")
 
     def move(self, node: str) -> Iterator[None]:
         """The machine keeps its old address too, since the command may fail."""

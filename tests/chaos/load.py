@@ -82,7 +82,7 @@ class Load:
         """Reads the keys from each copy directly."""
         client = distrikv.Client([f"{host}:7001" for host in self.hosts()], timeout=20)
         eventually(lambda: client.count(EXPIRING) == 0, "all keys with a short TTL have expired", 20)
-        rpc = doors.Rpc("")
+        rpc = clients.Rpc("")
 
         def agrees(host: str, reads: list[distrikv.Operation]) -> bool:
             copies = rpc._ask(f"{host}:7001", distrikv.protocol.TYPE_OPERATIONS, reads, read=distrikv.protocol.REPLICA)

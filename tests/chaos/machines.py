@@ -62,6 +62,11 @@ class Machines(Cluster):
             system(f"ip -n {node} address add {host}/24 dev eth0")
             return host
 
+    def manage_credentials(self, command: str, *arguments: str) -> None:
+        with self.lock:
+            self.journal.note(f"distrikv credentials {command} {' '.join(arguments)}")
+            super().manage_credentials(command, *arguments)
+
     def launcher(self, node: str) -> list[str]:
         return ["nsenter", f"--net=/run/netns/{node}"]
 

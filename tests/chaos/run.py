@@ -32,6 +32,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=25, metavar="N", help="length of each seed's faults (default: 25)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="seeds at a time (default: one per core)")
     parser.add_argument("--cities", action="store_true", help="no faults: grow and shrink the cluster of scripts/run-multi")
+    parser.add_argument("--secure", action="store_true", help="encrypt all ports, change users, and rotate all credentials")
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
     parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
@@ -54,7 +55,8 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
-               "cities" if arguments.cities else str(arguments.seconds)]
+               "cities" if arguments.cities else str(arguments.seconds), "secure" if arguments.secure else "open"]
+    environment.pop("DISTRIKV_CREDENTIALS", None)
     try:
         done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               timeout=arguments.seconds + OVERTIME_S, check=False)

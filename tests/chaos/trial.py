@@ -1,4 +1,4 @@
-"""One seed of the chaos test. run.py starts it in namespaces of its own: trial.py FOLDER TOOLS SEED SECONDS|cities"""
+"""One seed of the chaos test, in namespaces that run.py makes: trial.py FOLDER TOOLS SEED SECONDS|cities open|secure"""
 
 import functools
 import os
@@ -16,6 +16,7 @@ from journal import Journal
 from load import Load
 from machines import Machines, system
 from nodes import PROGRAMS, ROOT
+from users import Users, add_client_user
 
 
 def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal) -> Machines:
@@ -24,13 +25,17 @@ def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal
     return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal)
 
 
-def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, seconds: float) -> None:
+def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float) -> None:
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
     cluster = random_cluster(folder, choice("cluster"), journal)
+    if secure:
+        cluster.secure()
     cluster.start(*cluster.first_nodes)
     cluster.wait_healthy()
+    if secure:
+        os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
     load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes()], tools, seed, journal)
     commands, stop = Commands(cluster), threading.Event()
@@ -38,6 +43,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
                journal.repeat(Faults(cluster, commands, choice("faults")).inject, 1.0, stop),
                journal.repeat(functools.partial(recovery.monitor, cluster, choice("monitor")), 0.1, stop)]
+    users = Users(cluster, commands, choice("users"))
+    if secure:
+        threads.append(journal.repeat(users.change_one, 1.5, stop))
     time.sleep(seconds)
     stop.set()
     for thread in threads:
@@ -45,13 +53,14 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     try:
         recovery.heal(cluster, commands)
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        users.check()
         recovery.check_removed_nodes(cluster)
         recovery.check_failover(cluster, choice("failover"))
     finally:
         cluster.check_exits()
 
 
-def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal) -> None:
+def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool) -> None:
     """The cluster of scripts/run-multi gains a city and loses it again, without faults."""
     def script(name: str, *arguments: str) -> None:
         journal.note(f"{name} {' '.join(arguments)}")
@@ -60,7 +69,9 @@ def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journa
                               env={**os.environ, "DISTRIKV_BIN": str(PROGRAMS)}, capture_output=True, check=False)
         assert done.returncode == 0, f"scripts/{name} failed: {done.stdout}{done.stderr}"
 
-    script("run-multi")
+    script("run-multi", *(["--secure"] if secure else []))
+    if secure:
+        os.environ["DISTRIKV_CREDENTIALS"] = str(folder / "run/credentials/admin.json")
     load = Load(lambda: [f"127.0.0.{number}" for number in (2, 3, 4, 5)], tools, seed, journal)
     for name in ("add-shard", "remove-shard"):
         time.sleep(2)
@@ -74,7 +85,7 @@ def main() -> None:
     folder, tools, seed, length = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
     journal = Journal(folder)
     run = cities if length == "cities" else functools.partial(chaos, seconds=float(length))
-    journal.guard(lambda: run(folder, tools, seed, journal))
+    journal.guard(lambda: run(folder, tools, seed, journal, sys.argv[5] == "secure"))
     print(journal.summary(), flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
 

@@ -1,6 +1,5 @@
 """Watches that last a whole run, and the comparison of their events with the history."""
 
-import http.client
 import json
 import pathlib
 import random
@@ -14,7 +13,7 @@ from clients import Hosts
 from doors import Version, version_of
 from history import History
 from journal import Journal
-from nodes import NO_ANSWER
+from nodes import NO_ANSWER, connect
 from workload import EXPIRING
 
 PREFIX = "live/"
@@ -53,7 +52,7 @@ def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event) -> 
     """Disconnects every few seconds, pauses, and resumes at another node."""
     headers: dict[str, str] = {}
     while True:
-        connection = http.client.HTTPConnection(f"{choice.choice(hosts())}:8080", timeout=3)
+        connection = connect(f"{choice.choice(hosts())}:8080", 3)
         leave_at, fields = time.monotonic() + choice.uniform(1, 5), {}
         try:
             connection.request("GET", f"/v1/watch?prefix={PREFIX}", headers=headers)

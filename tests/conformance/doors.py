@@ -327,9 +327,13 @@ class Rpc(Door):
             socket.close(linger=0)
         self.context.term()
 
+    def prepare(self, socket: zmq.Socket) -> None:
+        """Sets options before the socket connects."""
+
     def _ask(self, endpoint: str, type_: int, operations: List[distrikv.Operation], **more: Any) -> Any:
         if endpoint not in self.sockets:
             self.sockets[endpoint] = self.context.socket(zmq.DEALER)
+            self.prepare(self.sockets[endpoint])
             self.sockets[endpoint].connect(f"tcp://{endpoint}")
         socket = self.sockets[endpoint]
         self.last_id += 1

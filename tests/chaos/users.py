@@ -1,0 +1,48 @@
+"""On a secure cluster: an operator who changes users under faults, and the check that every node agrees."""
+
+import itertools
+import json
+import pathlib
+import random
+
+from commands import Commands
+from history import LINEAR
+from machines import Machines
+from nodes import eventually
+
+CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", LINEAR.decode())
+
+
+def add_client_user(cluster: Machines) -> pathlib.Path:
+    """The clients are no admins, so their requests pass through the grants. Returns their credentials file."""
+    file = cluster.credentials_folder / "app.json"
+    grants = [f"--write={prefix}" for prefix in CLIENT_PREFIXES]
+    done = cluster.cli("user", "add", "app", "--role=monitor", *grants, f"--out={file}")
+    assert done.returncode == 0, done.stdout + done.stderr
+    return file
+
+
+class Users:
+    def __init__(self, cluster: Machines, commands: Commands, choice: random.Random) -> None:
+        self.cluster, self.commands, self.choice = cluster, commands, choice
+        self._names = (f"u{number}" for number in itertools.count(1))
+        self._expected: dict[str, int] = {}  # the status of a GET of a missing key, for users whose commands succeeded
+
+    def _file(self, user: str) -> pathlib.Path:
+        return self.cluster.folder / f"{user}.json"
+
+    def change_one(self) -> None:
+        user = next(self._names)
+        if not self.commands.run(f"user add {user} --read probe/ --out {self._file(user)}", 8):
+            return
+        line, status = self.choice.choice([("user list", 404), (f"user revoke {user} --prefix probe/", 403),
+                                           (f"user rotate {user}", 401), (f"user remove {user}", 401)])
+        if self.commands.run(line, self.choice.choice([0.1, 8, 8])):
+            self._expected[user] = status
+
+    def check(self) -> None:
+        """After healing. No restart, lost folder or change of keepers has lost or revived a right."""
+        for (user, status), node in itertools.product(self._expected.items(), self.cluster.nodes()):
+            headers = {"Authorization": f"Bearer {json.loads(self._file(user).read_text())['token']}"}
+            eventually(lambda: self.cluster.http(node, "GET", "/v1/kv/probe/x", headers=headers).status == status,
+                       f"node {node} answers user {user} with {status}", 20)
