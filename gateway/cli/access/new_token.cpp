@@ -25,19 +25,6 @@ std::string done_message(const rpc::Control& command) {
   return (is_rotation(command) ? "replaced the token of user " : "added user ") + command.user.name;
 }
 
-/// The hash of the user's present token. Empty if it is unknown.
-std::string present_hash(const GlobalOptions& options, const UserRegistry& registry,
-                         const std::string& name) {
-  const auto user = registry.find(name);
-  if (!user) return {};
-  if (!user->token_hash.empty()) return user->token_hash;
-  // The first admin is the only user, so the caller is that user or holds a node's folder.
-  const std::string path = credentials_path(options);
-  if (const auto node = read_node_credentials(path)) return node->first_admin.token_hash;
-  const auto caller = read_client_credentials(path);
-  return caller ? hash_token(caller->token) : std::string();
-}
-
 int print_token(const GlobalOptions& options, rpc::Control command) {
   auto registry = UserRegistry::open(options);
   if (!registry) return report(registry.error(), options.json);
@@ -58,9 +45,8 @@ int print_token(const GlobalOptions& options, rpc::Control command) {
     return report({changed.error().code, changed.error().message + advice}, false);
   }
   std::fprintf(stderr, "%s; the token is shown only once\n", done_message(command).c_str());
-  if (is_rotation(command))
-    warn_of_stale_copies({command.user.name, present_hash(options, *registry, command.user.name), token},
-                         {credentials_path(options)});
+  if (const auto before = registry->find(command.user.name); before && is_rotation(command))
+    warn_of_stale_copies({before->name, before->token_hash, token}, {credentials_path(options)});
   return kOk;
 }
 
@@ -81,13 +67,15 @@ class TokenFile {
     if (!changed && is_staged_ && is_rotation(command_) &&
         (changed.error().code == Errc::unknown_outcome || changed.error().code == Errc::unauthenticated)) {
       GlobalOptions with_new_token = options_;
-      with_new_token.credentials = pending_;
+      with_new_token.credentials = pending_.string();
       if (change_as(with_new_token)) changed = {};
     }
     if (!changed) return give_up(changed.error());
     if (const auto moved = move_into_place(pending_, path_); !moved)
       return Error{Errc::io_error,
                    moved.error().message + ". The new credentials are in " + pending_.string()};
+    if (credentials_.allow_open)
+      warn(path_.string() + " also accepts open nodes: remove allow_open once the cluster is secure");
     std::string message = done_message(command_) + "; its credentials are in " + path_.string();
     if (!is_rotation(command_)) return message;
     const ReplacedToken replaced{command_.user.name, old_hash_, credentials_.token};
@@ -105,6 +93,7 @@ class TokenFile {
     auto in_use = read_client_credentials(credentials_path(options_));
     if (!in_use) return in_use.error();
     credentials_ = std::move(*in_use);
+    credentials_.allow_open |= options_.allow_open;
     if (auto read = read_replaced_file(); !read) return read;
     credentials_.token = new_token();
     if (is_present(pending_)) {
@@ -124,6 +113,7 @@ class TokenFile {
     if (!old || !share_a_key(old->server_keys, credentials_.server_keys))
       return file_error(path_,
                         "it is not a credentials file of this cluster. Delete it, or choose another --out");
+    credentials_.allow_open = old->allow_open;
     replaced_hash_ = old_hash_ = hash_token(old->token);
     return {};
   }
@@ -151,12 +141,10 @@ class TokenFile {
     if (!registry) return registry.error();
     if (auto allowed = registry->rehearse(command_); !allowed) return allowed;
     for (const User& user : registry->users()) {
-      std::string hash =
-          user.token_hash.empty() ? present_hash(caller, *registry, user.name) : user.token_hash;
-      if (hash.empty() || hash == command_.user.token_hash) continue;
+      if (user.token_hash.empty() || user.token_hash == command_.user.token_hash) continue;
       if (user.name == command_.user.name) {
-        old_hash_ = std::move(hash);
-      } else if (hash == replaced_hash_) {
+        old_hash_ = user.token_hash;
+      } else if (user.token_hash == replaced_hash_) {
         return file_error(path_, "it holds the token of user " + user.name + ". Choose another --out");
       }
     }
@@ -165,7 +153,7 @@ class TokenFile {
         return staged;
       is_staged_ = true;
     }
-    return registry->change(command_);
+    return registry->change(command_, pending_);
   }
 
   Error give_up(const Error& error) const {

@@ -36,14 +36,17 @@ bool is_transient(const Error& error) {
 }  // namespace
 
 UserRegistry::UserRegistry(const ClientOptions& options)
-    : timeout_(options.deadline),
-      observer_(with_deadline(options, std::min(timeout_, kObserverDeadline))),
+    : options_(options),
+      observer_(with_deadline(options, std::min(options.deadline, kObserverDeadline))),
       commander_(with_deadline(options, kCommandDeadline)) {}
 
 Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
   const auto made = client_options(options);
   if (!made) return made.error();
   UserRegistry registry(*made);
+  const std::string path = credentials_path(options);
+  if (const auto caller = read_client_credentials(path); caller && !caller->token.empty())
+    registry.own_hash_ = hash_token(caller->token);
   const auto until = Steady::now() + made->deadline;
   Result<void> read = registry.read_users();
   while (!read && is_transient(read.error()) && Steady::now() < until) {
@@ -58,7 +61,10 @@ Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
     probe.action = rpc::ControlAction::grant;
     probe.user.name = kFirstAdminName;
     if (const auto allowed = registry.rehearse(probe); !allowed) return allowed.error();
-    registry.users_.push_back({kFirstAdminName, UserRole::admin});
+    // As it is the only user, the caller is that user or holds a node's folder.
+    const auto node = read_node_credentials(path);
+    registry.users_.push_back(node ? node->first_admin
+                                   : User{kFirstAdminName, UserRole::admin, {}, registry.own_hash_});
   }
   return registry;
 }
@@ -69,7 +75,7 @@ Result<void> UserRegistry::read_users() {
   std::vector<std::string> all;
   for (const NodeInfo& node : (*topology)->nodes) all.push_back(node.rpc);
   const auto statuses = observer_.status(all);
-  if (const auto admitted = check_admitted(statuses); !admitted) return admitted;
+  if (auto admitted = check_admitted(statuses); !admitted) return admitted;
   std::multimap<std::pair<bool, std::uint64_t>, std::string> ranked;
   for (std::size_t i = 0; i < all.size(); ++i) {
     if (statuses[i])
@@ -105,10 +111,21 @@ Result<void> UserRegistry::rehearse(rpc::Control command) {
   return sent;
 }
 
-Result<void> UserRegistry::change(const rpc::Control& command) {
-  auto sent = send(command);
-  if (sent) await_nodes();
-  return sent;
+Result<void> UserRegistry::change(const rpc::Control& command, const std::string& new_credentials) {
+  if (auto sent = send(command); !sent) return sent;
+  const auto subject = find(command.user.name);
+  const bool ends_own_token = subject && !own_hash_.empty() && subject->token_hash == own_hash_ &&
+                              (command.action == rpc::ControlAction::rotate_token ||
+                               command.action == rpc::ControlAction::remove_user);
+  if (!ends_own_token) {
+    await_nodes(observer_);
+  } else if (!new_credentials.empty()) {
+    ClientOptions options = with_deadline(options_, kObserverDeadline);
+    options.credentials = new_credentials;
+    Client renewed(std::move(options));
+    await_nodes(renewed);
+  }
+  return {};
 }
 
 /// User commands are idempotent, so each node is tried in turn.
@@ -119,21 +136,20 @@ Result<void> UserRegistry::send(const rpc::Control& command) {
     const auto answer = commander_.control(endpoints_.front(), command);
     if (answer) return {};
     if (answer.error().code == Errc::unknown_outcome) undecided = answer.error();
-    if (!until) until = Steady::now() + timeout_;
+    if (!until) until = Steady::now() + options_.deadline;
     if (!is_transient(answer.error()) || Steady::now() >= *until) return undecided.value_or(answer.error());
     std::rotate(endpoints_.begin(), endpoints_.begin() + 1, endpoints_.end());
     std::this_thread::sleep_for(kRetryPause);
   }
 }
 
-/// So that the next command can use a new token at any node. A node that refuses the caller has learned that
-/// the caller's own token was replaced.
-void UserRegistry::await_nodes() {
+/// So that the next command sees the change at any node.
+void UserRegistry::await_nodes(Client& client) const {
   const auto until = Steady::now() + kSpreadsWithin;
   while (Steady::now() < until) {
     std::uint64_t oldest = UINT64_MAX;
     std::uint64_t newest = 0;
-    for (const auto& status : observer_.status(endpoints_)) {
+    for (const auto& status : client.status(endpoints_)) {
       if (!status || status->isolated) continue;
       oldest = std::min(oldest, status->topology_version);
       newest = std::max(newest, status->topology_version);

@@ -1,7 +1,6 @@
 // Reads and changes the users of a running cluster.
 #pragma once
 
-#include <chrono>
 #include <string>
 #include <vector>
 
@@ -16,7 +15,7 @@ class UserRegistry {
   /// bad_request for an open cluster; unauthenticated; unavailable.
   static Result<UserRegistry> open(const GlobalOptions& options);
 
-  /// As they were when the registry was opened.
+  /// As they were when the registry was opened. The first admin's token hash may be empty.
   const std::vector<User>& users() const { return users_; }
   /// Errors: bad_request.
   Result<User> find(const std::string& name) const;
@@ -26,15 +25,17 @@ class UserRegistry {
 
   /// Carries out the command, then waits briefly until the reachable nodes know of it. Errors:
   /// unknown_outcome if any attempt may have taken effect; otherwise the refusal.
-  Result<void> change(const rpc::Control& command);
+  /// `new_credentials`: a file with the token that the command sets, in case it replaces the caller's own.
+  Result<void> change(const rpc::Control& command, const std::string& new_credentials = {});
 
  private:
   explicit UserRegistry(const ClientOptions& options);
   Result<void> read_users();
   Result<void> send(const rpc::Control& command);
-  void await_nodes();
+  void await_nodes(Client& client) const;
 
-  std::chrono::milliseconds timeout_;
+  ClientOptions options_;
+  std::string own_hash_;  // of the caller's token, if it has one
   Client observer_;
   Client commander_;
   std::vector<std::string> endpoints_;  // of the nodes that answered, best first

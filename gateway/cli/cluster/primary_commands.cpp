@@ -266,6 +266,7 @@ std::optional<int> try_failover(const GlobalOptions& options, const Attempt& att
   const auto view = attempt.look();
   if (!view) {
     why = view.error();
+    if (exit_code_of(why.code) == kUsage) return report(why, options.json);  // access is denied
     return std::nullopt;
   }
   const auto found = find(*view, shard_name, to);

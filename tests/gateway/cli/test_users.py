@@ -140,13 +140,13 @@ class ScriptedUsersTest(ScriptedTest):
 
     def test_a_repeated_command_sends_the_token_that_was_kept(self):
         admin, out = self.folder / "admin.json", self.folder / "shop.json"
-        admin.write_text(json.dumps({"token": "t" * 40, "server_keys": ["0" * 39 + "9"], "allow_open": True}))
-        command = ["user", "add", "shop", "--out", out, "--credentials", admin]
+        admin.write_text(json.dumps({"token": "t" * 40, "server_keys": ["0" * 39 + "9"]}))
+        command = ["user", "add", "shop", "--out", out, "--credentials", admin, "--allow-open"]
         self.expect(self.distrikv(*command, timeout="1"), 3, "shop.json.shop.pending")
         kept, sent = (self.folder / "shop.json.shop.pending").read_text(), self.cluster.controls[-1][1:]
         self.assertFalse(out.exists())
         self.is_decided = True
-        self.expect(self.distrikv(*command), 0)
+        self.expect(self.distrikv(*command), 0, "remove allow_open")
         self.assertEqual((out.read_text(), self.cluster.controls[-1][1:]), (kept, sent))
 
     def test_status_warns_of_an_open_cluster_beyond_loopback(self):
