@@ -9,10 +9,13 @@
 
 #ifdef DKV_THREAD_SANITIZER
 // Asked for by ThreadSanitizer at start: memory that libzmq touches through intercepted calls (malloc,
-// memcpy, recv) is not to be judged, since its atomics are not seen. It prints addresses through libstdc++.
+// memcpy, recv) is not to be judged, since its atomics are not seen. It prints addresses through libstdc++,
+// decrypts through libsodium, and builds a connection's metadata with our instantiation of std::string.
 extern "C" const char* __tsan_default_suppressions();
 extern "C" const char* __tsan_default_suppressions() {
   return "called_from_lib:libzmq.so\n"
+         "called_from_lib:libsodium.so\n"
+         "race:libzmq.so\n"
          "race:std::basic_streambuf<char, std::char_traits<char> >::xsputn\n";
 }
 #endif

@@ -99,11 +99,10 @@ TEST_F(SecureRpc, StrangersReachNothing) {
   EXPECT_EQ(refusal_of("mallory"), 400U);
   EXPECT_TRUE(node_.audits("on the rpc port: the token or key is wrong"));
   EXPECT_TRUE(node_.audits("refused 127."));
-  RawSocket open(zmq::socket_type::dealer, endpoint);
-  EXPECT_TRUE(node_.logs("rpc port: the caller has no credentials"));
   RawSocket misled(zmq::socket_type::dealer, endpoint, 10, login(new_key(), key_of_token("alice")));
   EXPECT_TRUE(node_.logs("rpc port: the caller expects another node key"));
   for (const std::string& bytes : garbage()) throw_at(endpoint, bytes);
+  EXPECT_TRUE(node_.logs("rpc port: the caller has no credentials"));
   // ZMTP 1.0 has no handshake: an empty routing id, then a message.
   const std::string request = rpc::encode(get_request(1, "a/1"));
   throw_at(endpoint, std::string("\x01\0", 2) + static_cast<char>(request.size() + 1) + '\0' + request);
