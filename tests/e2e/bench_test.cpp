@@ -271,6 +271,15 @@ TEST_F(Bench, ShardsComparesFourNodesWithOne) {
   }
 }
 
+TEST_F(Bench, SecureComparesWithAnOpenNode) {
+  const Finished done = quick({"bench", "secure"});
+  if (done.err.find("wrk is not installed") != std::string::npos) GTEST_SKIP() << done.err;
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 2U);
+  for (const Json& row : rows) expect_ratio(row["ratio"], row["secure"], row["open"]);
+}
+
 TEST_F(Bench, NodesMeasuresIdleClusters) {
   const Finished done = quick({"bench", "nodes", "--nodes", "2"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
