@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstring>
 #include <string_view>
+#include <utility>
 
 #include "messages/limits.hpp"
 
@@ -15,8 +16,10 @@ namespace {
 constexpr int kVanishedMs = 3000;
 // Some failures cause no event, such as a host name that cannot be resolved.
 constexpr std::chrono::milliseconds kTryTimeout{3000};
-// A handshake that ends later has timed out. ZAP status 300 looks like that: libzmq sends no answer.
-constexpr std::chrono::milliseconds kSlowestRejection{1500};
+// A node that cannot check a login yet (ZAP status 300) just falls silent, so the first handshake is short.
+constexpr std::chrono::milliseconds kFirstHandshakeTimeout{1000};
+// A handshake that ends later has timed out.
+constexpr std::chrono::milliseconds kSlowestRejection{900};
 constexpr std::int64_t kCurveOverheadBytes = 33;
 constexpr std::uint32_t kZapDenied = 400;
 
@@ -80,10 +83,10 @@ Dialer::Dialer(zmq::context_t& context, const std::string& endpoint, int max_rep
   }
 }
 
-void Dialer::start() {
+Dialer::State Dialer::start() {
   generation_ = credentials_.generation();
   tries_ = 0;
-  try_next();
+  return try_next();
 }
 
 Dialer::State Dialer::try_next() {
@@ -93,6 +96,8 @@ Dialer::State Dialer::try_next() {
   if (index < keys + (credentials_.allows_open() ? 1 : 0)) {
     zmq::socket_t socket = make_dealer(context_, max_replies_);
     if (index < keys) use_curve(socket, own->key, own->server_keys[index]);
+    if (index < keys && !is_patient_)
+      socket.set(zmq::sockopt::handshake_ivl, static_cast<int>(kFirstHandshakeTimeout.count()));
     connect(std::move(socket));
   } else {
     greeting_.emplace();
@@ -149,13 +154,12 @@ Dialer::State Dialer::step(Time now) {
   if (event.kind == 0) return State::dialing;
   if (event.kind == ZMQ_EVENT_CLOSED || event.kind == ZMQ_EVENT_DISCONNECTED) return State::failed;
   credentials_.reload();
-  if (credentials_.generation() != generation_) {
-    start();
-    return State::dialing;
-  }
+  if (credentials_.generation() != generation_) return start();
   if (event.kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH)
     return event.value == kZapDenied ? refuse(credentials_.why_login_fails(endpoint_)) : State::failed;
-  return now < started_ + kSlowestRejection ? try_next() : State::failed;
+  if (now < started_ + (is_patient_ ? 2 : 1) * kSlowestRejection) return try_next();
+  if (!credentials_.is_configured() || std::exchange(is_patient_, true)) return State::failed;
+  return start();
 }
 
 Dialer::State Dialer::read_greeting() {

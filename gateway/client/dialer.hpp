@@ -46,7 +46,7 @@ class Dialer {
   const std::string& refusal() const { return refusal_; }
 
  private:
-  void start();
+  State start();
   void connect(zmq::socket_t socket);
   void stop_monitor();
   State step(Time now);
@@ -60,6 +60,7 @@ class Dialer {
   CredentialsSource& credentials_;
   std::uint64_t generation_ = 0;  // of the credentials of these tries
   std::size_t tries_ = 0;
+  bool is_patient_ = false;  // a handshake has timed out
   Time started_{};  // the present try
   zmq::socket_t socket_;
   zmq::socket_t monitor_;

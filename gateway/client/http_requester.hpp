@@ -21,7 +21,6 @@ class HttpRequester {
                                                HttpConnection::Time until);
   /// The error for status 401, in answer to the last request.
   Error login_error(const std::string& endpoint) const;
-  /// Call it after a refusal.
   void reload_credentials() { credentials_.reload(); }
 
  private:

@@ -165,7 +165,6 @@ class Watch::Impl {
     problem_ = error.message;
     set_back();
     if (!is_refusal(error.code)) return;
-    requester_.reload_credentials();
     if (!refused_at_) refused_at_ = Clock::now();
     if (failed_attempts_ > nodes_.endpoints().size() &&
         Clock::now() >= *refused_at_ + client::LoginGrace::kLength) {
@@ -181,7 +180,6 @@ class Watch::Impl {
     set_back();
     for (const Errc refusal : {Errc::unauthenticated, Errc::forbidden}) {
       if (code != name_of(refusal)) continue;
-      requester_.reload_credentials();
       if (ended_.is_over(Clock::now())) failure_ = Error{refusal, problem_};
     }
   }
@@ -193,6 +191,7 @@ class Watch::Impl {
 
   Result<void> connect() {
     node_ = nodes_.endpoints()[turn_];
+    requester_.reload_credentials();
     const Time until = Clock::now() + kConnectPatience;
     const Error silent{Errc::unavailable, node() + " does not answer"};
     std::string request = "GET /v1/watch?prefix=" + percent_encoded(options_.prefix) +
@@ -210,7 +209,8 @@ class Watch::Impl {
     if (status.find(" 200 ") != std::string::npos) return check_cluster();
     // What it says about it comes with the head, or soon after.
     if (unread_.empty() && connection_->wait(until)) static_cast<void>(receive());
-    if (status.find(" 401 ") != std::string::npos) return requester_.login_error(node());
+    if (status.find(" 401 ") != std::string::npos || error_field(unread_, "code") == "https_required")
+      return requester_.login_error(node());
     if (status.find(" 403 ") != std::string::npos)
       return Error{Errc::forbidden, node() + " refused the watch: " + error_field(unread_, "message")};
     const bool is_ours = status.find(" 400 ") != std::string::npos;

@@ -1,11 +1,26 @@
 #include "tests/gateway/client/fake_node.hpp"
 
 #include <future>
-#include <zmq.hpp>
+#include <zmq_addon.hpp>
 
 #include "topology/codec.hpp"
 
 namespace dkv::test {
+
+namespace {
+
+void answer_zap(zmq::socket_t& socket, const FakeNode::Admit& admit) {
+  std::vector<zmq::message_t> request;
+  if (!zmq::recv_multipart(socket, std::back_inserter(request), zmq::recv_flags::dontwait)) return;
+  std::array<char, 41> key{};
+  zmq_z85_encode(key.data(), request.back().data<std::uint8_t>(), request.back().size());
+  zmq::multipart_t reply;
+  for (const std::string& part : {std::string("1.0"), request[1].to_string(), admit(key.data()), {}, {}, {}})
+    reply.addstr(part);
+  reply.send(socket);
+}
+
+}  // namespace
 
 FakeNode::FakeNode() : endpoint_("127.0.0.1:*") { start(); }
 
@@ -26,6 +41,13 @@ void FakeNode::stop() {
   if (thread_.joinable()) thread_.join();
 }
 
+void FakeNode::restart_with_key(std::string secret_key, Admit admit) {
+  stop();
+  secret_key_ = std::move(secret_key);
+  admit_ = std::move(admit);
+  start();
+}
+
 void FakeNode::set_script(Script script) {
   const std::lock_guard lock(mutex_);
   script_ = std::move(script);
@@ -42,9 +64,17 @@ void FakeNode::run(std::string bind_to, std::function<void(std::string)> bound) 
   zmq::socket_t socket(context, zmq::socket_type::router);
   socket.set(zmq::sockopt::linger, 0);
   socket.set(zmq::sockopt::rcvtimeo, 10);
+  zmq::socket_t zap(context, zmq::socket_type::rep);
+  if (!secret_key_.empty()) {
+    zap.set(zmq::sockopt::linger, 0);
+    zap.bind("inproc://zeromq.zap.01");
+    socket.set(zmq::sockopt::curve_server, true);
+    socket.set(zmq::sockopt::curve_secretkey, secret_key_);
+  }
   socket.bind(bind_to);
   bound(socket.get(zmq::sockopt::last_endpoint));
   while (!stopping_) {
+    answer_zap(zap, admit_);
     zmq::message_t from;
     zmq::message_t frame;
     if (!socket.recv(from) || !socket.recv(frame)) continue;

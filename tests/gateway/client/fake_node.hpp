@@ -34,6 +34,10 @@ class FakeNode {
   void stop();
   void start();
 
+  /// Restarts with CURVE, or open if `secret_key` is empty. `admit` returns the ZAP status for a public key.
+  using Admit = std::function<std::string(const std::string&)>;
+  void restart_with_key(std::string secret_key, Admit admit);
+
   /// The answer of an ordinary node, for scripts that mostly behave.
   std::string answer(const rpc::Request& request);
 
@@ -41,6 +45,8 @@ class FakeNode {
   void run(std::string bind_to, std::function<void(std::string)> bound);
 
   std::string endpoint_;
+  std::string secret_key_;
+  Admit admit_;
   std::mutex mutex_;
   Script script_;
   std::string topology_;  // encoded reply body
