@@ -21,8 +21,10 @@ POLLIN, POLLOUT, DONTWAIT = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.DONTWAIT)
 
 # Some failures cause no event, such as a host name that cannot be resolved.
 _TRY_TIMEOUT = 3.0
-# A handshake that ends later has timed out. ZAP status 300 looks like that: libzmq sends no answer.
-_SLOWEST_REJECTION = 1.5
+# A node that cannot check a login yet (ZAP status 300) just falls silent, so the first handshake is short.
+_FIRST_HANDSHAKE_MS = 1000
+# A handshake that ends later has timed out.
+_SLOWEST_REJECTION = 0.9
 _CURVE_OVERHEAD_BYTES = 33
 _ZAP_DENIED = 400
 # RFC 23: the signature and the major version, after which a peer sends the rest of its greeting.
@@ -73,6 +75,7 @@ class Dialer:
         self.socket: Any = None  # of the present try
         self._monitor: Any = None
         self.refusal: Optional[str] = None  # why it has failed, if the credentials do not fit the node
+        self._is_patient = False  # a handshake has timed out
         self._start()
 
     def advance(self) -> State:
@@ -115,6 +118,8 @@ class Dialer:
             socket.setsockopt(zmq.CURVE_PUBLICKEY, self._credentials.public_key)
             socket.setsockopt(zmq.CURVE_SECRETKEY, self._credentials.secret_key)
             socket.setsockopt(zmq.MAXMSGSIZE, protocol.MAX_MESSAGE_BYTES + _CURVE_OVERHEAD_BYTES)
+            if not self._is_patient:
+                socket.setsockopt(zmq.HANDSHAKE_IVL, _FIRST_HANDSHAKE_MS)
         self._connect(socket)
 
     def _connect(self, socket: Any) -> None:
@@ -151,8 +156,11 @@ class Dialer:
             elif event == zmq.EVENT_HANDSHAKE_FAILED_AUTH:
                 self.refusal = self._source.why_login_fails(self._endpoint) if value == _ZAP_DENIED else None
                 return State.FAILED
-            elif time.monotonic() < self._started + _SLOWEST_REJECTION:
+            elif time.monotonic() < self._started + (2 if self._is_patient else 1) * _SLOWEST_REJECTION:
                 self._try_next()
+            elif self._credentials is not None and not self._is_patient:
+                self._is_patient = True
+                self._start()
             else:
                 return State.FAILED
         except zmq.ZMQError:  # too many open files

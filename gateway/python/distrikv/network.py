@@ -112,7 +112,7 @@ class Network(abc.ABC):
             envelope = protocol.unpack_reply(data)
             if envelope[1] == protocol.TYPE_ERROR:
                 self._check_login(connection, protocol.reply_of(envelope, []).body)
-            if not connection.is_confirmed:
+            if not connection.is_confirmed and envelope[1] != protocol.TYPE_OPERATIONS:
                 body = protocol.reply_of(envelope, []).body
                 if isinstance(body, protocol.TopologyReply):
                     connection.identity = body.encoded

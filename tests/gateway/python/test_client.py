@@ -23,7 +23,7 @@ CONDITION_FAILED, NOT_A_COUNTER, ABORTED = 14, 15, 16
 class FakeNode:
     """A ROUTER on a thread; `script(operations, request_id)` returns the messages to send back."""
 
-    def __init__(self, script=None, host="127.0.0.1"):
+    def __init__(self, script=None, host="127.0.0.1", before_bind=lambda socket: None):
         self.script = script or self.serve
         self.records = {}
         self.versions = {}  # of the records
@@ -44,6 +44,7 @@ class FakeNode:
         self._socket = self._context.socket(zmq.ROUTER)
         self._socket.linger = 0
         self._socket.ipv6 = host.startswith("[")
+        before_bind(self._socket)
         port = self._socket.bind_to_random_port(f"tcp://{host}")
         self.endpoint = f"{host}:{port}"
         self._thread = threading.Thread(target=self._run)
