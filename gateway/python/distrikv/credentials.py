@@ -15,7 +15,7 @@ import time
 from typing import Any, Optional, Union
 
 import zmq
-from zmq.utils import z85
+import zmq.utils.z85
 
 from .errors import Unauthenticated
 
@@ -25,6 +25,7 @@ _MAX_FILE_BYTES = 1 << 20
 _MAX_SERVER_KEYS = 4
 _FIELD_TYPES = {"token": str, "ca": str, "server_keys": list, "allow_open": bool}
 _GRACE = 1.0
+_z85: Any = zmq.utils.z85  # not every version has type annotations
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,7 +42,7 @@ class Credentials:
 
 def _is_curve_key(key: Any) -> bool:
     try:
-        return isinstance(key, str) and len(key) == 40 and bool(z85.decode(key.encode()))
+        return isinstance(key, str) and len(key) == 40 and bool(_z85.decode(key.encode()))
     except (KeyError, ValueError, struct.error):
         return False
 
@@ -68,7 +69,7 @@ def _parse(data: bytes) -> Union[Credentials, str]:
         return "server_keys must list 1 to 4 public node keys"
     if not zmq.has("curve"):
         return "this libzmq was built without CURVE"
-    secret_key = z85.encode(hashlib.sha256(b"distrikv curve key:" + token.encode()).digest())
+    secret_key = _z85.encode(hashlib.sha256(b"distrikv curve key:" + token.encode()).digest())
     return Credentials(token, secret_key, zmq.curve_public(secret_key), tuple(key.encode() for key in keys),
                        fields.get("ca", ""), fields.get("allow_open", False))
 

@@ -289,7 +289,7 @@ class ClientTest(FakeNodeTest):
 
     def test_reaches_a_node_by_ipv6(self):
         self.assertTrue(self.client("[::1]:1")._cluster.network.connect("[::1]:1").dialer.socket.ipv6)
-        self.assertFalse(self.client("127.0.0.1:1")._cluster.network.connect("127.0.0.1:1").socket.ipv6)
+        self.assertFalse(self.client("127.0.0.1:1")._cluster.network.connect("127.0.0.1:1").dialer.socket.ipv6)
         try:
             node = FakeNode(host="[::1]")
         except zmq.ZMQError:
