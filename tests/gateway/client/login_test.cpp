@@ -74,16 +74,16 @@ TEST(Login, NamesEachCauseOfARefusal) {
   anonymous.credentials = "";
 
   std::vector<std::jthread> threads;
-  for (const auto& [options, cause] : std::vector<std::pair<ClientOptions, std::string>>{
-           {wrong_token.options(), "refused the token in " + wrong_token.path()},
-           {wrong_key.options(), "server key"},
-           {no_file.options(), no_file.path() + ": No such file"},
-           {open.options(), "is not secured"},
-           {anonymous, "requires credentials"}}) {
+  const auto check = [&](const ClientOptions& options, const std::string& cause) {
     threads.emplace_back([=] { expect_unauthenticated(Client(options).put("k", "v"), cause); });
     threads.emplace_back([=] { expect_unauthenticated(Client(options).scan({}), cause); });
     threads.emplace_back([=] { expect_unauthenticated(Client(options).status(options.seeds[0]), cause); });
-  }
+  };
+  check(wrong_token.options(), "refused the token in " + wrong_token.path());
+  check(wrong_key.options(), "server key");
+  check(no_file.options(), no_file.path() + ": No such file");
+  check(open.options(), "is not secured");
+  check(anonymous, "requires credentials");
 }
 
 TEST(Login, FollowsANodeFromOpenToSecureAndToANewKey) {
