@@ -452,7 +452,7 @@ rpc::Request request_for_pair(std::uint64_t id, std::size_t pair, OpCode code, c
   auto owner = std::make_shared<std::array<std::string, 3>>(std::array{a, b, value});
   rpc::Request request;
   request.request_id = id;
-  for (const std::size_t key : {0, 1}) request.operations.push_back({code, (*owner)[key], (*owner)[2]});
+  for (const std::size_t key : {0U, 1U}) request.operations.push_back({code, (*owner)[key], (*owner)[2]});
   request.owner = owner;
   return request;
 }

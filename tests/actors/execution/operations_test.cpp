@@ -387,7 +387,7 @@ TEST_F(Shard, ABatchOfWhichOneIsNotDoneLeavesNoTrace) {
                 {OpCode::put, "b", "1"}}));
   EXPECT_FALSE(world_.has_said<AppendFrame>());
   const auto reply = world_.said<ClientReply>();
-  for (const std::size_t i : {0, 1, 2, 4}) EXPECT_EQ(result_of(reply, i).code, Errc::aborted) << i;
+  for (const std::size_t i : {0U, 1U, 2U, 4U}) EXPECT_EQ(result_of(reply, i).code, Errc::aborted) << i;
   EXPECT_EQ(result_of(reply, 3).code, Errc::condition_failed);
   for (const char* key : {"a", "b"}) {
     ask(get(key));

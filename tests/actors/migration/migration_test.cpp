@@ -236,7 +236,7 @@ class Taker : public MovingSlots {
   void take_all() {
     const Position version{Epoch{5}, Seq{500}};
     answer(question(), {{EventType::put, "moves", "1", 0, version}}, {Epoch{5}, Seq{501}});
-    for (const std::uint64_t held : {0, 60}) {
+    for (const std::uint64_t held : {0U, 60U}) {
       commit();
       answer(question(), {}, {Epoch{5}, Seq{502}}, held);
     }

@@ -112,7 +112,7 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
   for (const ShardId away : {kFar, kReplicated}) {
     ask(batch({tagged(away) + "a", tagged(away) + "b"}));
     const auto moved = world_.said<ClientReply>();
-    for (const std::size_t i : {0, 1, 2}) EXPECT_EQ(result_of(moved, i).moved->shard, away);
+    for (const std::size_t i : {0U, 1U, 2U}) EXPECT_EQ(result_of(moved, i).moved->shard, away);
   }
   ask(batch({key_of(kNear), key_of(kNear, 1)}));
   EXPECT_EQ(result_of(world_.said<ClientReply>()).code, Errc::bad_request) << "of one shard, not of one slot";

@@ -445,7 +445,7 @@ TEST_F(LmdbError, AtAnyWriteOrSyncLosesNothingAcknowledgedAndTheStoreGoesOn) {
   const std::size_t calls = live_through(SIZE_MAX, 0);
   ASSERT_GT(calls, 3 * kFew);
   // Once; with the write that is to take the first one back; and while it is opened anew.
-  for (const std::size_t fails : {1, 2, 3, 5}) {
+  for (const std::size_t fails : {1U, 2U, 3U, 5U}) {
     for (std::size_t first = 0; first < calls && !HasFailure(); ++first) live_through(first, fails);
   }
   EXPECT_GE(failures_, 4 * calls);

@@ -118,7 +118,7 @@ TEST(Memtable, IsAMapInOrderWhateverIsWritten) {
 // Keys that differ late, early, only in their length, or only in zeros at their end.
 TEST(Memtable, OrdersKeysAsBytesHoweverAlikeTheyAre) {
   std::mt19937_64 random(11);  // NOLINT: the same test every time
-  for (const std::size_t common : {0, 3, 8, 21}) {
+  for (const std::size_t common : {0U, 3U, 8U, 21U}) {
     Memtable memtable;
     std::map<std::string, std::string> expected;
     for (std::uint64_t i = 1; i <= 30'000; ++i) {

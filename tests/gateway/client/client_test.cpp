@@ -402,7 +402,7 @@ TEST(Client, AsksForNoMoreValuesThanItsCallerHasRoomFor) {
   how.most_value_bytes = 20;
   const auto results = client.execute(gets, how);
   EXPECT_EQ(results[1].value, "12345678");
-  for (const std::size_t i : {2, 3, 4, 5}) EXPECT_EQ(results[i].code, Errc::too_large);
+  for (const std::size_t i : {2U, 3U, 4U, 5U}) EXPECT_EQ(results[i].code, Errc::too_large);
   EXPECT_EQ(cluster.node.requests() - before, 3);
 }
 

@@ -101,7 +101,7 @@ TEST_F(ClientOnce, ANumberMustLeaveSomeForEachOperation) {
 TEST_F(ClientOnce, NamesThatDoNotFollowOnKeepTheirNumbers) {
   Client one = client(false);
   std::vector<Ticket> tickets;
-  for (const std::uint64_t number : {500, 3, 70}) {
+  for (const std::uint64_t number : {500U, 3U, 70U}) {
     CallOptions options;
     options.once = {7, number};
     const Operation put{OpCode::put, "k", "v"};

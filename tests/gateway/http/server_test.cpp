@@ -32,7 +32,7 @@ TEST_F(Server, AnswersPipelinedRequestsInOrder) {
 
 TEST_F(Server, TakesRequestsInPiecesOfAnySize) {
   const auto both = request("PUT", path, "value") + request("GET", path);
-  for (std::size_t piece : {1, 2, 7, 64}) {
+  for (std::size_t piece : {1U, 2U, 7U, 64U}) {
     auto client = connect();
     for (std::size_t at = 0; at < both.size(); at += piece) client.send(both.substr(at, piece));
     client.receive();
