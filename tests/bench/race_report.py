@@ -12,7 +12,7 @@ OPERATIONS = {"set": "Durable SET", "get": "GET"}
 PAGE, PICTURE = "gateway/docs/benchmarks.md", "tests/bench/race.svg"
 BEGIN, END = "<!-- written by scripts/race --write -->", "<!-- until here -->"
 BATCH_FORMS = ("pipeline", "MSET", "MGET", "Txn")
-BUSY = 0.2  # a warning appears if other programs used more of the machine
+BUSY = 0.2  # a warning appears above this share
 
 
 def operation_of(row: Figures) -> str:
@@ -49,7 +49,7 @@ def table(report: Figures) -> str:
 
 def warning(report: Figures) -> list[str]:
     busy = max(fastest(found)["others_share"] for row in report["rows"] for found in row["systems"].values() if found != NOT_INSTALLED)
-    return [f"Other programs used up to {busy:.0%} of the machine, so these figures are unreliable."] if busy > BUSY else []
+    return [f"Other programs or the hypervisor took up to {busy:.0%} of the CPU time, so these figures are unreliable."] if busy > BUSY else []
 
 
 def conditions(report: Figures) -> str:

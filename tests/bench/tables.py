@@ -6,7 +6,7 @@ LOAD_HEADINGS = ("op/s", "p50 ms", "p99 ms", "server CPU", "client CPU", "other 
 LOAD_NOTES = f"""\
 {SPREAD_NOTE}
 Server and client CPU: 100% is one core. A single-threaded client near 100% limits the result.
-Other CPU: the share of the whole machine that everything else used."""
+Other CPU: the share of the whole machine that everything else used, including time stolen by a hypervisor."""
 
 
 def aligned(lines: list[tuple[str, ...]]) -> list[str]:
