@@ -128,9 +128,11 @@ void pack_body(Packer& out, const NodeStatus& status) {
   out.array(status.members.size());
   for (const MemberStatus& member : status.members) pack_member(out, member);
   if (!status.security) return;
-  out.array(3).text(status.security->mode).array(status.security->open_ports.size());
+  out.array(5).text(status.security->mode).array(status.security->open_ports.size());
   for (const std::string& port : status.security->open_ports) out.text(port);
   out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(status.security->certificate_expires, 0)));
+  out.bytes(status.security->certificate_pem).array(status.security->problems.size());
+  for (const std::string& problem : status.security->problems) out.text(problem);
 }
 
 void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
@@ -190,13 +192,17 @@ KeeperStatus read_keeper(Unpacker& in) {
 
 SecurityStatus read_security(Unpacker& in) {
   SecurityStatus security;
-  in.array(3);
+  in.array(5);
   security.mode = std::string(in.bytes(kMaxNameBytes));
   const std::size_t ports = in.array();
   if (ports > kNodeAddresses) in.fail();
   for (std::size_t i = 0; i < ports && in.ok(); ++i)
     security.open_ports.emplace_back(in.bytes(kMaxNameBytes));
   security.certificate_expires = static_cast<std::int64_t>(in.uint(INT64_MAX));
+  security.certificate_pem = std::string(in.bytes(kMaxRequestBytes));
+  const std::size_t problems = in.array();
+  for (std::size_t i = 0; i < problems && in.ok(); ++i)
+    security.problems.emplace_back(in.bytes(kMaxRequestBytes));
   return security;
 }
 
@@ -516,7 +522,10 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
       break;
   }
   if (has_session) request.session = read_session(in, request.type);
-  if (!in.done()) return Error{Errc::bad_request, "the rpc request is malformed: see messages/README.md"};
+  if (!in.done())
+    return Error{
+        Errc::bad_request,
+        "the rpc request is malformed, or has an operation that this release lacks: see messages/README.md"};
   return request;
 }
 

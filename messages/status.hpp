@@ -60,6 +60,8 @@ struct SecurityStatus {
   std::string mode;                      // "off", or the value of --security
   std::vector<std::string> open_ports;   // that serve callers without credentials
   std::int64_t certificate_expires = 0;  // Unix time; 0: the node has no certificate
+  std::string certificate_pem{};         // its chain, so that a caller can check it against the caller's CA
+  std::vector<std::string> problems{};   // with its credentials, each with what to do
   bool operator==(const SecurityStatus&) const = default;
 };
 

@@ -232,7 +232,8 @@ std::string status_json(const NodeStatus& status) {
   if (status.security) {
     json["security"] = {{"mode", status.security->mode},
                         {"open_ports", status.security->open_ports},
-                        {"certificate_expires", status.security->certificate_expires}};
+                        {"certificate_expires", status.security->certificate_expires},
+                        {"problems", status.security->problems}};
   }
   return text(json, 2);
 }

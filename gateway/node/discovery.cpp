@@ -93,6 +93,13 @@ Result<void> check_new_node(const Topology& cluster, const std::string& node,
   return unknown;
 }
 
+/// The client's advice is for applications.
+Error refused_join(const NodeSecurity& security, const std::string& node, const Error& error) {
+  return {error.code, (security.access() ? error.message : "the cluster is secure") +
+                          ". Make this node's folder with distrikv credentials issue DIR --node " + node +
+                          " --host ADDRESS, and pass it with --credentials"};
+}
+
 }  // namespace
 
 Error unknown_node(const std::string& source, const Topology& topology, const std::string& node) {
@@ -148,7 +155,8 @@ Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::
     auto live = live_endpoints(security, endpoints, timeout);
     auto topology =
         live ? topology_among(security, *live, cluster, timeout) : Result<TopologyPtr>(live.error());
-    if (!topology && topology.error().code == Errc::unauthenticated) return topology;
+    if (!topology && topology.error().code == Errc::unauthenticated)
+      return refused_join(security, node, topology.error());
     if (!topology || (cluster != 0 && (*topology)->id != cluster)) {
       if (!topology) why = topology.error();
       timeout = std::min(2 * timeout, kAddTimeout);
@@ -177,7 +185,8 @@ Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::
     add_endpoints(**topology, node, endpoints);
     std::this_thread::sleep_for(kJoinPause);
   }
-  return why;
+  if (cluster == 0) why.message += ". --join takes the rpc endpoint (port 7001 by default) of a running node";
+  return Error{why.code, "cannot join the cluster: " + why.message};
 }
 
 }  // namespace dkv

@@ -3,6 +3,7 @@
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
 
 namespace dkv {
@@ -89,6 +90,12 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   const Topology& topology = *first.topology;
   if (auto ours = DataFolder::check(sources.data, sources.node, topology.id); !ours) return ours.error();
   const NodeInfo* self = topology.find_node(sources.node);
+  if (const auto host = parse_address(sources.host);
+      host && self != nullptr && parse_endpoint(self->peer)->host != *host) {
+    sources.say("node " + sources.node + " is registered at " + self->peer +
+                ", and --host does not change that. To move it, run: distrikv node move " + sources.node +
+                " --host " + *host);
+  }
   const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
   // A folder that never took part has only guessed its id from the file.
   first.starts_empty = has_split_from(*saved, topology) || (has_other_id && !saved->accepted);

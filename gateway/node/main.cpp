@@ -145,6 +145,10 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
         return kInternalFailure;
       case Node::State::removed:
         return end_as_removed();
+      case Node::State::rekeyed:
+        log_line(LogLevel::warning,
+                 "the node key that this node listens with was dropped; restarting with the new one");
+        return std::nullopt;
       case Node::State::outdated:
         log_line(LogLevel::warning,
                  "this node's topology is out of date; restarting with the cluster's topology");

@@ -109,6 +109,7 @@ class Node::Impl {
                  "distrikv --node " +
                      self_.rpc + " node move " + self_.name + " --host " + setup_.fallback_host);
     }
+    if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
     layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
@@ -151,7 +152,10 @@ class Node::Impl {
 
   State tend() {
     if (is_outdated_by(introduced(), false)) return State::outdated;
-    setup_.security.reload();
+    if (!setup_.security.reload()) {
+      discovered_ = nullptr;
+      return State::rekeyed;
+    }
     clocks_.keep();
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
@@ -167,8 +171,8 @@ class Node::Impl {
     for (const ShardInfo& shard : setup_.topology->shards) {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
-    return (setup_.security.has_secure_ports() ? "https://" : "http://") + self_.http + " (node " + self_.name +
-           copies + "; rpc " + self_.rpc + ")";
+    return (setup_.security.has_secure_ports() ? "https://" : "http://") + self_.http + " (node " +
+           self_.name + copies + "; rpc " + self_.rpc + ")";
   }
 
  private:
@@ -363,7 +367,8 @@ class Node::Impl {
 };
 
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
-  if (auto prepared = setup.security.prepare(*setup.topology, *setup.topology->find_node(setup.name));
+  if (auto prepared =
+          setup.security.prepare(*setup.topology, *setup.topology->find_node(setup.name), setup.data);
       !prepared) {
     failure = {prepared.error(), false};
     return nullptr;

@@ -49,6 +49,7 @@ class Node {
     failed,    ///< every local copy has, for good: nothing here will serve again
     removed,   ///< the cluster has removed this node
     outdated,  ///< it cannot reach its cluster as it is, and must restart from discovered()
+    rekeyed,   ///< its ports have a node key that was dropped, so it must restart
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
   State tend();

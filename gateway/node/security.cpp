@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <ctime>
+#include <filesystem>
 #include <sys/stat.h>
 #include <utility>
 
+#include "gateway/node/small_file.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 
@@ -14,6 +16,12 @@ namespace {
 
 constexpr std::int64_t kSecondsPerDay = 86'400;
 constexpr std::int64_t kExpiryWarningDays = 30;
+constexpr const char* kSecuredFile = "/secured";
+
+Error needs_credentials(const std::string& why) {
+  return {Errc::bad_request,
+          why + ". So that it does not serve its data to anybody, start it with --credentials DIR"};
+}
 
 /// Changes when any of the files is written, replaced or given another mode.
 std::string stamps_of_credentials(const std::string& folder) {
@@ -58,12 +66,11 @@ UserPolicy NodeSecurity::user_policy() const {
   return {access_->credentials()->first_admin, access_->mode() == SecurityMode::allow};
 }
 
-Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& self) {
-  if (!access_ && !topology.users.empty()) {
-    return Error{Errc::bad_request,
-                 "this cluster has users, and the node would serve its data to anybody: start it with "
-                 "--credentials DIR"};
-  }
+Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& self, const std::string& data) {
+  std::error_code ignored;
+  if (!access_ && !topology.users.empty()) return needs_credentials("this cluster has users");
+  if (!access_ && std::filesystem::exists(data + kSecuredFile, ignored))
+    return needs_credentials("this node has run with secure ports, as " + data + kSecuredFile + " records");
   if (!status().open_ports.empty() && !listens_on_loopback(self)) {
     log_(LogLevel::warning,
          std::string("this node's ports are open: anybody who reaches them can read and delete all data. ") +
@@ -71,35 +78,64 @@ Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& sel
                       : "To secure them, see distrikv credentials --help"));
   }
   if (!access_) return {};
+  self_ = self;
   listening_key_ = access_->credentials()->keys.front();
   access_->set_users(topology.users, false);
+  report_problems();
   warn_of_expiry();
   return {};
 }
 
-void NodeSecurity::reload() {
-  if (!access_) return;
+Result<void> NodeSecurity::record_in(const std::string& data) const {
+  std::error_code ignored;
+  if (!has_secure_ports() || std::filesystem::exists(data + kSecuredFile, ignored)) return {};
+  return write_small_file(data + kSecuredFile,
+                          "While this file exists, the node does not start without --credentials.\n");
+}
+
+bool NodeSecurity::reload() {
+  if (!access_) return true;
   warn_of_expiry();
   const std::string stamps = stamps_of_credentials(folder_);
   if (std::exchange(file_stamps_, stamps) == stamps) {
     // Not at once: a certificate and its key are replaced one after the other.
-    if (!pending_error_.empty())
-      log_(LogLevel::error, std::exchange(pending_error_, {}) + "; the previous credentials remain in use");
-    return;
+    if (std::exchange(file_error_, pending_error_) != pending_error_) report_problems();
+    return true;
   }
   auto credentials = read_node_credentials(folder_);
+  const auto current = access_->credentials();
   pending_error_ = credentials ? "" : credentials.error().message;
-  if (!credentials || *credentials == *access_->credentials()) return;
-  const std::vector<KeyPair>& keys = credentials->keys;
-  if (std::find(keys.begin(), keys.end(), listening_key_) == keys.end()) {
-    pending_error_ = "node.key no longer has the key that this node listens with: restart the node";
-    return;
-  }
-  const bool needs_restart = keys.front() != listening_key_;
+  if (credentials &&
+      std::find_first_of(credentials->keys.begin(), credentials->keys.end(), current->keys.begin(),
+                         current->keys.end()) == credentials->keys.end())
+    pending_error_ = "node.key has none of its earlier keys, so it may be another cluster's";
+  if (!pending_error_.empty() || *credentials == *current) return true;
+  const bool is_reachable = std::find(credentials->keys.begin(), credentials->keys.end(), listening_key_) !=
+                            credentials->keys.end();
   access_->set_credentials(std::move(*credentials));
+  log_(LogLevel::info, "reloaded the credentials in " + folder_);
+  file_error_.clear();
   expiry_warning_at_ = {};
-  log_(LogLevel::info, "reloaded the credentials in " + folder_ +
-                           (needs_restart ? "; restart this node to listen with the new node key" : ""));
+  report_problems();
+  return is_reachable || !has_secure_ports();
+}
+
+void NodeSecurity::report_problems() {
+  const auto credentials = access_->credentials();
+  std::vector<std::string> problems;
+  if (!file_error_.empty())
+    problems.push_back(file_error_ +
+                       "; the previous credentials remain in use. Fix this before the next restart");
+  if (has_secure_ports() && credentials->keys.front() != listening_key_)
+    problems.emplace_back("it still listens with the old node key. Restart it before you drop that key");
+  const auto http = parse_endpoint(self_.http);
+  if (http && !certifies_host(credentials->certificate_pem, http->host)) {
+    problems.push_back("its certificate is not valid for " + http->host +
+                       ". Run distrikv credentials issue DIR --node " + self_.name + " --host " + http->host +
+                       ", and copy that folder to the node");
+  }
+  for (const std::string& problem : problems) log_(LogLevel::warning, "node " + self_.name + ": " + problem);
+  access_->set_problems(std::move(problems));
 }
 
 void NodeSecurity::warn_of_expiry() {

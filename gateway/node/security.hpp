@@ -36,21 +36,27 @@ class NodeSecurity {
   SecurityStatus status() const { return access_ ? access_->status() : open_node_status(); }
 
   /// Before the ports open. Warns of open ports beyond loopback. Errors: bad_request, if the node has no
-  /// credentials and its cluster has users.
-  Result<void> prepare(const Topology& topology, const NodeInfo& self);
+  /// credentials but its cluster has users, or it has run with secure ports.
+  Result<void> prepare(const Topology& topology, const NodeInfo& self, const std::string& data);
+  /// Notes in the data folder that the ports are secure, so that a forgotten option cannot open them.
+  Result<void> record_in(const std::string& data) const;
   /// Every second or so. Takes changed files, and keeps the old credentials while the new ones are unusable.
-  void reload();
+  /// False: the key that the ports listen with was dropped, so nobody can connect until the node restarts.
+  bool reload();
 
  private:
   NodeSecurity(std::string folder, Log log) : folder_(std::move(folder)), log_(std::move(log)) {}
+  void report_problems();
   void warn_of_expiry();
 
   std::string folder_;
   Log log_;
   std::shared_ptr<AccessControl> access_;
+  NodeInfo self_;
   KeyPair listening_key_;
   std::string file_stamps_;    // at the last reload
-  std::string pending_error_;  // logged if the files do not change again
+  std::string pending_error_;  // in the files as they are
+  std::string file_error_;     // the same, once it has lasted
   std::chrono::steady_clock::time_point expiry_warning_at_{};
 };
 

@@ -116,6 +116,7 @@ class SecurityTest(SystemTest):
         folder = cluster.node_credentials("a")
         shutil.copy(folder / "ca.pem", folder / "cert.pem")
         eventually(lambda: "the previous credentials remain in use" in cluster.log("a"), "the node reports the wrong file")
+        self.assertIn("before the next restart", cluster.cli("status").stdout)
         metrics = cluster.http("a", "GET", "/metrics").body.decode()
         self.assertRegex(metrics, r"\ndistrikv_certificate_expiry_timestamp_seconds \d{10}\n")
         self.assertIn("\ndistrikv_open_ports 0\n", metrics)
@@ -125,6 +126,41 @@ class SecurityTest(SystemTest):
             cluster.start("a")
             self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 2)
             self.assertIn(cause, cluster.log("a").splitlines()[-1])
+
+    def test_status_names_the_steps_that_an_operator_has_missed(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], secure=True)
+        self.succeeds(cluster.cli("set", "k", "v"))
+
+        def expect_status(text):
+            eventually(lambda: text in cluster.cli("status").stdout, f"status says: {text}")
+
+        def install(source, node):
+            for name in "cert.pem", "key.pem":
+                shutil.copy(source / name, cluster.node_credentials(node))
+
+        outdated = shutil.copytree(cluster.node_credentials("b"), cluster.folder / "outdated")
+        for step in "add", "switch", "drop":
+            cluster.manage_credentials("rotate", "ca", step)
+        install(outdated, "b")
+        expect_status("the certificate of b is not from a CA in your credentials")
+        install(cluster.node_credentials("a"), "b")
+        expect_status(f"b: its certificate is not valid for {cluster.hosts['b']}")
+        cluster.manage_credentials("issue", "--node", "b", "--host", cluster.hosts["b"])
+        for step in "add", "switch":
+            cluster.manage_credentials("rotate", "node-key", step)
+        for node in "ab":
+            expect_status(f"{node}: it still listens with the old node key")
+        cluster.manage_credentials("rotate", "node-key", "drop")
+        cluster.wait_healthy()
+        self.assertEqual(cluster.http("b", "GET", "/v1/kv/k").body, b"v")
+
+        cluster.credentials = None
+        cluster.stop("b")
+        cluster.start("b")
+        cluster.join("c", "a")
+        for node, advice in ("b", "start it with --credentials"), ("c", "distrikv credentials issue"):
+            self.assertEqual(cluster.processes[node].wait(PATIENCE_S), 2)
+            self.assertIn(advice, cluster.log(node))
 
     def test_an_open_cluster_becomes_secure_without_an_error(self):
         cluster = self.cluster()

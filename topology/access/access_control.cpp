@@ -122,6 +122,7 @@ Result<Caller> AccessControl::find(const Callers& callers, std::string_view secr
 
 /// The time of the lookup can reveal a hash, from which the token does not follow.
 Result<Caller> AccessControl::by_token(std::string_view token) const {
+  if (token.empty()) return Error{Errc::unauthenticated, "the token is empty"};
   return find(by_token_hash_, hash_token(token), "the token is wrong, or was rotated or removed");
 }
 
@@ -168,8 +169,18 @@ void AccessControl::log(LogBudget& budget, bool is_refusal, std::string line) {
   if (log_) log_(is_refusal, line);
 }
 
+void AccessControl::set_problems(std::vector<std::string> problems) {
+  const std::lock_guard lock(mutex_);
+  problems_ = std::move(problems);
+}
+
 SecurityStatus AccessControl::status() const {
-  SecurityStatus status{std::string(name_of(mode_)), {}, credentials()->certificate_expires};
+  const std::lock_guard lock(mutex_);
+  SecurityStatus status{std::string(name_of(mode_)),
+                        {},
+                        credentials_->certificate_expires,
+                        credentials_->certificate_pem,
+                        problems_};
   if (mode_ == SecurityMode::allow) status.open_ports = open_node_status().open_ports;
   return status;
 }

@@ -61,6 +61,8 @@ class AccessControl {
   void log_refusal(std::string_view port, std::string_view address, std::string_view why);
   void log_command(const Caller& caller, std::string_view address, const rpc::Control& command);
 
+  /// What status() reports as problems.
+  void set_problems(std::vector<std::string> problems);
   SecurityStatus status() const;
 
  private:
@@ -82,6 +84,7 @@ class AccessControl {
   mutable std::mutex mutex_;
   std::shared_ptr<const NodeCredentials> credentials_;
   std::vector<User> users_;
+  std::vector<std::string> problems_;
   bool is_current_ = false;
   Callers by_token_hash_;
   Callers by_public_key_;

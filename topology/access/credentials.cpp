@@ -109,7 +109,15 @@ Result<User> read_first_admin(const std::string& path) {
   return User{kFirstAdminName, UserRole::admin, {}, from_hex(words[0]), words[1]};
 }
 
+/// Whether it is the folder that `distrikv credentials new` makes.
+bool holds_all_nodes(const std::string& folder) {
+  std::error_code ignored;
+  return std::filesystem::is_directory(file_in(folder, "nodes"), ignored);
+}
+
 Result<ClientCredentials> read_node_as_client(const std::string& folder) {
+  if (holds_all_nodes(folder))
+    return invalid_file(folder, "name a credentials file in it, such as admin.json");
   const auto keys = read_node_keys(file_in(folder, kNodeKeyFile));
   if (!keys) return keys.error();
   ClientCredentials credentials{"", keys->front(), optional_ca(folder)};
@@ -169,6 +177,7 @@ Result<std::vector<KeyPair>> read_node_keys(const std::string& path) {
 }
 
 Result<NodeCredentials> read_node_credentials(const std::string& folder) {
+  if (holds_all_nodes(folder)) return invalid_file(folder, "a node needs its own subfolder, nodes/NAME");
   NodeCredentials credentials;
   auto keys = read_node_keys(file_in(folder, kNodeKeyFile));
   if (!keys) return keys.error();
@@ -178,6 +187,33 @@ Result<NodeCredentials> read_node_credentials(const std::string& folder) {
   credentials.first_admin = std::move(*admin);
   if (auto read = read_certificate(folder, credentials); !read) return read.error();
   return credentials;
+}
+
+bool certifies_host(const std::string& chain_pem, const std::string& host) {
+  const auto chain = certificates_in(chain_pem);
+  const bool certifies =
+      !chain.empty() && (X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1 ||
+                         X509_check_host(chain.front().get(), host.data(), host.size(), 0, nullptr) == 1);
+  ERR_clear_error();
+  return certifies;
+}
+
+bool is_issued_by(const std::string& chain_pem, const std::string& ca_pem) {
+  const auto chain = certificates_in(chain_pem);
+  const auto free_list = [](STACK_OF(X509) * list) { sk_X509_free(list); };
+  const std::unique_ptr<STACK_OF(X509), decltype(free_list)> untrusted(sk_X509_new_null(), free_list);
+  const std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> trusted(X509_STORE_new(), X509_STORE_free);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> check(X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free);
+  if (chain.empty() || !untrusted || !trusted || !check) return false;
+  for (const Certificate& one : chain) sk_X509_push(untrusted.get(), one.get());
+  for (const Certificate& ca : certificates_in(ca_pem)) X509_STORE_add_cert(trusted.get(), ca.get());
+  X509_STORE_set_flags(trusted.get(), X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_PARTIAL_CHAIN);
+  const bool is_issued =
+      X509_STORE_CTX_init(check.get(), trusted.get(), chain.front().get(), untrusted.get()) == 1 &&
+      X509_verify_cert(check.get()) == 1;
+  ERR_clear_error();
+  return is_issued;
 }
 
 Result<ClientCredentials> read_client_credentials(const std::string& path) {

@@ -37,6 +37,11 @@ struct NodeCredentials {
 /// Also checks that the private key belongs to the certificate, and that other users cannot read secrets.
 Result<NodeCredentials> read_node_credentials(const std::string& folder);
 
+/// Whether the first certificate in `chain_pem` is valid for this address or host name.
+bool certifies_host(const std::string& chain_pem, const std::string& host);
+/// Whether a client that trusts `ca_pem` accepts the chain, apart from its names and dates.
+bool is_issued_by(const std::string& chain_pem, const std::string& ca_pem);
+
 struct ClientCredentials {
   std::string token;  // empty for a node's folder, which cannot log in over HTTP
   KeyPair key{};

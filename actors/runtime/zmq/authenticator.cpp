@@ -128,11 +128,12 @@ Authenticator::Verdict Authenticator::judge(PortGuard& port, const std::string& 
   return {kZapAdmitted, public_key, zmtp_property(kStampProperty, std::to_string(port.admit(public_key)))};
 }
 
-void Authenticator::check_own_key() {
-  if (shared_.options.access->by_key(own_key_.public_key)) return;
-  own_key_dropped_.say(shared_,
-                       "this node listens with a key that is no longer in node.key, so other nodes cannot "
-                       "connect to it; restart it");
+PortGuard* guard_port(Shared& shared, zmq::socket_t& socket, std::string port_name,
+                      PortGuard::Admits admits) {
+  const auto& access = shared.options.access;
+  if (access == nullptr || access->mode() == SecurityMode::allow) return nullptr;
+  DKV_ASSERT(shared.authenticator != nullptr);
+  return &shared.authenticator->guard(socket, std::move(port_name), admits);
 }
 
 }  // namespace dkv::runtime

@@ -29,9 +29,6 @@ class Authenticator {
   PortGuard& guard(zmq::socket_t& socket, std::string port_name, PortGuard::Admits admits);
   void start();
 
-  /// Logs a warning if node.key no longer has the key that the ports listen with. For one thread.
-  void check_own_key();
-
  private:
   /// The parts of a ZAP reply after the request id.
   struct Verdict {
@@ -49,15 +46,11 @@ class Authenticator {
   const KeyPair own_key_;
   zmq::socket_t socket_;
   std::deque<PortGuard> guards_;
-  Complaint own_key_dropped_;
   std::thread thread_;
 };
 
 /// Secures `socket` if the node's ports are secure. Otherwise returns null.
-inline PortGuard* guard_port(Shared& shared, zmq::socket_t& socket, std::string port_name,
-                             PortGuard::Admits admits) {
-  if (shared.authenticator == nullptr) return nullptr;
-  return &shared.authenticator->guard(socket, std::move(port_name), admits);
-}
+/// REQUIRES: shared.authenticator, if they are.
+PortGuard* guard_port(Shared& shared, zmq::socket_t& socket, std::string port_name, PortGuard::Admits admits);
 
 }  // namespace dkv::runtime

@@ -1,6 +1,5 @@
 #include "actors/runtime/zmq/ports.hpp"
 
-#include "actors/runtime/zmq/authenticator.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::runtime {
@@ -38,7 +37,6 @@ void Ports::tidy(TimePoint now) {
   if (now < tidy_at_) return;
   peer_.tidy();
   events_.tidy();
-  if (shared_.authenticator != nullptr) shared_.authenticator->check_own_key();
   tidy_at_ = now + (peer_.calls(now) || peer_.misses_first_node() ? kCallInterval : kTidyInterval);
 }
 

@@ -9,6 +9,8 @@ namespace dkv::cli {
 
 namespace {
 
+constexpr std::string_view kBearer = "Authorization: Bearer ";
+
 Path beside(const Path& file, const std::string& name) { return file.parent_path() / name; }
 
 /// A cluster that is started afresh from this folder must accept the new token, and not the old one.
@@ -37,9 +39,9 @@ std::vector<Path> update_copies(const ReplacedToken& replaced, const Path& crede
   if (!is_copy) return {};
 
   std::vector<FileContents> files{{token_file, replaced.token + '\n'}};
-  if (auto text = read_credentials_file(curl_file); text && old_token) {
-    if (const std::size_t at = text->find(*old_token); at != std::string::npos)
-      files.push_back({curl_file, text->replace(at, old_token->size(), replaced.token)});
+  if (auto text = read_credentials_file(curl_file); text && text->find(kBearer) != std::string::npos) {
+    const std::size_t at = text->find(kBearer) + kBearer.size();
+    files.push_back({curl_file, text->replace(at, text->find_first_of("\"\r\n", at) - at, replaced.token)});
   }
   if (const auto written = replace_files(files); !written) {
     warn(written.error().message);

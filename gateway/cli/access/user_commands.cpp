@@ -231,7 +231,7 @@ class UserRevokeCommand final : public UserCommand {
     if (user().grants.empty() && user().role == UserRole::user)
       return report({Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"},
                     options.json);
-    return change(options, "updated user " + user().name);
+    return change(options, "user " + user().name + " does not have these rights now");
   }
 
  private:

@@ -53,6 +53,8 @@ Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
     std::this_thread::sleep_for(kRetryPause);
     read = registry.read_users();
   }
+  if (!read && read.error().code == Errc::forbidden)  // the status that it asked for needs only a monitor
+    return Error{Errc::forbidden, "user commands need the role admin"};
   if (!read) return read.error();
   if (registry.users_.empty()) {
     // The first admin is not in the topology yet. A monitor and an open cluster also show no users, but they

@@ -50,7 +50,10 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
   }
   if (!answer.status && (answer.status.error().code == Errc::unauthenticated ||
                          answer.status.error().code == Errc::forbidden)) {
-    problems.push_back(name + " cannot be checked with these credentials: " + answer.status.error().message);
+    problems.push_back(
+        name + " cannot be checked with these credentials: " + answer.status.error().message +
+        ". If the fault is the node's, restart it with the current --credentials folder and the "
+        "other nodes' --security.");
     return;
   }
   if (!answer.status) {
@@ -64,7 +67,10 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
   if (answer.status->isolated) {
     problems.push_back(name +
                        " is isolated: it cannot reach a majority of the keepers, so it receives no topology "
-                       "changes and cannot become primary. Check the network to their peer ports.");
+                       "changes and cannot become primary. Check the network to their peer ports" +
+                       (answer.status->security && answer.status->security->certificate_expires != 0
+                            ? ", and that all nodes have the same node.key and a matching --security."
+                            : "."));
   } else if (!answer.status->ready && answer.status->members.empty()) {
     problems.push_back(name + " is starting: it has not received the topology yet.");
   } else if (answer.status->topology_version != view.topology->version) {
@@ -267,7 +273,7 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   const std::string count = text_of(alive) + " of " + text_of(keepers.size());
   if (view.has_register_majority()) {
     problems.push_back(who + ": " + count + " remain, and a majority is " + text_of(keepers.size() / 2 + 1) +
-                       ". A keeper with a new data folder is admitted within seconds.");
+                       ". Start it; one with an empty data folder is admitted within seconds.");
     return;
   }
   const std::vector<std::string> silent = view.silent_nodes();

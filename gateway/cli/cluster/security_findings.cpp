@@ -5,6 +5,7 @@
 #include <ctime>
 #include <map>
 
+#include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv::cli {
@@ -48,7 +49,7 @@ std::string open_nodes_warning(const SecurityStatus& status, const std::vector<s
 
 }  // namespace
 
-SecurityFindings inspect_security(const ClusterView& view, std::int64_t now) {
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now) {
   SecurityFindings findings;
   std::map<std::string, std::pair<SecurityStatus, std::vector<std::string>>> by_mode;
   std::int64_t first_expiry = INT64_MAX;
@@ -58,6 +59,14 @@ SecurityFindings inspect_security(const ClusterView& view, std::int64_t now) {
     const SecurityStatus status = answer.status->security.value_or(open_node_status());
     by_mode[status.mode].first = status;
     by_mode[status.mode].second.push_back(answer.node->name);
+    for (const std::string& problem : status.problems)
+      findings.problems.push_back(answer.node->name + ": " + problem + '.');
+    if (!ca_pem.empty() && !status.certificate_pem.empty() && !is_issued_by(status.certificate_pem, ca_pem)) {
+      findings.problems.push_back(
+          "the certificate of " + answer.node->name +
+          " is not from a CA in your credentials, so HTTPS to it fails. Copy the node's "
+          "current folder to it, or run distrikv credentials refresh for your file.");
+    }
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
     if (expires <= now + kRenewalDays * kSecondsPerDay)

@@ -11,12 +11,12 @@ namespace dkv::cli {
 
 /// Each text is one line for an operator.
 struct SecurityFindings {
-  std::vector<std::string> problems;  // certificates that have expired, or will within 30 days
+  std::vector<std::string> problems;  // with certificates and credential files
   std::vector<std::string> warnings;  // what is open; the cluster is healthy nevertheless
   std::string summary;                // empty for a cluster without certificates
 };
 
-/// `now` is a Unix time.
-SecurityFindings inspect_security(const ClusterView& view, std::int64_t now);
+/// `ca_pem`: what the caller trusts, or empty. `now` is a Unix time.
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now);
 
 }  // namespace dkv::cli

@@ -10,6 +10,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
+#include "topology/access/credentials.hpp"
 
 namespace dkv::cli {
 
@@ -177,7 +178,9 @@ class StatusCommand final : public Command {
     const auto view = look_at_cluster(client);
     if (!view) return report(view.error(), options.json);
     Diagnosis diagnosis = diagnose(*view);
-    const SecurityFindings security = inspect_security(*view, std::time(nullptr));
+    const auto credentials = read_client_credentials(credentials_path(options));
+    const SecurityFindings security =
+        inspect_security(*view, credentials ? credentials->ca_pem : "", std::time(nullptr));
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     if (options.json) {
       print_json(*view, diagnosis, security);

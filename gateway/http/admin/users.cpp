@@ -119,6 +119,19 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
   return command;
 }
 
+/// A misspelt prefix would leave the access in place.
+std::string unmatched_revocations(const rpc::Control& command, const std::vector<User>& before) {
+  const User* user = user_named(before, command.user.name);
+  if (command.action != ControlAction::revoke || user == nullptr) return {};
+  const auto matches_none = [&](const Grant& revoked) {
+    return std::none_of(user->grants.begin(), user->grants.end(),
+                        [&](const Grant& grant) { return grant.prefix.starts_with(revoked.prefix); });
+  };
+  return std::any_of(command.user.grants.begin(), command.user.grants.end(), matches_none)
+             ? "warning: a prefix matched none of the user's grants\n"
+             : "";
+}
+
 Answer user_failure(const UserCommand& command, const Error& error) {
   const std::string& name = command.control.user.name;
   Answer answer = answer_to(error);
@@ -158,7 +171,8 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   const ControlAction action = command->control.action;
   const std::string& name = command->control.user.name;
   if (action == ControlAction::remove_user && user_named(*before, name) == nullptr) return missing_user(name);
-  if (command->token.empty()) return plain(200, done->text + "\n");
+  if (command->token.empty())
+    return plain(200, done->text + "\n" + unmatched_revocations(command->control, *before));
   Answer answer = json_answer(token_json(name, command->token));
   if (action == ControlAction::add_user) answer.status = 201;
   return answer;

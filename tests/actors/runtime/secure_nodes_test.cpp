@@ -138,8 +138,6 @@ TEST_F(SecureNodes, ADroppedKeyLosesItsConnections) {
     std::this_thread::sleep_for(200ms);
     return arrivals() == before;
   }));
-  two.set_keys({new_});
-  EXPECT_TRUE(two.node.logs("listens with a key that is no longer in node.key"));
 }
 
 }  // namespace
