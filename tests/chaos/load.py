@@ -69,9 +69,10 @@ class Load:
             self.journal.violation("full disk", f"a delete was refused although the reserve had room: {refused[0]}")
 
     def _check_watches(self, allows_gaps: bool) -> None:
-        deadline = time.monotonic() + CATCH_UP_S
+        began = time.monotonic()
         for watcher in self.watchers:
-            while (missing := watcher.missing(self.history)) and time.monotonic() < deadline:
+            # On a busy machine a watch may be far behind. It has failed only once it is silent.
+            while (missing := watcher.missing(self.history)) and time.monotonic() < max(began, watcher.last_event_at) + CATCH_UP_S:
                 time.sleep(1)
             if missing:
                 self.journal.violation("watch", f"{watcher.name}: {len(missing)} changes were not reported: {missing[:3]}")

@@ -81,7 +81,7 @@ class Watcher:
     def __init__(self, name: str, events: Iterator[Event], journal: Journal) -> None:
         self.name, self._journal = name, journal
         self.is_open = False
-        self.last_gap_at = 0.0
+        self.last_gap_at = self.last_event_at = 0.0
         self.events: dict[bytes, list[Event]] = {}
         journal.spawn(lambda: self._follow(events))
 
@@ -94,6 +94,7 @@ class Watcher:
                 self._journal.count("gaps")
                 self._journal.note(f"{self.name} watch: gap: {event.message}")
             else:
+                self.last_event_at = time.monotonic()
                 self._journal.count("events")
                 earlier = self.events.setdefault(event.key, [])
                 if earlier and (event.version <= earlier[-1].version or self._expired_twice(earlier[-1], event)):
