@@ -62,6 +62,11 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
     std::erase(stays.layout->leaving, known->id);
     return checked(topology, std::move(stays));
   }
+  for (const NodeInfo& other : topology.nodes) {
+    if (other.peer == node->peer)
+      return refusal("node " + other.name + " has the address " + other.peer +
+                     ": remove that node first, or use another address");
+  }
   const std::uint64_t id = kFirstAddedId + topology.version;
   if (id > UINT32_MAX) return refusal("node ids are exhausted");
   node->id = NodeId{static_cast<std::uint32_t>(id)};

@@ -204,7 +204,8 @@ Topology RegisterActor::begun_anew(Effects& out) const {
             "register: the keepers have lost their folders; rebuilding from topology version " +
                 std::to_string(newest->version) + ", the newest saved on any node");
   }
-  // Those of the newest state may yet be told of their seats, and decide by it. An operator's choice goes first.
+  // Those of the newest state may yet be told of their seats, and decide by it. An operator's choice goes
+  // first.
   first.keepers = round_->newest() && given_up_.empty() ? round_->newest()->keepers : seats_->keepers;
   for (Keeper& keeper : first.keepers) {
     const peer::KeeperIdentity& folder = round_->folders().at(keeper.node);
@@ -226,8 +227,8 @@ bool RegisterActor::admit(Topology& next, const Topology& from, Effects& out) co
     keeper.incarnation = now->second.incarnation;
     keeper.since = next.version;
     any = true;
-    out.log(LogLevel::warning, "register: the keeper of node " + std::to_string(keeper.node.value) +
-                                   " has lost its folder; proposing to admit its new one");
+    out.log(LogLevel::warning,
+            "keeper " + next.find_node(keeper.node)->name + " has lost its folder; admitting its new one");
   }
   return any;
 }

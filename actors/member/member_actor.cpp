@@ -79,10 +79,10 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
   responder_.clear();
   surveyor_.cancel();
   surveyor_.mark_complete();
-  view_.log(
-      LogLevel::info,
-      "became primary in epoch " + std::to_string(mandate.epoch.value) + ", after " + to_string(all.head),
-      out);
+  view_.log(LogLevel::info,
+            "became primary in epoch " + std::to_string(mandate.epoch.value) + ", at log position " +
+                to_string(all.head),
+            out);
   primary_ = std::make_unique<PrimaryActor>(view_.self, std::move(all), options_.primary, mandate.epoch,
                                             view_.shard->in_sync, out);
   in_sync_ = std::make_unique<InSyncSet>(view_, term_, proposer_, *primary_);

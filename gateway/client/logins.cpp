@@ -60,7 +60,9 @@ Error Dispatcher::topology_problem() const {
   for (const Peer seed : topology_.seeds()) {
     if (transport_.is_refusing(seed)) return obstacle(seed);
   }
-  return {Errc::unavailable, "cannot fetch the topology: " + last_problem_};
+  return {Errc::unavailable,
+          "cannot fetch the topology: " + last_problem_ +
+              ". Check that the nodes are running, and that these are their rpc ports (7001 by default)"};
 }
 
 void Dispatcher::fail_unrouted(Time now) {

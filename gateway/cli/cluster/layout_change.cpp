@@ -30,9 +30,9 @@ constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
 /// What is to be removed and is not there. That is as good as done; but the name may be misspelt.
 std::string nothing_there(const Topology& topology, const rpc::Control& command) {
   if (command.action == rpc::ControlAction::remove_shard && topology.find_shard(command.shard) == nullptr)
-    return "there is no shard \"" + command.shard + '"';
+    return "there is no shard \"" + command.shard + "\", so nothing was removed";
   if (command.action == rpc::ControlAction::remove_node && topology.find_node(command.node) == nullptr)
-    return "there is no node \"" + command.node + '"';
+    return "there is no node \"" + command.node + "\", so nothing was removed";
   return {};
 }
 

@@ -968,6 +968,7 @@ class ClientTest(FakeNodeTest):
         client = self.client(node)
         items = {b"%d" % i: "v" for i in range(2001)}
         self.assertRaisesRegex(distrikv.BadRequest, "operation 2001", client.put_many, {**items, "": "v"})
+        self.assertRaisesRegex(TypeError, "pairs", client.put_many, ["ab", "cd"])
         self.assertEqual(node.requests, 0)
         node.script = self.after(1, node.serve, refuse(8))
         with self.assertRaisesRegex(distrikv.PartialFailure, "1001 of 2001") as failed:
