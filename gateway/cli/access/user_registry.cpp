@@ -137,6 +137,8 @@ Result<void> UserRegistry::send(const rpc::Control& command) {
   while (true) {
     const auto answer = commander_.control(endpoints_.front(), command);
     if (answer) return {};
+    // A missing user is a usage error, unlike a missing key.
+    if (answer.error().code == Errc::not_found) return Error{Errc::bad_request, answer.error().message};
     if (answer.error().code == Errc::unknown_outcome) undecided = answer.error();
     if (!until) until = Steady::now() + options_.deadline;
     if (!is_transient(answer.error()) || Steady::now() >= *until) return undecided.value_or(answer.error());
