@@ -1,5 +1,6 @@
 #include "messages/user.hpp"
 
+#include "messages/codec/pack_operation.hpp"
 #include "messages/codec/pack_user.hpp"
 #include "messages/limits.hpp"
 
