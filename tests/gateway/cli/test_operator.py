@@ -29,7 +29,7 @@ class OperatorTest(ScriptedTest):
         self.expect(self.distrikv("status"), 0, "All is well")
         self.cluster.silent_keepers = {"gamma"}
         finished = self.distrikv("status")
-        self.expect(finished, 0, "keeper gamma is unreachable", "2 of 3 remain, and a majority is 2", "new data folder is admitted")
+        self.expect(finished, 0, "keeper gamma is unreachable", "2 of 3 remain, and a majority is 2", "empty data folder is admitted")
         self.assertNotIn("All is well", finished.stdout.decode())
 
     def test_status_says_how_to_go_on_without_keepers_that_are_lost_for_good(self):
