@@ -20,6 +20,7 @@ endfunction()
 foreach(library dkv_messages dkv_topology)
   get_target_property(sources ${library} SOURCES)
   get_target_property(folder ${library} SOURCE_DIR)
+  list(FILTER sources EXCLUDE REGEX "^access/")  # OpenSSL and nlohmann/json parse those files
   list(TRANSFORM sources PREPEND ${folder}/)
   decoders(${library} ${sources})
 endforeach()
