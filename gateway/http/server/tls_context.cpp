@@ -10,6 +10,9 @@ namespace {
 
 /// For TLS 1.2: forward secrecy and authenticated encryption. All suites of TLS 1.3 have both.
 constexpr const char* kCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
+/// The cheapest first.
+constexpr const char* kTls13Suites =
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 using PemText = std::unique_ptr<BIO, decltype(&BIO_free)>;
 
@@ -44,14 +47,17 @@ bool use_private_key(SSL_CTX* context, const std::string& pem) {
 bool configure_tls(SSL_CTX* context) {
   // Sessions are not resumed: a ticket key would live as long as the certificate, and weaken forward secrecy.
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET);
+  // A client that lists ChaCha20 first has no AES hardware.
+  SSL_CTX_set_options(context, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);
-  // Output buffers grow while a write waits, and an idle connection should hold no record buffers.
+  // Output buffers grow while a write waits, and idle connections should hold few record buffers.
   SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                                 SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_read_ahead(context, 1);  // one system call for a record's header and body
   return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
-         SSL_CTX_set_cipher_list(context, kCiphers) == 1;
+         SSL_CTX_set_cipher_list(context, kCiphers) == 1 &&
+         SSL_CTX_set_ciphersuites(context, kTls13Suites) == 1;
 }
 
 }  // namespace

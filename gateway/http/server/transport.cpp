@@ -1,6 +1,7 @@
 #include "gateway/http/server/transport.hpp"
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -16,6 +17,15 @@ namespace {
 
 /// Key updates are handshake messages too. They cost the event loop time and need no token.
 constexpr int kMaxHandshakeMessages = 64;
+
+/// This many sessions keep their record buffers, about 34 KiB each. The others allocate them for each record.
+constexpr int kMaxBufferedSessions = 256;
+std::atomic<int> buffered_sessions{0};
+
+/// SSL_get_error() needs an empty queue. Checking is much cheaper than clearing.
+void clear_tls_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
 
 /// Repeats an interrupted socket call. `blocked`: the status for EAGAIN.
 template <class Call>
@@ -64,6 +74,11 @@ Transport::Status Transport::shake_hands(TlsContext& context, std::string& probl
     // Nothing answers the client's last message. With Nagle's algorithm, it would wait 40 ms for the ACK.
     const int on = 1;
     ::setsockopt(fd_, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+    keeps_buffers_ = buffered_sessions < kMaxBufferedSessions;
+    if (keeps_buffers_) {
+      ++buffered_sessions;
+      SSL_clear_mode(session_.get(), SSL_MODE_RELEASE_BUFFERS);
+    }
   }
   return status;
 }
@@ -72,7 +87,7 @@ Transport::Transfer Transport::receive(char* data, std::size_t size) {
   if (!session_) return read_socket(data, size);
   is_socket_drained_ = false;
   std::size_t bytes = 0;
-  ERR_clear_error();
+  clear_tls_errors();
   if (SSL_read_ex(session_.get(), data, size, &bytes) != 1) return {status_after(0)};
   return {Status::done, bytes, is_socket_drained_ && !has_buffered_input()};
 }
@@ -83,7 +98,7 @@ Transport::Transfer Transport::send(std::string_view bytes, bool more) {
   sends_more_ = more;
   if (!session_) return write_socket(bytes);
   std::size_t sent = 0;
-  ERR_clear_error();
+  clear_tls_errors();
   if (SSL_write_ex(session_.get(), bytes.data(), bytes.size(), &sent) == 1) return {Status::done, sent};
   // Only a client that stops within a handshake message can make a write wait for input.
   return {status_after(0) == Status::needs_output ? Status::needs_output : Status::closed};
@@ -122,6 +137,7 @@ void Transport::end_session() {
   sends_more_ = false;
   if (!has_failed_ && SSL_is_init_finished(session_.get()) == 1) SSL_shutdown(session_.get());
   session_.reset();
+  if (keeps_buffers_) --buffered_sessions;
   ERR_clear_error();
 }
 

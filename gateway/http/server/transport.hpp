@@ -63,6 +63,7 @@ class Transport {
   TlsSession session_;
   int handshake_messages_ = 0;  // received
   bool is_tls_ = false;
+  bool keeps_buffers_ = false;
   bool has_failed_ = false;
   bool is_socket_drained_ = false;  // during the current receive()
   bool sends_more_ = false;         // during the current send()
