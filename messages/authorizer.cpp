@@ -62,6 +62,7 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
     case rpc::Type::status:
       return authorize(caller, UserRole::monitor);
     case rpc::Type::control:
+    case rpc::Type::maintenance:
       return authorize(caller, UserRole::admin);
     case rpc::Type::error:
       break;

@@ -42,6 +42,7 @@ std::size_t most_bytes(const ScanReply& page) {
     most += kMostNumbersBytes + item.key.size() + item.value.size() + item.content_type.size();
   return most;
 }
+std::size_t most_bytes(const MaintenanceReply& reply) { return kMostEnvelopeBytes + reply.answer.size(); }
 std::size_t most_bytes(const auto&) { return kMostEnvelopeBytes; }
 
 void pack_body(Packer& out, const Error& error) {
@@ -136,6 +137,8 @@ void pack_body(Packer& out, const NodeStatus& status) {
 }
 
 void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
+
+void pack_body(Packer& out, const MaintenanceReply& reply) { out.array(1).bytes(reply.answer); }
 
 void pack_body(Packer& out, const ScanReply& page) {
   if (page.moved) return pack_moved(out, page.moved);
@@ -232,6 +235,7 @@ Type type_of(const TopologyReply&) { return Type::topology; }
 Type type_of(const NodeStatus&) { return Type::status; }
 Type type_of(const ControlReply&) { return Type::control; }
 Type type_of(const ScanReply&) { return Type::scan; }
+Type type_of(const MaintenanceReply&) { return Type::maintenance; }
 
 /// Version and, wherever possible, the id: the part that may never change between versions.
 /// `has_session`: there is one more field than need be.
@@ -255,7 +259,7 @@ Result<void> read_envelope(Unpacker& in, std::size_t fields, std::uint64_t& requ
                  "a float, a negative number or an extension"};
   }
   has_session = count == fields + 1;
-  if ((count != fields && !has_session) || type_number > static_cast<std::uint64_t>(Type::scan)) {
+  if ((count != fields && !has_session) || type_number > static_cast<std::uint64_t>(Type::maintenance)) {
     return Error{Errc::bad_request, "the rpc envelope has an unknown type or a wrong number of fields"};
   }
   type = static_cast<Type>(type_number);
@@ -358,6 +362,7 @@ bool is_complete(const Control& control) {
     case ControlAction::move_node:
       return has_node && control.names.size() == kNodeAddresses;
     case ControlAction::remove_node:
+    case ControlAction::set_zone:
       return has_node;
     case ControlAction::give_keepers:
       return !control.names.empty();
@@ -370,6 +375,8 @@ bool is_complete(const Control& control) {
     case ControlAction::await_moves:
     case ControlAction::limit_moves:
     case ControlAction::stop_moves:
+    case ControlAction::raise_epochs:
+    case ControlAction::set_min_in_sync:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:
@@ -451,6 +458,24 @@ void pack_control(Packer& out, const Request& request) {
   if (concerns_users(control.action)) pack_user(out, control.user);
 }
 
+void read_maintenance(Unpacker& in, Request& request) {
+  auto maintenance = std::make_shared<Maintenance>();
+  in.array(4);
+  request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
+  maintenance->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
+  maintenance->service = static_cast<Service>(in.uint(static_cast<std::uint64_t>(Service::verify)));
+  if (maintenance->service < Service::backup) in.fail();
+  maintenance->query = std::string(in.bytes(kMaxRequestBytes));
+  request.maintenance = std::move(maintenance);
+}
+
+void pack_maintenance(Packer& out, const Request& request) {
+  DKV_ASSERT(request.maintenance != nullptr);
+  const Maintenance& maintenance = *request.maintenance;
+  out.array(4).uint(static_cast<std::uint64_t>(request.read)).uint(maintenance.shard.value);
+  out.uint(static_cast<std::uint64_t>(maintenance.service)).bytes(maintenance.query);
+}
+
 }  // namespace
 
 std::string encode(const Request& request) {
@@ -476,6 +501,9 @@ std::string encode(const Request& request) {
       break;
     case Type::scan:
       pack_scan(out, request);
+      break;
+    case Type::maintenance:
+      pack_maintenance(out, request);
       break;
     case Type::topology:
     case Type::status:
@@ -516,6 +544,9 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
       break;
     case Type::scan:
       read_scan(in, request);
+      break;
+    case Type::maintenance:
+      read_maintenance(in, request);
       break;
     case Type::error:
       in.fail();
@@ -619,6 +650,10 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       break;
     case Type::scan:
       reply.body = read_page(in);
+      break;
+    case Type::maintenance:
+      in.array(1);
+      reply.body = MaintenanceReply{std::string(in.bytes(kMaxMessageBytes))};
       break;
   }
   if (has_session) reply.session = read_session(in, type);

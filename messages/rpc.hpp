@@ -19,7 +19,15 @@ namespace dkv::rpc {
 
 inline constexpr std::uint64_t kVersion = 1;
 
-enum class Type : std::uint8_t { error = 0, operations = 1, topology = 2, status = 3, control = 4, scan = 5 };
+enum class Type : std::uint8_t {
+  error = 0,
+  operations = 1,
+  topology = 2,
+  status = 3,
+  control = 4,
+  scan = 5,
+  maintenance = 6,
+};
 
 /// Keys that share everything up to the first delimiter, looked for from a byte on, are a group.
 struct Grouping {
@@ -77,8 +85,11 @@ enum class ControlAction : std::uint8_t {
   revoke = 19,        ///< removes the role of `user`, and all grants that start with its grants' prefixes
   rotate_token = 20,  ///< replaces the token hash and public key of `user`
   remove_user = 21,
+  raise_epochs = 22,     ///< raises the topology version to at least `amount`, and starts new epochs
+  set_zone = 23,         ///< `node` is in the zone that `names` holds, or in none if that is empty
+  set_min_in_sync = 24,  ///< a write needs `amount` in-sync copies, the primary's included
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::remove_user;
+inline constexpr ControlAction kLastControlAction = ControlAction::set_min_in_sync;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -101,10 +112,23 @@ struct Control {
 };
 
 constexpr bool concerns_layout(ControlAction action) { return action >= ControlAction::add_node; }
-constexpr bool concerns_users(ControlAction action) { return action >= ControlAction::add_user; }
-constexpr bool concerns_slots(ControlAction action) {
-  return action >= ControlAction::add_shard && !concerns_users(action);
+constexpr bool concerns_users(ControlAction action) {
+  return action >= ControlAction::add_user && action <= ControlAction::remove_user;
 }
+constexpr bool concerns_slots(ControlAction action) {
+  return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;
+}
+
+enum class Service : std::uint8_t { backup = 1, verify = 2 };
+
+/// An admin's request to one copy of a shard. It goes to the primary, or with ReadMode::replica to the copy on
+/// the node that is asked.
+struct Maintenance {
+  ShardId shard;
+  Service service = Service::backup;
+  std::string query;  // in the service's own encoding
+  bool operator==(const Maintenance&) const = default;
+};
 
 /// A request. `operations` hold views into the bytes it was decoded from; whoever hands the request on
 /// to another thread sets `owner` to what keeps them alive.
@@ -122,10 +146,13 @@ struct Request {
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
   /// Of the status: with its `security`. Older releases refuse such a status request.
   bool whole = false;
+  /// Of the status: with its `usage`. Requires `whole`.
+  bool with_usage = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;
   std::shared_ptr<const Scan> scan;
+  std::shared_ptr<const Maintenance> maintenance;
   /// What must be shown at least, by a replica; set, the reply says what it has shown. Of operations and
   /// scans.
   std::shared_ptr<const Session> session;
@@ -144,6 +171,11 @@ struct TopologyReply {
 struct ControlReply {
   std::string text;  // for people
   bool operator==(const ControlReply&) const = default;
+};
+
+struct MaintenanceReply {
+  std::string answer;  // in the service's own encoding
+  bool operator==(const MaintenanceReply&) const = default;
 };
 
 struct ScanItem {
@@ -168,7 +200,9 @@ struct ScanReply {
 /// An Error: the whole request was refused; single operations carry their own errors.
 struct Reply {
   std::uint64_t request_id = 0;
-  std::variant<Error, std::vector<OperationResult>, TopologyReply, NodeStatus, ControlReply, ScanReply> body;
+  std::variant<Error, std::vector<OperationResult>, TopologyReply, NodeStatus, ControlReply, ScanReply,
+               MaintenanceReply>
+      body;
   std::shared_ptr<const Session> session{};  // where it was asked for: what this depends on
 };
 

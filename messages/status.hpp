@@ -22,6 +22,24 @@ struct ReplicaStatus {
   bool operator==(const ReplicaStatus&) const = default;
 };
 
+/// The size of one copy of a shard.
+struct ShardUsage {
+  std::uint64_t keys = 0;          // an estimate
+  std::uint64_t bytes = 0;         // likewise
+  std::uint64_t backed_up_ms = 0;  // Unix time of the last backup that this copy knows of; 0: none
+  bool operator==(const ShardUsage&) const = default;
+};
+
+/// Counters of a node's requests since it started.
+struct NodeUsage {
+  std::uint64_t uptime_ms = 0;
+  std::uint64_t reads = 0;   // operations and scan pages
+  std::uint64_t writes = 0;  // operations
+  std::uint64_t errors = 0;
+  std::vector<std::uint64_t> latency{};  // requests per bucket of Times::kBounds
+  bool operator==(const NodeUsage&) const = default;
+};
+
 /// One local copy of a shard.
 struct MemberStatus {
   ShardId shard;
@@ -45,6 +63,7 @@ struct MemberStatus {
   bool leased = false;                  // a primary: it may acknowledge, and nobody takes over
   std::uint64_t lease_ms = 0;           // and for how long yet; 0 when leased: nobody needs to grant it
   std::vector<ReplicaStatus> replicas;  // a primary's
+  ShardUsage usage{};                   // over rpc, only with NodeStatus::usage
   bool operator==(const MemberStatus&) const = default;
 };
 
@@ -78,6 +97,7 @@ struct NodeStatus {
   std::vector<KeeperStatus> keepers;
   std::vector<MemberStatus> members;
   std::optional<SecurityStatus> security{};  // over rpc, only with Request::whole
+  std::optional<NodeUsage> usage{};          // over rpc, only with Request::with_usage
   bool operator==(const NodeStatus&) const = default;
 };
 

@@ -40,6 +40,7 @@ struct LayoutEdit {
   std::vector<SeatEdit> seats;    // seats are never taken away: see actors/keeper/README.md
   std::vector<NodeId> leaving{};  // all of them, ordered
   std::optional<std::vector<User>> users{};  // all of them, if they change
+  std::optional<std::uint32_t> min_in_sync{};
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

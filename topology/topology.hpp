@@ -25,6 +25,7 @@ struct NodeInfo {
   std::string events;
   std::string peer;
   std::string watch;
+  std::string zone{};  // nodes of one zone may fail together; empty: not named
   bool operator==(const NodeInfo&) const = default;
 };
 
@@ -109,6 +110,8 @@ struct Topology {
   ShardId last_shard{};  // the highest id that any shard ever had; 0: as long as there is no `goal`
   /// Ordered by name, and part of the layout. Empty until the first user command.
   std::vector<User> users{};
+  /// A shard accepts writes only while this many copies are in sync, the primary's included. Part of the layout.
+  std::uint32_t min_in_sync = 1;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

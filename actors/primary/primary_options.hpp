@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "actors/backup/cut_rules.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
@@ -30,7 +31,9 @@ struct PrimaryOptions {
   SafetyRule committed_only{};   // R17: watches see only committed events
   SafetyRule outcomes_of_all{};  // R19: a failed idempotent write leaves an outcome too
   SafetyRule ack_of_process{};   // R24: an acknowledgement counts only for the process that sent it
+  SafetyRule enough_copies{};    // a write is acknowledged only if min_in_sync copies have it
   MoveRules moves{};
+  CutRules cuts{};
 };
 
 }  // namespace dkv

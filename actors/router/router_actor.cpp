@@ -81,6 +81,8 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
       return message.request.atomic ? route_atomic(std::move(message), out) : route(std::move(message), out);
     case rpc::Type::scan:
       return route_scan(std::move(message), out);
+    case rpc::Type::maintenance:
+      return route_maintenance(std::move(message), out);
     case rpc::Type::topology:
       return reply(std::move(message.origin),
                    {id, rpc::TopologyReply{topology_->version, encoded_topology_for(message.request)}}, out);
@@ -96,8 +98,9 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
 
 std::string RouterActor::encoded_topology_for(const rpc::Request& request) const {
   if (!request.whole) return encoded_topology_;
+  if (sees_users(request.caller)) return encode(*topology_);
   Topology visible = *topology_;
-  if (!sees_users(request.caller)) visible.users.clear();
+  visible.users.clear();
   return encode(visible);
 }
 
@@ -151,6 +154,16 @@ void RouterActor::route_scan(ClientRequest message, Effects& out) {
                        (place.local == Place::Local::replica && request.read == ReadMode::replica);
   if (is_here) return out.send(member(found->first), std::move(message));
   reply(std::move(message.origin), moved_reply(request, place.moved), out);
+}
+
+void RouterActor::route_maintenance(ClientRequest message, Effects& out) {
+  const rpc::Request& request = message.request;
+  const auto found = places_.find(request.maintenance->shard);
+  const Place::Local local = found == places_.end() ? Place::Local::none : found->second.local;
+  if (local == Place::Local::primary || (local == Place::Local::replica && request.read == ReadMode::replica))
+    return out.send(member(found->first), std::move(message));
+  const Error elsewhere{Errc::unavailable, "node " + name_ + " does not serve the shard now"};
+  reply(std::move(message.origin), {request.request_id, elsewhere}, out);
 }
 
 void RouterActor::split(ClientRequest message, Effects& out) {

@@ -66,6 +66,7 @@ struct ShardMeasures {
   Tally memory_bytes;  // records that no checkpoint has written yet
   Tally checkpoints;
   Tally checkpoints_failed;
+  Tally backed_up_ms;  // Unix time of the last backup that was reported to this copy; 0: none
 };
 
 struct Measures {

@@ -263,4 +263,21 @@ Result<std::string> Client::control(const std::string& endpoint, rpc::Control co
   return std::move(reply->text);
 }
 
+std::vector<Result<std::string>> Client::maintain(std::vector<MaintenanceCall> calls) {
+  std::vector<client::Dispatcher::Question> questions;
+  for (MaintenanceCall& call : calls) {
+    rpc::Request request;
+    request.type = rpc::Type::maintenance;
+    request.read = call.read;
+    request.maintenance = std::make_shared<const rpc::Maintenance>(std::move(call.request));
+    questions.push_back({std::move(call.endpoint), std::move(request)});
+  }
+  std::vector<Result<std::string>> answers;
+  for (auto& answer : dispatcher_->ask_each(std::move(questions), Clock::now() + deadline_)) {
+    auto reply = body_of<rpc::MaintenanceReply>(std::move(answer));
+    answers.push_back(reply ? Result<std::string>(std::move(reply->answer)) : reply.error());
+  }
+  return answers;
+}
+
 }  // namespace dkv

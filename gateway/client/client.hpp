@@ -66,6 +66,13 @@ struct IncrementResult {
   Position version;
 };
 
+/// A request of the backup and verify commands, and the rpc endpoint of the node that is to answer it.
+struct MaintenanceCall {
+  std::string endpoint;
+  rpc::Maintenance request;
+  ReadMode read = ReadMode::linearizable;
+};
+
 class Client {
  public:
   explicit Client(ClientOptions options);
@@ -147,6 +154,8 @@ class Client {
   Result<NodeStatus> status(const std::string& endpoint);
   /// The same of many, asked all at once: nodes that do not answer cost one deadline together.
   std::vector<Result<NodeStatus>> status(std::span<const std::string> endpoints);
+  /// Like status(), with `usage` from the nodes whose release reports it.
+  std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);
@@ -158,6 +167,9 @@ class Client {
   /// Errors: what the node answers; unavailable when it was not asked; unknown_outcome without an answer
   /// within the deadline: it may have happened, or may yet.
   Result<std::string> control(const std::string& endpoint, rpc::Control control);
+  /// Sends all calls at once, and returns their answers in order. Nothing is retried. Errors: what a node
+  /// answers; bad_request from an older release; unavailable without an answer within the deadline.
+  std::vector<Result<std::string>> maintain(std::vector<MaintenanceCall> calls);
 
  private:
   OperationResult run(const Operation& operation, CallOptions options);

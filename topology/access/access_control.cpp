@@ -18,7 +18,8 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "shard add",        "shard remove",      "shard weigh",
     "rebalance",        "rebalance (wait)",  "rebalance --limit",
     "rebalance --stop", "user add",          "user grant",
-    "user revoke",      "user rotate",       "user remove"};
+    "user revoke",      "user rotate",       "user remove",
+    "raise epochs",     "node zone",         "min-in-sync"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.
