@@ -10,7 +10,7 @@ set(access_sources access/certificates.cpp access/credentials_commands.cpp acces
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp)
 dkv_program(distrikv
-  SOURCES ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
+  SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
   USES dkv_client dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)

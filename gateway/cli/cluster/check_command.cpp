@@ -11,6 +11,7 @@
 #include "actors/store/store_check.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/long_task.hpp"
 #include "gateway/node/data_folder.hpp"
 
 namespace dkv::cli {
@@ -20,16 +21,6 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr const char* kStoreFolder = "store";
-
-std::string size_text(std::uint64_t bytes) {
-  constexpr const char* kUnits[] = {"bytes", "KiB", "MiB", "GiB", "TiB"};
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < std::size(kUnits); ++unit) value /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, unit == 0 ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
-  return text;
-}
 
 std::string counted(std::uint64_t count, const std::string& what) {
   return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
@@ -55,7 +46,7 @@ class ProgressLine {
     shown_ = true;
     std::fprintf(
         stderr, on_terminal_ ? "\rchecked %s of %s (%llu%%)\033[K" : "checked %s of %s (%llu%%)\n",
-        size_text(done_bytes_).c_str(), size_text(total_bytes_).c_str(),
+        format_size(done_bytes_).c_str(), format_size(total_bytes_).c_str(),
         static_cast<unsigned long long>(done_bytes_ * 100 / std::max<std::uint64_t>(total_bytes_, 1)));
   }
 
@@ -140,15 +131,15 @@ void print_log(const LogSurvey& log) {
     std::printf("  log    empty\n");
   } else if (log.problems.count > 0) {
     std::printf("  log    %s readable in %s, %s\n", counted(log.events, "event").c_str(),
-                counted(log.segments, "segment").c_str(), size_text(log.bytes).c_str());
+                counted(log.segments, "segment").c_str(), format_size(log.bytes).c_str());
   } else {
     std::printf("  log    %s in %s, after %s up to %s, %s\n", counted(log.events, "event").c_str(),
                 counted(log.segments, "segment").c_str(), to_string(log.begin).c_str(),
-                to_string(log.end).c_str(), size_text(log.bytes).c_str());
+                to_string(log.end).c_str(), format_size(log.bytes).c_str());
   }
   if (log.unfinished_bytes > 0) {
     std::printf("         the last write (%s) is unfinished and was not acknowledged; normal after a crash\n",
-                size_text(log.unfinished_bytes).c_str());
+                format_size(log.unfinished_bytes).c_str());
   }
   if (log.left_over > 0) {
     std::printf("         %s left over from a reset or truncation, to be removed at the next start\n",
@@ -165,7 +156,7 @@ void print_store(const StoreSurvey& store) {
                               : *store.applied == Position{} ? "not written yet"
                                                              : "up to " + to_string(*store.applied);
   std::printf("  store  %s, %s in a file of %s, checkpoint %s\n", counted(store.records, "record").c_str(),
-              size_text(store.bytes).c_str(), size_text(store.file_bytes).c_str(), applied.c_str());
+              format_size(store.bytes).c_str(), format_size(store.file_bytes).c_str(), applied.c_str());
   if (store.applied && store.reached && *store.reached > *store.applied) {
     std::printf("         a checkpoint up to %s is unfinished: the next start replays it from the log\n",
                 to_string(*store.reached).c_str());
