@@ -1,5 +1,6 @@
 // Data folders are lost, emptied in part, or put back from older copies, and what was acknowledged is still
 // there: as long as one whole copy is left, its shard goes on with that one, by itself.
+#include "messages/limits.hpp"
 #include "tests/e2e/shard_test.hpp"
 
 namespace dkv::e2e {
@@ -47,7 +48,11 @@ TEST_F(Folders, AReplicaPutBackFromAnOlderCopyIsNotInSyncBeforeItHasTheRest) {
   cluster_.start({older});
   ASSERT_TRUE(cluster_.wait_until_ready({older}));
   ASSERT_TRUE(becomes_in_sync());
+  // A replica that has synced everything before the primary looks stays in sync. This gap takes a pull for
+  // each key, and the replica acknowledges after the first.
+  padding_.assign(kMaxPullBytes, '.');
   write_all("new ");
+  ASSERT_TRUE(becomes_in_sync());
   const std::uint64_t version = topology_version();
   cluster_.kill(older);
   put_back(older, copy);
