@@ -39,6 +39,7 @@ if(DKV_PROGRAMS)
   pkg_check_modules(lmdb REQUIRED IMPORTED_TARGET lmdb)
   pkg_check_modules(spdlog REQUIRED IMPORTED_TARGET spdlog)
   pkg_check_modules(httplib REQUIRED IMPORTED_TARGET cpp-httplib)
+  pkg_check_modules(systemd REQUIRED IMPORTED_TARGET libsystemd)
   find_package(CLI11 REQUIRED)
 endif()
 

@@ -36,6 +36,8 @@ class DataFolder {
   static Result<DataFolder> take(const std::string& path, const std::string& node, std::uint64_t cluster_id);
   /// Whether it is some node's already.
   static bool is_taken(const std::string& path);
+  /// node_name() of a folder that is taken, without its lock.
+  static Result<std::string> owner(const std::string& path) { return DataFolder(path, -1).node_name(); }
   /// Locks an existing folder in order to look at it: neither makes nor checks nor changes anything but the
   /// lock's pid, and not even that where the file system is mounted to be read only. Errors: bad_request (it
   /// is no data folder), in_use (a process has it), io_error.

@@ -2,6 +2,7 @@
 
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
+#include "gateway/node/one_node_store.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
@@ -12,7 +13,9 @@ namespace {
 
 Result<TopologyPtr> from_file(const TopologySources& sources) {
   if (sources.file.empty())
-    return Error{Errc::bad_request, "specify --topology FILE, or --join HOST:PORT of a running node"};
+    return Error{Errc::bad_request,
+                 "specify --topology FILE, or --join HOST:PORT of a running node. For a new one-node store, "
+                 "omit --node"};
   auto file = load_topology(sources.file);
   if (!file) return file.error();
   return std::make_shared<const Topology>(std::move(*file));
@@ -28,14 +31,16 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
     if (!addresses) return addresses.error();
     return join_cluster(sources.security, sources.join, sources.node, *addresses);
   }
-  auto file = from_file(sources);
+  const bool is_alone = sources.file.empty() && sources.node == kOneNodeName;
+  auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
   if (!file) return file;
   if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
   // A single node needs nobody's consent to bootstrap a cluster.
   if (saved.accepted || (*file)->nodes.size() > 1) return file;
   const TopologyPtr grown = listen_for_cluster(sources.security, *file);
   if (!grown) return file;
-  sources.say("the cluster has grown since " + sources.file + " was written; rejoining it");
+  sources.say(is_alone ? "this store has grown into a cluster; rejoining it"
+                       : "the cluster has grown since " + sources.file + " was written; rejoining it");
   return grown;
 }
 

@@ -123,7 +123,7 @@ TEST_F(Start, RefusesAnUnknownNodeAndNamesThoseThereAre) {
 TEST_F(Start, RefusesMissingAndUnknownOptions) {
   const std::string node = program("distrikvd");
   const std::string topology = cluster_.topology_file().string();
-  expect_refusal({node}, 2, {"--node"});
+  expect_refusal({node}, 2, {"--data"});
   const std::string data = (cluster_.folder() / "new").string();
   expect_refusal({node, "--node", "delhi", "--data", data}, 2, {"--topology", "--join"});
   expect_refusal({node, "--topology", topology, "--data", "/tmp/x"}, 2, {"--node"});

@@ -1,0 +1,49 @@
+#include "gateway/node/logging.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+#include <utility>
+
+namespace dkv {
+namespace {
+
+bool logs_as_json = false;
+
+/// Bytes that are not UTF-8 become U+FFFD.
+std::string json_log_message(std::string_view text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+}  // namespace
+
+void set_up_logging(const std::string& level, bool as_json) {
+  logs_as_json = as_json;
+  const std::string time = "%Y-%m-%dT%H:%M:%S.%e%z";
+  auto logger = spdlog::stderr_logger_mt("distrikvd");
+  logger->set_pattern(as_json ? R"({"time":")" + time + R"(","level":"%l","message":%v})" : time + " %l %v");
+  logger->set_level(spdlog::level::from_str(level));
+  spdlog::set_default_logger(std::move(logger));
+}
+
+std::string single_line(std::string_view text) {
+  std::string line(text);
+  std::replace_if(
+      line.begin(), line.end(), [](unsigned char c) { return c < 0x20; }, ' ');
+  return line;
+}
+
+void log_line(LogLevel level, std::string_view text) {
+  const std::string line = logs_as_json ? json_log_message(text) : single_line(text);
+  switch (level) {
+    case LogLevel::info:
+      return spdlog::info("{}", line);
+    case LogLevel::warning:
+      return spdlog::warn("{}", line);
+    case LogLevel::error:
+      return spdlog::error("{}", line);
+  }
+}
+
+}  // namespace dkv

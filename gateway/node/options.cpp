@@ -1,0 +1,147 @@
+#include "gateway/node/options.hpp"
+
+#include <CLI/CLI.hpp>
+#include <cstdint>
+#include <memory>
+
+#include "gateway/help_formatter.hpp"
+#include "gateway/node/machine_memory.hpp"
+#include "gateway/node/settings.hpp"
+#include "messages/limits.hpp"
+#include "topology/endpoint.hpp"
+
+namespace dkv {
+namespace {
+
+constexpr std::uint64_t kOptionMiB = 1 << 20;
+
+template <class Bytes>
+void add_limit(CLI::App& app, const char* name, Bytes& value, std::uint64_t least, std::uint64_t most,
+               const std::string& what) {
+  app.add_option(name, value, what)
+      ->transform(CLI::AsSizeValue(false))
+      ->check(CLI::Range(least, most))
+      ->option_text("SIZE=" + std::to_string(value / kOptionMiB) + "MiB")
+      ->group("Limits per shard on this node (SIZE is in bytes, KiB, MiB or GiB)");
+}
+
+void add_limits(CLI::App& app, NodeOptions& limits) {
+  constexpr std::uint64_t kMost = kOptionMiB << 20;
+  add_limit(app, "--memtable", limits.copy.freeze_bytes, kOptionMiB, kMost,
+            "Memtable size that triggers a checkpoint");
+  add_limit(app, "--memtable-log", limits.copy.freeze_log_bytes, kOptionMiB, kMost,
+            "Log growth that triggers a checkpoint; bounds replay at restart");
+  add_limit(app, "--memtable-max", limits.copy.max_bytes, kOptionMiB, kMost,
+            "Memtable size above which writes are rejected as overloaded");
+  app.add_option("--memtable-growth", limits.copy.most_growth,
+                 "Maximum factor (1 to 64) by which --memtable and --memtable-max grow with the store. "
+                 "Default: what fits in 10% of memory, or 1 if either is set")
+      ->option_text("N")
+      ->check(CLI::Range(1, 64));
+  add_limit(app, "--log-segment", limits.log_segment_bytes, kOptionMiB, kOptionMiB << 10,
+            "Size of a log file");
+  add_limit(app, "--log-retain", limits.log_retain_bytes, 0, kMost,
+            "Extra log retained so that replicas can catch up");
+  add_limit(app, "--in-flight", limits.primary.max_in_flight_bytes, kOptionMiB, kOptionMiB << 10,
+            "Pending writes above which writes are rejected as overloaded");
+  add_limit(app, "--owed-replies", limits.primary.max_owed_bytes, kOptionMiB, kMost,
+            "Pending replies above which requests are rejected as overloaded");
+  add_limit(app, "--max-value", limits.primary.max_value_bytes, 1, kMaxValueBytes, "Maximum value size");
+}
+
+/// Where nothing else was asked for, memtables grow as far as the machine has room.
+void choose_growth(const CLI::App& app, CopyOptions& limits) {
+  if (app.count("--memtable-growth") + app.count("--memtable") + app.count("--memtable-max") == 0)
+    limits.most_growth = memtable_growth(machine_memory(), limits.freeze_bytes);
+}
+
+/// What is wrong with limits that are each right, or nothing.
+std::string contradiction(const NodeOptions& limits) {
+  if (limits.copy.max_bytes < limits.copy.freeze_bytes) return "--memtable-max is less than --memtable";
+  if (limits.primary.max_in_flight_bytes < limits.primary.max_value_bytes)
+    return "--in-flight is less than --max-value: the largest values could never be written";
+  return {};
+}
+
+/// Each option here can also come from the environment or the configuration file.
+void add_options(CLI::App& app, DaemonOptions& options) {
+  add_settings(app, options.warnings);
+  app.add_option("--topology", options.topology,
+                 "Initial topology (TOML). Later changes are saved in the data folder and take precedence")
+      ->option_text("FILE");
+  app.add_option("--join", options.join, "Get the topology from these nodes (comma-separated rpc endpoints)")
+      ->option_text("HOST:PORT")
+      ->delimiter(',')
+      ->check([](const std::string& text) {
+        const auto endpoint = read_endpoint(text);
+        return endpoint ? "" : endpoint.error().message;
+      });
+  app.add_option(
+         "--host", options.host,
+         "Address of a one-node store (default: 127.0.0.1). With --join: add this node to the cluster "
+         "at this address. A sole keeper listens here if it cannot use its registered address")
+      ->option_text("ADDRESS");
+  app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
+      ->option_text("HOST");
+  app.add_option(
+         "--node", options.node,
+         "Name of this node (default: the name in the data folder, or node-1 for a new one-node store)")
+      ->option_text("NAME")
+      ->check([](const std::string& name) { return name.empty() ? "must name a node" : ""; });
+  app.add_option("--data", options.data, "Data folder; created if missing")
+      ->option_text("DIR")
+      ->required()
+      ->check([](const std::string& folder) { return folder.empty() ? "must name a folder" : ""; });
+  auto* const credentials =
+      app.add_option("--credentials", options.credentials,
+                     "Encrypt and authenticate all ports, with this node's folder from distrikv credentials")
+          ->option_text("DIR")
+          ->check([](const std::string& folder) { return folder.empty() ? "must name a folder" : ""; });
+  app.add_option("--security", options.security,
+                 "allow, prefer or require (the default). To secure an open cluster, restart all nodes "
+                 "with each in turn")
+      ->check(CLI::IsMember({"allow", "prefer", "require"}))
+      ->option_text("MODE")
+      ->needs(credentials);
+  app.add_flag("--forward", options.forwards,
+               "Forward HTTP requests for other nodes' keys instead of redirecting, for example behind a "
+               "load balancer");
+  app.add_option("--allow-origin", options.allowed_origins,
+                 "Allow browser requests (CORS) from these comma-separated origins, such as "
+                 "https://app.example.org; * allows all")
+      ->option_text("ORIGIN")
+      ->delimiter(',');
+  app.add_option("--log-level", options.log_level, "debug, info (the default), warning or error")
+      ->check(CLI::IsMember({"debug", "info", "warning", "error"}))
+      ->option_text("LEVEL");
+  app.add_option("--log-format", options.log_format, "text (the default), or json: one object per line")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->option_text("FORMAT");
+  add_limits(app, options.limits);
+  app.set_version_flag("--version", "distrikvd " DKV_VERSION);
+  app.formatter(std::make_shared<HelpFormatter>());
+  app.footer(
+      "With --data alone, the node is a one-node store that can grow later.\n\n"
+      "An option such as --log-level can also be set as DISTRIKVD_LOG_LEVEL in the environment, or as\n"
+      "log-level in the --config file. The command line overrides the environment, which overrides the "
+      "file.\n\n"
+      "Exit codes: 0 clean shutdown, 1 internal failure, 2 usage error or invalid topology,\n3 port or data "
+      "folder unavailable.");
+}
+
+}  // namespace
+
+OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
+  CLI::App app("Run one node of a distri-kv cluster", "distrikvd");
+  add_options(app, options);
+  try {
+    app.parse(argc, argv);
+    if (const auto wrong = contradiction(options.limits); !wrong.empty()) throw CLI::ValidationError(wrong);
+    choose_growth(app, options.limits.copy);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? OptionsOutcome::answered : OptionsOutcome::invalid;
+  }
+  return OptionsOutcome::run;
+}
+
+}  // namespace dkv

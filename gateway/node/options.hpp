@@ -1,0 +1,37 @@
+// The options of distrikvd. gateway/docs/configuration.md describes them.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "actors/assembly.hpp"
+
+namespace dkv {
+
+struct DaemonOptions {
+  std::string topology;
+  std::vector<std::string> join;
+  std::string host;
+  std::string clients;
+  std::string node;  // empty: see choose_node_name()
+  std::string data;
+  std::string credentials;
+  std::string security = "require";
+  std::string log_level = "info";
+  std::string log_format = "text";
+  NodeOptions limits;
+  bool forwards = false;
+  std::vector<std::string> allowed_origins;
+  std::vector<std::string> warnings;  // about the settings, to be logged
+};
+
+enum class OptionsOutcome {
+  run,
+  answered,  ///< --help or --version was printed
+  invalid,   ///< the error was printed
+};
+
+/// Reads the command line, the environment and the configuration file.
+OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options);
+
+}  // namespace dkv

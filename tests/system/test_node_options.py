@@ -1,0 +1,90 @@
+"""Options from the command line, the environment and a file; JSON logs; sd_notify."""
+
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+import unittest
+
+from nodes import PATIENCE_S, PROGRAMS, eventually, request, reserve_network
+
+
+class NodeOptions(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.network, reservation = reserve_network()
+        self.enterContext(reservation)
+        self.config = self.folder / "node.toml"
+        self.log = self.folder / "log"
+
+    def start(self, *options: str, **variables: str) -> subprocess.Popen[bytes]:
+        with self.log.open("wb") as log:
+            node = subprocess.Popen([PROGRAMS / "distrikvd", *options], cwd=self.folder, env=os.environ | variables,
+                                    stdout=log, stderr=log)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+        return node
+
+    def refusal(self, *options: str, **variables: str) -> str:
+        node = self.start(*options, **{"DISTRIKVD_HOST": self.network + "9", **variables})
+        self.assertEqual(node.wait(PATIENCE_S), 2)
+        return self.log.read_text()
+
+    def test_the_command_line_overrides_the_environment_which_overrides_the_file(self) -> None:
+        self.config.write_bytes(f'\ufeffdata = "from-file"\r\nhost = "{self.network}1"\r\nmax_value = 5\r\nforward = true\r\n'
+                                'allow-origin = ["https://file.example"]\r\n'.encode())
+        self.start("--host", self.network + "3", DISTRIKVD_CONFIG="node.toml", DISTRIKVD_HOST=self.network + "2", DISTRIKVD_DATA="",
+                   DISTRIKVD_ALLOW_ORIGIN="https://a.example, https://b.example\r", DISTRIKVD_PROT="1")
+        node = self.network + "3:8080"
+        eventually(lambda: request(node, "GET", "/readyz").status == 200, "the node is ready")
+        self.assertTrue((self.folder / "from-file/node.json").exists())
+        self.assertEqual(request(node, "PUT", "/v1/kv/k", b"123456").status, 413)
+        self.assertEqual(request(node, "PUT", "/v1/kv/k", b"1", {"Origin": "https://b.example"}).status, 201)
+        self.assertEqual(request(node, "PUT", "/v1/kv/k", b"1", {"Origin": "https://file.example"}).status, 403)
+        self.assertIn("warning ignoring the environment variable DISTRIKVD_PROT", self.log.read_text())
+
+    def test_a_mistake_in_the_file_is_reported_with_its_line_and_key(self) -> None:
+        for line, message in [
+                ('log-levle = "info"', "log-levle: unknown key"), ('config = "other"', "config: unknown key"),
+                ('log-level = "loud"', "log-level: loud not in"), ("log-level = info", "log-level = info: "),
+                ('memtable = "1 parsec"', "memtable: "), ("memtable = 1.5", "memtable: must be text"),
+                ('forward = "maybe"', 'forward: invalid value "maybe"; use true or false'), ("node = true", "node: must be text"),
+                ('node = ["a", "b"]', "node: takes one value"), ('join = ["nowhere"]', "join: "),
+                ('node = "a\\u0000b"', "node: must not contain control"), ("[cluster]", "cluster: this file has no sections"),
+                ('data = "again"', 'data = "again": ')]:
+            with self.subTest(line):
+                self.config.write_text(f'data = "data"\n{line}\n')
+                self.assertIn(f"node.toml:2: {message}", self.refusal("--config", "node.toml"))
+        self.assertFalse((self.folder / "data").exists())
+
+    def test_other_mistakes_name_their_source(self) -> None:
+        self.assertIn("DISTRIKVD_LOG_FORMAT: xml not in", self.refusal("--data", "data", DISTRIKVD_LOG_FORMAT="xml"))
+        self.assertIn("requires --credentials", self.refusal("--data", "data", DISTRIKVD_SECURITY="allow"))
+        self.assertIn("node.toml: cannot be read: No such file", self.refusal("--config", "node.toml"))
+        self.assertIn("must name a file", self.refusal("--data", "data", "--config", ""))
+        for content, message in [('data = "d"'.encode("utf-16"), "save it as UTF-8"), (b"a." * 10_000, "larger than 16 KiB"),
+                                 (b'log-level = "info"\nlog_level = "error"', "is also set as log-level")]:
+            self.config.write_bytes(content)
+            self.assertIn(message, self.refusal("--config", "node.toml"))
+        self.assertEqual(self.start("--version", DISTRIKVD_CONFIG="node.toml").wait(PATIENCE_S), 0)
+
+    def test_json_logs_keep_any_text_inside_the_message(self) -> None:
+        name = 'x","level":"info"}\n{\\ é %v {}'
+        output = self.refusal("--data", "data", "--node", "a", "--log-format", "json", "--topology", name + os.fsdecode(b"\xff"))
+        [line] = map(json.loads, output.splitlines())
+        self.assertEqual((list(line), line["level"]), (["time", "level", "message"], "error"))
+        self.assertIn(name + "\ufffd", line["message"])
+
+    def test_systemd_hears_when_the_node_is_ready_and_when_it_stops(self) -> None:
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        systemd.bind(str(self.folder / "notify"))
+        systemd.settimeout(PATIENCE_S)
+        node = self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=str(self.folder / "notify"))
+        self.assertEqual(systemd.recv(4096), b"STATUS=starting")
+        self.assertRegex(systemd.recv(4096), rb"^READY=1\nSTATUS=.*node-1")
+        self.assertEqual(request(self.network + "1:8080", "GET", "/healthz").status, 200)
+        node.terminate()
+        self.assertRegex(systemd.recv(4096), rb"^STOPPING=1\n")
+        self.assertEqual(node.wait(PATIENCE_S), 0)
