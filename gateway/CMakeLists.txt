@@ -1,6 +1,7 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
   add_subdirectory(coordinator)
+  add_subdirectory(diagnosis)
   add_subdirectory(http)
   add_subdirectory(node)
   add_subdirectory(cli)

@@ -3,15 +3,15 @@ set(parser_sources console.cpp global_options.cpp main.cpp parser.cpp usage.cpp)
 set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
   data/key_commands.cpp data/printable.cpp data/range_commands.cpp data/record_reader.cpp data/record_sink.cpp
   data/table_records.cpp data/text_input.cpp data/watch_command.cpp)
-set(cluster_sources cluster/check_command.cpp cluster/cluster_view.cpp cluster/diagnosis.cpp cluster/layout_change.cpp
-  cluster/layout_commands.cpp cluster/moves.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
-  cluster/security_findings.cpp cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
+set(cluster_sources cluster/check_command.cpp cluster/layout_change.cpp
+  cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
+  cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
 set(access_sources access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp)
 dkv_program(distrikv
   SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
-  USES dkv_client dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
+  USES dkv_client dkv_diagnosis dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(group parser data cluster access)

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 

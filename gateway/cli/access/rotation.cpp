@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
 

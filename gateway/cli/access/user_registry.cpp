@@ -5,8 +5,8 @@
 #include <optional>
 #include <thread>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv::cli {

@@ -9,8 +9,8 @@
 #include <thread>
 #include <tuple>
 
-#include "gateway/cli/cluster/moves.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/plan.hpp"

@@ -7,10 +7,10 @@
 #include <optional>
 #include <thread>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
 #include "gateway/cli/cluster/promotion_risk.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

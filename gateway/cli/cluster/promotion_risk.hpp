@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
 

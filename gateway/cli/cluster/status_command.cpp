@@ -2,12 +2,12 @@
 #include <cstdio>
 #include <ctime>
 
-#include "gateway/cli/cluster/diagnosis.hpp"
-#include "gateway/cli/cluster/moves.hpp"
-#include "gateway/cli/cluster/security_findings.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/diagnosis.hpp"
+#include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/security_findings.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// Each text is one line for an operator.
 struct SecurityFindings {
@@ -19,4 +19,4 @@ struct SecurityFindings {
 /// `ca_pem`: what the caller trusts, or empty. `now` is a Unix time.
 SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/cluster/security_findings.hpp"
+#include "gateway/diagnosis/security_findings.hpp"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -90,4 +90,4 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
   return findings;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -195,4 +195,4 @@ Result<ClusterView> look_at_cluster(Observer& client) {
   }
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

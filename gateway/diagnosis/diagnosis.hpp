@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// Each text is one line for an operator. Commands in it can be run as written.
 struct Diagnosis {
@@ -18,4 +18,4 @@ struct Diagnosis {
 
 Diagnosis diagnose(const ClusterView& view);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/cli/cluster/cluster_view.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 struct Move {
   const ShardInfo* from;
@@ -26,4 +26,4 @@ std::string describe(const Move& move);
 /// "paused", "limited to 10 MiB/s"; empty for the default pacing.
 std::string describe_rate(const Topology& topology);
 
-}  // namespace dkv::cli
+}  // namespace dkv

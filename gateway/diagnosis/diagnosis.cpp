@@ -1,15 +1,15 @@
-#include "gateway/cli/cluster/diagnosis.hpp"
+#include "gateway/diagnosis/diagnosis.hpp"
 
 #include <algorithm>
 
-#include "gateway/cli/cluster/moves.hpp"
+#include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 #include "topology/plan.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -446,4 +446,4 @@ Diagnosis diagnose(const ClusterView& view) {
   return {problems_of(view), notices_of(view), is_writable};
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/cluster/moves.hpp"
+#include "gateway/diagnosis/moves.hpp"
 
 #include <algorithm>
 #include <set>
@@ -6,7 +6,7 @@
 #include "messages/compat.hpp"
 #include "topology/placement.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -26,7 +26,7 @@ std::vector<Move> moves_of(const ClusterView& view) {
   const Topology& topology = *view.topology;
   std::vector<Move> moves;
   std::set<ShardId> takers;
-  for (const SlotMove& one : dkv::moves_of(topology)) {
+  for (const SlotMove& one : moves_of(topology)) {
     Move move{topology.find_shard(one.from), topology.find_shard(one.to), one.slots, nullptr, {}};
     move.awaits = obstacle(view, *move.from, *move.to);
     const NodeInfo* server = view.server_of(one.to);
@@ -60,4 +60,4 @@ std::string describe_rate(const Topology& topology) {
   return "limited to " + std::to_string(topology.move_rate >> 10) + " MiB/s";
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -8,7 +8,7 @@
 
 #include "gateway/client/client.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// A client that can also ask a node which may belong to another cluster.
 class Observer : public Client {
@@ -76,4 +76,4 @@ Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses);
 /// Asks every node, all at once. Errors: unavailable when none tells a topology; those of check_admitted().
 Result<ClusterView> look_at_cluster(Observer& client);
 
-}  // namespace dkv::cli
+}  // namespace dkv
