@@ -29,6 +29,7 @@ constexpr std::size_t kMostEnvelopeBytes = 64;
 constexpr std::size_t kMostNumbersBytes = 48;
 constexpr std::size_t kMaxMembers = 4096;
 constexpr std::size_t kMaxKeepers = 16;
+constexpr std::size_t kMaxLatencyBuckets = 64;
 
 std::size_t most_bytes(const std::vector<OperationResult>& results) {
   std::size_t most = kMostEnvelopeBytes;
@@ -120,8 +121,37 @@ MemberStatus read_member(Unpacker& in) {
   return member;
 }
 
+void pack_usage(Packer& out, const NodeUsage& usage, const std::vector<MemberStatus>& members) {
+  out.array(6).uint(usage.uptime_ms).uint(usage.reads).uint(usage.writes).uint(usage.errors);
+  out.array(usage.latency.size());
+  for (const std::uint64_t requests : usage.latency) out.uint(requests);
+  out.array(members.size());
+  for (const MemberStatus& member : members)
+    out.array(3).uint(member.usage.keys).uint(member.usage.bytes).uint(member.usage.backed_up_ms);
+}
+
+void read_usage(Unpacker& in, NodeStatus& status) {
+  NodeUsage& usage = status.usage.emplace();
+  in.array(6);
+  usage.uptime_ms = in.uint();
+  usage.reads = in.uint();
+  usage.writes = in.uint();
+  usage.errors = in.uint();
+  const std::size_t buckets = in.array();
+  if (buckets > kMaxLatencyBuckets) in.fail();
+  for (std::size_t i = 0; i < buckets && in.ok(); ++i) usage.latency.push_back(in.uint());
+  in.array(status.members.size());
+  for (MemberStatus& member : status.members) {
+    in.array(3);
+    member.usage.keys = in.uint();
+    member.usage.bytes = in.uint();
+    member.usage.backed_up_ms = in.uint();
+  }
+}
+
 void pack_body(Packer& out, const NodeStatus& status) {
-  out.array(status.security ? 9 : 8).text(status.node).text(status.version).uint(status.topology_version);
+  out.array(!status.security ? 8 : status.usage ? 10 : 9);
+  out.text(status.node).text(status.version).uint(status.topology_version);
   out.uint(status.topology_change).boolean(status.ready).boolean(status.isolated);
   out.array(status.keepers.size());
   for (const KeeperStatus& keeper : status.keepers)
@@ -134,6 +164,7 @@ void pack_body(Packer& out, const NodeStatus& status) {
   out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(status.security->certificate_expires, 0)));
   out.bytes(status.security->certificate_pem).array(status.security->problems.size());
   for (const std::string& problem : status.security->problems) out.text(problem);
+  if (status.usage) pack_usage(out, *status.usage, status.members);
 }
 
 void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
@@ -212,7 +243,7 @@ SecurityStatus read_security(Unpacker& in) {
 NodeStatus read_status(Unpacker& in) {
   NodeStatus status;
   const std::size_t fields = in.array();
-  if (fields != 8 && fields != 9) in.fail();
+  if (fields < 8 || fields > 10) in.fail();
   status.node = std::string(in.bytes(kMaxNameBytes));
   status.version = std::string(in.bytes(kMaxNameBytes));
   status.topology_version = in.uint();
@@ -225,7 +256,8 @@ NodeStatus read_status(Unpacker& in) {
   const std::size_t members = in.array();
   for (std::size_t i = 0; i < members && i < kMaxMembers && in.ok(); ++i)
     status.members.push_back(read_member(in));
-  if (fields == 9) status.security = read_security(in);
+  if (fields >= 9) status.security = read_security(in);
+  if (fields == 10) read_usage(in, status);
   return status;
 }
 
@@ -506,10 +538,12 @@ std::string encode(const Request& request) {
       pack_maintenance(out, request);
       break;
     case Type::topology:
-    case Type::status:
-      out.array(request.whole ? 1 : 0);
-      if (request.whole) out.boolean(true);
+    case Type::status: {
+      const std::size_t flags = !request.whole ? 0 : request.with_usage ? 2 : 1;
+      out.array(flags);
+      for (std::size_t i = 0; i < flags; ++i) out.boolean(true);
       break;
+    }
     default:
       out.array(0);
   }
@@ -535,8 +569,9 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
     case Type::topology:
     case Type::status: {
       const std::size_t fields = in.array();
-      request.whole = fields == 1 && in.boolean();
-      if (fields != (request.whole ? 1 : 0)) in.fail();
+      request.whole = fields >= 1 && in.boolean();
+      request.with_usage = fields == 2 && request.type == Type::status && in.boolean();
+      if (fields != (!request.whole ? 0U : request.with_usage ? 2U : 1U)) in.fail();
       break;
     }
     case Type::control:

@@ -80,7 +80,7 @@ class ReplicaActor : public Actor {
   /// for commit.
   bool makes_progress(TimePoint now) const;
 
-  /// For tests: the copy's content, and how far it got.
+  /// The copy's content, and how far it got.
   ShardCopy& copy() { return copy_; }
   Position head() const { return head_; }
   /// What it knows to be committed.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/reply.hpp"
+#include "actors/router/status_token.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
@@ -240,7 +241,8 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.topology_change = topology_->change;
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
-  const std::uint64_t token = next_token_++;
+  if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
+  const std::uint64_t token = next_token_++ | (message.request.with_usage ? kStatusTokenWantsUsage : 0);
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_) out.send(member(shard), StatusQuery{token});
   out.send({self_.node, Role::registrar, {}}, StatusQuery{token});

@@ -416,6 +416,13 @@ std::uint64_t LmdbStore::records() {
   return txn && mdb_stat(*txn, databases_->records, &about) == 0 ? about.ms_entries : 0;
 }
 
+std::uint64_t LmdbStore::bytes() {
+  const auto txn = databases_->env.read();
+  MDB_stat about{};
+  if (!txn || mdb_stat(*txn, databases_->records, &about) != 0) return 0;
+  return (std::uint64_t{about.ms_leaf_pages} + about.ms_overflow_pages) * about.ms_psize;
+}
+
 std::uint64_t LmdbStore::shared_pages() {
   const auto txn = databases_->env.read();
   MDB_stat about{};

@@ -50,6 +50,7 @@ class LmdbStore : public Store {
   std::uint64_t room() const override;
   std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
+  std::uint64_t bytes() override;
   std::uint64_t shared_pages() override;
   Result<void> begin_import(Position at) override;
   Result<void> import(const std::vector<RecordView>& records, std::string_view next_key,

@@ -50,6 +50,7 @@ Result<void> MemoryStore::scan_expiries(const Expiry& after, const ExpiryVisitor
 
 void MemoryStore::put(const RecordView& record) {
   remove(record.key);
+  bytes_ += record.key.size() + record.value.size();
   std::string key(record.key);
   if (record.expires_ms != 0) expiries_.insert({record.expires_ms, key});
   records_.insert_or_assign(std::move(key),
@@ -60,6 +61,7 @@ void MemoryStore::remove(std::string_view key) {
   const auto at = records_.find(key);
   if (at == records_.end()) return;
   if (at->second.expires_ms != 0) expiries_.erase({at->second.expires_ms, at->first});
+  bytes_ -= at->first.size() + at->second.value.size();
   records_.erase(at);
 }
 
@@ -71,6 +73,11 @@ Position MemoryStore::applied() const {
 std::uint64_t MemoryStore::records() {
   const std::lock_guard lock(mutex_);
   return records_.size();
+}
+
+std::uint64_t MemoryStore::bytes() {
+  const std::lock_guard lock(mutex_);
+  return bytes_;
 }
 
 Result<void> MemoryStore::write(const Memtable& memtable, Position applied) {
@@ -91,6 +98,7 @@ Result<void> MemoryStore::write(const Memtable& memtable, Position applied) {
 Result<void> MemoryStore::begin_import(Position at) {
   const std::lock_guard lock(mutex_);
   records_.clear();
+  bytes_ = 0;
   expiries_.clear();
   applied_ = at;
   import_ = Import::starting_at(at);

@@ -22,6 +22,7 @@ class MemoryStore : public Store {
   Position reached() const override { return applied(); }
   Result<void> write(const Memtable& memtable, Position applied) override;
   std::uint64_t records() override;
+  std::uint64_t bytes() override;
   Result<void> begin_import(Position at) override;
   Result<void> import(const std::vector<RecordView>& records, std::string_view next_key,
                       Position at) override;
@@ -42,6 +43,7 @@ class MemoryStore : public Store {
 
   mutable std::mutex mutex_;  // the reader and the writer are two threads
   Records records_;
+  std::uint64_t bytes_ = 0;  // of their keys and values
   std::set<Expiry> expiries_;
   Position applied_;
   std::optional<Import> import_;

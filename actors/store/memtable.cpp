@@ -170,6 +170,14 @@ Memtable::Set Memtable::set(const HashedKey& key, const Record& record) {
   return done;
 }
 
+std::vector<std::pair<std::string_view, const Record*>> Memtable::sample(std::size_t most) const {
+  std::vector<std::pair<std::string_view, const Record*>> found;
+  for (auto slot = slots_.begin(); slot != slots_.end() && found.size() < std::min(most, size_); ++slot) {
+    if (const Entry* entry = entry_of(*slot)) found.emplace_back(entry->key, &entry->record);
+  }
+  return found;
+}
+
 /// Entry, key and room for the value lie together.
 Memtable::Entry* Memtable::add(std::string_view key, std::size_t capacity) {
   char* const place = arena_.allocate(sizeof(Entry) + key.size() + capacity);

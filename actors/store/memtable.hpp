@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "messages/ids.hpp"
@@ -124,6 +125,8 @@ class Memtable {
   void prefetch_slot(const HashedKey& key) const;
   /// False: the key is not in here.
   bool prefetch_entry(const HashedKey& key) const;
+  /// Up to `most` keys with their records, chosen by hash and so without bias. Valid until the next set().
+  std::vector<std::pair<std::string_view, const Record*>> sample(std::size_t most) const;
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
   /// About what this takes in memory.

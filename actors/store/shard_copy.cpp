@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/store/usage_estimate.hpp"
 #include "messages/limits.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/topology.hpp"
@@ -292,6 +293,14 @@ Result<void> ShardCopy::scan(std::string_view from, Direction direction, const V
   if (!scanned) return scanned;
   while (wanted && !above.at_end()) visit_above();
   return {};
+}
+
+ShardUsage ShardCopy::usage(const SlotMap& slots, ShardId shard) {
+  ShardUsage estimate =
+      dropped_ ? ShardUsage{} : estimate_usage(*active_, frozen_.get(), *store_, slots, shard);
+  store_->end_batch();
+  estimate.backed_up_ms = measures().backed_up_ms.value();
+  return estimate;
 }
 
 // ---- expiry

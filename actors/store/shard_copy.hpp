@@ -17,6 +17,7 @@
 #include "actors/store/memtable.hpp"
 #include "actors/store/reserved_summary.hpp"
 #include "actors/store/store.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 
@@ -92,6 +93,8 @@ class ShardCopy {
 
   /// How many there are, about: those that are still in memory only are left out.
   std::uint64_t records() { return store_->records(); }
+  /// See usage_estimate.hpp. `shard` is this one.
+  ShardUsage usage(const SlotMap& slots, ShardId shard);
 
   /// By the shard's clock, in milliseconds.
   std::uint64_t wall_ms(TimePoint now) const;

@@ -28,11 +28,12 @@ Result<Body> body_of(Result<rpc::Reply> answer) {
 }
 
 std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
-                                               std::span<const std::string> endpoints, bool whole,
-                                               Time until) {
+                                               std::span<const std::string> endpoints, bool whole, Time until,
+                                               bool with_usage = false) {
   rpc::Request request;
   request.type = rpc::Type::status;
   request.whole = whole;
+  request.with_usage = with_usage;
   std::vector<client::Dispatcher::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<NodeStatus>> statuses;
@@ -231,6 +232,14 @@ std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endp
     if (!statuses[i] && statuses[i].error().code == Errc::bad_request)
       statuses[i] =
           ask_for_status(*dispatcher_, endpoints.subspan(i, 1), false, Clock::now() + deadline_).front();
+  }
+  return statuses;
+}
+
+std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
+  auto statuses = ask_for_status(*dispatcher_, endpoints, true, Clock::now() + deadline_, true);
+  for (std::size_t i = 0; i < statuses.size(); ++i) {
+    if (!statuses[i] && statuses[i].error().code == Errc::bad_request) statuses[i] = status(endpoints[i]);
   }
   return statuses;
 }

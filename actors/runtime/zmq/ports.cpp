@@ -1,5 +1,6 @@
 #include "actors/runtime/zmq/ports.hpp"
 
+#include "actors/runtime/node_usage.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::runtime {
@@ -69,9 +70,10 @@ void Ports::reply(ClientReply reply) {
   Measures& measures = *shared_.options.measures;
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);
-  if (auto* status = std::get_if<NodeStatus>(&reply.reply.body);
-      status != nullptr && status->security && shared_.options.access)
-    status->security = shared_.options.access->status();
+  if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
+    if (status->security && shared_.options.access) status->security = shared_.options.access->status();
+    if (status->usage) status->usage = node_usage_of(measures, boot_now() - started_at_);
+  }
   if (reply.origin.door == kRpcDoor) {
     rpc_.reply(std::move(reply));
   } else {

@@ -55,6 +55,7 @@ class Ports {
   EventPort events_;
   Complaint undeliverable_;
   TimePoint tidy_at_{};
+  TimePoint started_at_ = boot_now();
 };
 
 }  // namespace dkv::runtime

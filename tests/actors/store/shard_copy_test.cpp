@@ -5,6 +5,7 @@
 #include <random>
 
 #include "actors/store/memory_store.hpp"
+#include "messages/reserved/keys.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -41,6 +42,35 @@ TEST(ShardCopy, GathersMoreAboveALargeStore) {
   EXPECT_EQ(gathered(kFreezeBytes), 2U);
   EXPECT_EQ(gathered(kFreezeBytes * 5 / 2), 3U);
   EXPECT_EQ(gathered(2 * kFreezeBytes * 100), 4U);
+}
+
+TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
+  constexpr ShardId kShard{1};
+  constexpr int kStored = 20'000;
+  SlotMap slots;
+  slots.fill(kShard);
+  const auto key = [](int number) { return std::to_string(100'000 + number); };
+  Memtable stored;
+  for (int i = 0; i < kStored; ++i) {
+    stored.set(key(i), {{}, false, "1234"});
+    stored.set(type_key(slot_of(key(i)).value, key(i)), {{}, false, "text/css"});
+  }
+  stored.seal();
+  const auto store = std::make_shared<MemoryStore>();
+  ShardCopy copy({NodeId{1}, Role::member, kShard}, store, {});
+  std::uint64_t seq = 0;
+  const auto apply = [&](EventType type, int from, int to) {
+    for (int i = from; i < to; ++i) copy.apply({type, key(i), "1234"}, {Epoch{1}, Seq{++seq}});
+  };
+  apply(EventType::put, 0, 10);
+  apply(EventType::remove, 7, 12);
+  EXPECT_EQ(copy.usage(slots, kShard), (ShardUsage{.keys = 7, .bytes = 70}));
+
+  ASSERT_TRUE(store->write(stored, {}));
+  apply(EventType::put, 0, kStored);  // overwrites
+  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), kStored, kStored * 0.1);
+  apply(EventType::put, kStored, 2 * kStored);
+  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), 2 * kStored, kStored * 0.3);
 }
 
 struct ForewarnedStore : LargeStore {

@@ -1,0 +1,42 @@
+#include "actors/runtime/node_usage.hpp"
+
+namespace dkv {
+
+namespace {
+
+bool is_server_failure(Errc code) {
+  return code == Errc::overloaded || code == Errc::unavailable || code == Errc::unknown_outcome ||
+         code == Errc::disk_full || code == Errc::io_error || code == Errc::corrupt || code == Errc::internal;
+}
+
+/// A request that mixes operations counts as writes, since there is only one operation that reads.
+bool counts_as_read(Asked asked) { return asked == Asked::scan || asked == asked_by(OpCode::get); }
+
+void add_requests(Asked asked, const RequestMeasures& requests, NodeUsage& usage) {
+  for (std::size_t i = 0; i < kOutcomes; ++i) {
+    const auto code = static_cast<Errc>(i);
+    if (code == Errc::moved) continue;
+    std::uint64_t& counter = is_server_failure(code) ? usage.errors
+                             : counts_as_read(asked) ? usage.reads
+                                                     : usage.writes;
+    counter += requests.outcomes[i].value();
+  }
+  for (std::size_t i = 0; i < usage.latency.size(); ++i) usage.latency[i] += requests.took.bucket(i).value();
+}
+
+}  // namespace
+
+NodeUsage node_usage_of(const Measures& measures, Duration uptime) {
+  NodeUsage usage;
+  usage.uptime_ms = in_ms(uptime);
+  usage.latency.resize(Times::kBounds.size() + 1);
+  for (std::size_t i = 0; i < kAskedKinds; ++i) {
+    const auto asked = static_cast<Asked>(i);
+    if (asked == Asked::node) continue;
+    add_requests(asked, measures.http[i], usage);
+    add_requests(asked, measures.rpc[i], usage);
+  }
+  return usage;
+}
+
+}  // namespace dkv
