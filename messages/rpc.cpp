@@ -68,7 +68,7 @@ void pack_replica(Packer& out, const ReplicaStatus& replica) {
 ReplicaStatus read_replica(Unpacker& in) {
   ReplicaStatus replica;
   in.array(7);
-  replica.node = std::string(in.bytes(kMaxNameBytes));
+  replica.node = std::string(in.bytes(kMaxWireNameBytes));
   replica.in_sync = in.boolean();
   replica.counted = in.boolean();
   replica.heard = in.boolean();
@@ -99,10 +99,10 @@ MemberStatus read_member(Unpacker& in) {
   MemberStatus member;
   in.array(19);
   member.shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  member.shard_name = std::string(in.bytes(kMaxNameBytes));
+  member.shard_name = std::string(in.bytes(kMaxWireNameBytes));
   member.primary = in.boolean();
   member.ready = in.boolean();
-  member.state = std::string(in.bytes(kMaxNameBytes));
+  member.state = std::string(in.bytes(kMaxWireNameBytes));
   member.problem = std::string(in.bytes(kMaxRequestBytes));
   member.epoch = Epoch{in.uint()};
   member.head = Seq{in.uint()};
@@ -218,7 +218,7 @@ ScanReply read_page(Unpacker& in) {
 KeeperStatus read_keeper(Unpacker& in) {
   KeeperStatus keeper;
   in.array(3);
-  keeper.node = std::string(in.bytes(kMaxNameBytes));
+  keeper.node = std::string(in.bytes(kMaxWireNameBytes));
   keeper.reached = in.boolean();
   keeper.silent_ms = in.uint();
   return keeper;
@@ -227,11 +227,11 @@ KeeperStatus read_keeper(Unpacker& in) {
 SecurityStatus read_security(Unpacker& in) {
   SecurityStatus security;
   in.array(5);
-  security.mode = std::string(in.bytes(kMaxNameBytes));
+  security.mode = std::string(in.bytes(kMaxWireNameBytes));
   const std::size_t ports = in.array();
   if (ports > kNodeAddresses) in.fail();
   for (std::size_t i = 0; i < ports && in.ok(); ++i)
-    security.open_ports.emplace_back(in.bytes(kMaxNameBytes));
+    security.open_ports.emplace_back(in.bytes(kMaxWireNameBytes));
   security.certificate_expires = static_cast<std::int64_t>(in.uint(INT64_MAX));
   security.certificate_pem = std::string(in.bytes(kMaxRequestBytes));
   const std::size_t problems = in.array();
@@ -244,8 +244,8 @@ NodeStatus read_status(Unpacker& in) {
   NodeStatus status;
   const std::size_t fields = in.array();
   if (fields < 8 || fields > 10) in.fail();
-  status.node = std::string(in.bytes(kMaxNameBytes));
-  status.version = std::string(in.bytes(kMaxNameBytes));
+  status.node = std::string(in.bytes(kMaxWireNameBytes));
+  status.version = std::string(in.bytes(kMaxWireNameBytes));
   status.topology_version = in.uint();
   status.topology_change = in.uint();
   status.ready = in.boolean();
@@ -428,8 +428,8 @@ void read_control(Unpacker& in, Request& request) {
   auto control = std::make_shared<Control>();
   const std::size_t fields = in.array();
   control->action = static_cast<ControlAction>(in.uint(static_cast<std::uint64_t>(kLastControlAction)));
-  control->shard = std::string(in.bytes(kMaxNameBytes));
-  control->node = std::string(in.bytes(kMaxNameBytes));
+  control->shard = std::string(in.bytes(kMaxWireNameBytes));
+  control->node = std::string(in.bytes(kMaxWireNameBytes));
   if (fields != control_fields(control->action)) in.fail();
   if (in.ok() && fields >= 6) {
     const std::size_t names = in.array();

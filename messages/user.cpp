@@ -29,7 +29,7 @@ void pack_user(Packer& out, const User& user) {
 User unpack_user(Unpacker& in) {
   User user;
   in.array(5);
-  user.name = in.bytes(kMaxNameBytes);
+  user.name = in.bytes(kMaxWireNameBytes);
   user.role = static_cast<UserRole>(in.uint(static_cast<std::uint64_t>(UserRole::admin)));
   const std::size_t grants = in.array();
   if (grants > kMaxGrants) in.fail();

@@ -141,10 +141,10 @@ void pack_result(Packer& out, const OperationResult& result) {
 std::shared_ptr<const Moved> read_moved(Unpacker& in) {
   auto moved = std::make_shared<Moved>();
   moved->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  moved->shard_name = std::string(in.bytes(kMaxNameBytes));
-  moved->node_name = std::string(in.bytes(kMaxNameBytes));
-  moved->rpc_endpoint = std::string(in.bytes(kMaxNameBytes));
-  moved->http_endpoint = std::string(in.bytes(kMaxNameBytes));
+  moved->shard_name = std::string(in.bytes(kMaxWireNameBytes));
+  moved->node_name = std::string(in.bytes(kMaxWireNameBytes));
+  moved->rpc_endpoint = std::string(in.bytes(kMaxWireNameBytes));
+  moved->http_endpoint = std::string(in.bytes(kMaxWireNameBytes));
   moved->topology_version = in.uint();
   return moved;
 }
