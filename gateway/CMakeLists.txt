@@ -1,5 +1,6 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
+  add_subdirectory(backup)
   add_subdirectory(coordinator)
   add_subdirectory(diagnosis)
   add_subdirectory(http)

@@ -24,6 +24,7 @@ CommitQueue::CommitQueue(PrimaryState& state, const PrimaryOptions& options, Rep
       sealed_(state.head),
       published_(state.head),
       durable_(durable),
+      answered_locally_(durable.seq),
       commit_(commit) {}
 
 // ---- appending
@@ -82,7 +83,7 @@ void CommitQueue::enqueue(PendingReply&& reply) {
   replies_.charge(reply);
   const Seq depends_on = reply.response.depends_on;
   const bool is_local = reply.response.ack == AckMode::local;
-  if (depends_on <= (is_local ? durable_.seq : commit_)) return replies_.push(std::move(reply));
+  if (depends_on <= (is_local ? answered_locally_ : commit_)) return replies_.push(std::move(reply));
   Waiters* waiters = &open_waiters_;
   if (depends_on <= sealed_.seq) {
     const auto frame = frame_after(frames_, Seq{depends_on.value - 1});
@@ -92,16 +93,18 @@ void CommitQueue::enqueue(PendingReply&& reply) {
   (is_local ? waiters->for_durable : waiters->for_commit).push_back(std::move(reply));
 }
 
-void CommitQueue::advance(Seq replicated, TimePoint now, Effects& out) {
+void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out) {
   seal(out);
-  const Seq before = std::exchange(commit_, std::max(commit_, std::min(durable_.seq, replicated)));
+  const Seq local = std::min(durable_.seq, limit);
+  const Seq before = std::exchange(commit_, std::max(commit_, std::min(local, replicated)));
   if (!frames_.empty()) {
     for (auto frame = frames_.rbegin(); frame != frames_.rend() && frame->sealed_at == TimePoint{}; ++frame)
       frame->sealed_at = now;
     publish(out);
-    release_durable(now);
+    release_durable(local, now);
     release_committed(now);
   }
+  answered_locally_ = std::max(answered_locally_, local);
   if (frames_.empty() || commit_ > before) progressed_at_ = now;
 }
 
@@ -114,13 +117,12 @@ void CommitQueue::publish(Effects& out) {
   }
 }
 
-void CommitQueue::release_durable(TimePoint now) {
-  for (auto frame = frame_after(frames_, released_durable_);
-       frame != frames_.end() && frame->last <= durable_; ++frame) {
+void CommitQueue::release_durable(Seq upto, TimePoint now) {
+  for (auto frame = frame_after(frames_, answered_locally_); frame != frames_.end() && frame->last.seq <= upto;
+       ++frame) {
     if (!options_.committed_only) changes_.committed(frame->bytes, frame->last);
     state_.copy.measures().on_disk.add(now - frame->sealed_at);
     replies_.push_all(frame->waiters.for_durable);
-    released_durable_ = frame->last.seq;
   }
 }
 

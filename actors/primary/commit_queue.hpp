@@ -39,8 +39,8 @@ class CommitQueue final : public Journal {
   /// Holds the reply until the event that it depends on is committed, or synced locally for ack=local.
   void enqueue(PendingReply&& reply);
   /// Ends a turn: seals and publishes the new frames, then commits. Every counted replica has synced the
-  /// events up to `replicated`.
-  void advance(Seq replicated, TimePoint now, Effects& out);
+  /// events up to `replicated`. No event after `limit` is committed or answered.
+  void advance(Seq replicated, Seq limit, TimePoint now, Effects& out);
   /// Fails every unsent reply, and drops the frames. Nobody here can tell whether they will be committed.
   void abandon(const std::string& reason, Effects& out);
 
@@ -59,6 +59,8 @@ class CommitQueue final : public Journal {
   /// The last event sent to the replicas.
   Position published() const { return published_; }
   Seq commit() const { return commit_; }
+  /// The last event that a reply with ack=local may depend on.
+  Seq answered_locally() const { return answered_locally_; }
   /// The last event that watches and migration may see (R17). Once the primary serves, it ends a frame.
   Position visible() const;
   /// The size of the sealed, uncommitted frames.
@@ -84,7 +86,7 @@ class CommitQueue final : public Journal {
 
   void add(const Event& event);
   void publish(Effects& out);
-  void release_durable(TimePoint now);
+  void release_durable(Seq upto, TimePoint now);
   void release_committed(TimePoint now);
 
   PrimaryState& state_;
@@ -100,7 +102,7 @@ class CommitQueue final : public Journal {
   Position sealed_;  // the last event in a sealed frame
   Position published_;
   Position durable_;
-  Seq released_durable_;  // replies with ack=local have been released up to here
+  Seq answered_locally_;
   Seq commit_;
   Epoch previous_epoch_;  // if this primary led it too; otherwise 0
   TimePoint progressed_at_{};

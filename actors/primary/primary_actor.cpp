@@ -45,6 +45,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
           state_, commits_,
           {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all}),
       sweeper_(state_, commits_, options.moves.owner_expires),
+      backups_(state_, options.cuts),
       migration_source_(state_, options.moves),
       migrator_(state_, commits_, options.slots_chunk_bytes, options.moves,
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {
@@ -89,6 +90,7 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
 
 void PrimaryActor::abandon_pending(const std::string& reason, Effects& out) {
   snapshots_.refuse_all(out);
+  backups_.abandon(reason, out);
   changes_.refuse_all(out);
   migration_source_.abandon(reason, out);
   pulls_.refuse_all(out);
@@ -114,7 +116,9 @@ void PrimaryActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (is_serving()) write_in_background(now, out);
   if (is_leading()) {
-    commits_.advance(replicas_.replicated(), now, out);
+    const Seq limit =
+        backups_.check_cuts({commits_.visible(), commits_.answered_locally(), now < lease_until_}, now, out);
+    commits_.advance(replicas_.replicated(), limit, now, out);
     if (commits_.commit() >= state_.epoch_start) phase_ = Phase::serving;
     if (is_serving()) feed_readers(now, out);
     heartbeats_.tick(now, out);
@@ -138,11 +142,12 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
 
-/// Snapshots, watches and migration. Requires that the head ends a frame.
+/// Snapshots, backups, watches and migration. Requires that the head ends a frame.
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
   if (snapshots_.has_requests() && !is_overloaded())
     snapshots_.read_chunk(state_.copy, state_.head, state_.epoch, out);
   snapshots_.send_committed(commits_.commit(), out);
+  backups_.tick(commits_.commit(), now, out);
   const Position visible = commits_.visible();
   changes_.answer(visible, now, next_token_, out);
   migration_source_.tick(visible, now, next_token_, out);
@@ -155,7 +160,7 @@ TimePoint PrimaryActor::wake_at() const {
   // Chunks are read one per turn, so the next turn is due at once.
   if ((snapshots_.has_requests() && !is_overloaded()) || migration_source_.has_chunk_to_read()) return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
-  return std::min({wake, changes_.wake_at(), migrator_.wake_at()});
+  return std::min({wake, changes_.wake_at(), migrator_.wake_at(), backups_.wake_at()});
 }
 
 // ---- requests
@@ -175,6 +180,7 @@ void PrimaryActor::serve(Asker&& asker, rpc::Request& request, TimePoint now, Ef
   if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
   if (is_overloaded()) return refuse(Errc::overloaded, "too many replies are pending; retry shortly");
+  if (request.maintenance) return maintain(std::move(asker), request, now, out);
   if (migration_source_.must_hold(request))
     return migration_source_.hold(std::move(asker), std::move(request));
   if (request.atomic) {
@@ -182,6 +188,15 @@ void PrimaryActor::serve(Asker&& asker, rpc::Request& request, TimePoint now, Ef
       return send_reply(state_.self.node, std::move(asker), std::move(*refusal), out);
   }
   commits_.enqueue({std::move(asker), executor_.execute(request, now, out)});
+}
+
+void PrimaryActor::maintain(Asker&& asker, const rpc::Request& request, TimePoint now, Effects& out) {
+  if (request.maintenance->service == rpc::Service::backup) {
+    return backups_.on_query(std::move(asker), request.request_id, request.maintenance->query,
+                             commits_.visible(), now, out);
+  }
+  send_reply(state_.self.node, std::move(asker), {request.request_id, Error{Errc::bad_request, "unknown service"}},
+             out);
 }
 
 void PrimaryActor::release_hold(TimePoint now, Effects& out) {
@@ -236,7 +251,8 @@ void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint n
 /// Neither recovery nor a counted replica needs events that are checkpointed and synced everywhere.
 void PrimaryActor::trim_log(bool disk_is_full, Effects& out) {
   const Seq upto = std::min(state_.copy.store_applied().seq, synced_everywhere());
-  out.send(state_.log_address(), TrimLog{upto, disk_is_full, migration_source_.log_needed_after()});
+  const Seq followed = std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
+  out.send(state_.log_address(), TrimLog{upto, disk_is_full, followed});
 }
 
 // ---- peers
@@ -265,6 +281,10 @@ void PrimaryActor::handle(peer::ChangesRequest& message, const Address& from, Ti
   if (!is_serving() || message.from.epoch > state_.epoch)
     return out.send(from, changes_reply(message, peer::PullOutcome::refused));
   changes_.ask(from, std::move(message), now, out);
+}
+
+void PrimaryActor::handle(peer::ChangesReply& message, const Address&, TimePoint, Effects& out) {
+  backups_.on_changes(message, out);
 }
 
 void PrimaryActor::handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out) {

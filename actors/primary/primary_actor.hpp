@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/backup/backup_source.hpp"
 #include "actors/execution/executor.hpp"
 #include "actors/execution/expiry_sweeper.hpp"
 #include "actors/migration/migration_source.hpp"
@@ -98,6 +99,7 @@ class PrimaryActor : public Actor {
   void handle(peer::PullRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SnapshotRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::ChangesRequest& message, const Address& from, TimePoint now, Effects& out);
+  void handle(peer::ChangesReply& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsReply& message, const Address& from, TimePoint now, Effects& out);
   /// Messages for the member's other roles are ignored.
@@ -112,6 +114,7 @@ class PrimaryActor : public Actor {
   void abandon_pending(const std::string& reason, Effects& out);
 
   void serve(Asker&& asker, rpc::Request& request, TimePoint now, Effects& out);
+  void maintain(Asker&& asker, const rpc::Request& request, TimePoint now, Effects& out);
   void release_hold(TimePoint now, Effects& out);
   /// Replies, held requests and snapshot chunks have reached their memory limit.
   bool is_overloaded() const;
@@ -142,6 +145,7 @@ class PrimaryActor : public Actor {
   Executor executor_;
   ExpirySweeper sweeper_;
   SnapshotSource snapshots_;
+  BackupSource backups_;
   MigrationSource migration_source_;
   Migrator migrator_;
 };

@@ -1,8 +1,6 @@
 #include "actors/snapshot/snapshot_source.hpp"
 
-#include <algorithm>
-
-#include "messages/limits.hpp"
+#include "actors/snapshot/chunk.hpp"
 
 namespace dkv {
 
@@ -10,8 +8,6 @@ namespace {
 // Chunks that are requested or unsent. Each destination needs one, which may be as large as the largest
 // value.
 constexpr std::size_t kMaxChunks = 4;
-// The approximate size of a record in a chunk, apart from its key and value.
-constexpr std::size_t kRecordBytes = 24;
 
 peer::SnapshotReply snapshot_reply(const peer::SnapshotRequest& request, peer::SnapshotOutcome outcome) {
   peer::SnapshotReply reply;
@@ -40,26 +36,17 @@ void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest reque
 void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out) {
   const Request oldest = std::move(requests_.front());
   requests_.pop_front();
-  const std::size_t max_bytes = std::min<std::size_t>(oldest.request.max_bytes, kSnapshotChunkBytes);
   Chunk chunk{oldest.from, snapshot_reply(oldest.request, peer::SnapshotOutcome::ok)};
   chunk.reply.epoch = epoch;
   chunk.reply.at = head;
-  RecordPacker packer;
-  const auto scanned = copy.scan(oldest.request.from_key, [&](const RecordView& record) {
-    const std::size_t bytes = record.key.size() + record.value.size() + kRecordBytes;
-    if (packer.count() > 0 && packer.size() + bytes > max_bytes) {
-      chunk.reply.next_key = record.key;
-      return false;
-    }
-    packer.add(record);
-    return true;
-  });
+  auto scanned = read_record_chunk(copy, oldest.request.from_key, oldest.request.max_bytes);
   if (!scanned) {
     out.log(LogLevel::error,
             "cannot read a snapshot chunk for a replica; check this node's disk: " + scanned.error().message);
     return refuse(oldest.from, oldest.request, out);
   }
-  chunk.reply.records = packer.finish();
+  chunk.reply.next_key = std::move(scanned->next_key);
+  chunk.reply.records = std::move(scanned->records);
   bytes_ += chunk.reply.records.size();
   chunks_.push_back(std::move(chunk));
 }

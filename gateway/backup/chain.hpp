@@ -1,7 +1,7 @@
 // What a backup consists of, apart from how it is stored.
 //
-// Each shard has a chain: its committed log from some position on, and one or more bases. A base is all of the
-// shard's records, read in chunks while writes continue. A restore point names a position in each log.
+// Each shard has a chain: its committed log from some position on, and one or more bases. A base is all of
+// the shard's records, read in chunks while writes continue. A restore point names a position in each log.
 #pragma once
 
 #include <cstdint>

@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -63,7 +65,9 @@ class Copier {
  private:
   enum class Phase : std::uint8_t { copying, marking, checking, collecting };
 
+  bool may_cut() const;
   std::vector<rpc::Maintenance> data_calls();
+  std::optional<Position> awaited_mark(ShardId shard) const;
   std::vector<rpc::Maintenance> cut_calls();
   Result<void> take_data(std::vector<Result<std::string>>& answers, Round& round);
   void take_marks(const std::vector<Result<std::string>>& answers, Round& round);
@@ -76,12 +80,13 @@ class Copier {
   TopologyPtr topology_;
   std::map<ShardId, std::unique_ptr<ChainReader>> chains_;
   std::vector<ShardId> asked_;  // in this round
+  std::set<ShardId> failing_;   // whose last answer was a setback
   ShardId last_served_;         // shards take turns when there are more than a round holds
 
   Phase phase_ = Phase::copying;
   bool wants_cut_ = false;
-  std::uint64_t cut_id_;
   RestorePoint cut_;
+  std::size_t checked_ = 0;  // of its shards
   std::optional<Error> cut_failure_;
 };
 

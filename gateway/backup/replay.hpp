@@ -11,7 +11,8 @@
 
 namespace dkv::backup {
 
-/// An ordered map for a chain's log and content types, which need not fit in memory. Keys have 1 to 480 bytes.
+/// An ordered map for a chain's log and content types, which need not fit in memory. Keys have 1 to 480
+/// bytes.
 class Scratch {
  public:
   using Visitor = std::function<Result<void>(std::string_view key, std::string_view value)>;
@@ -36,8 +37,8 @@ struct RestoredRecord {
 /// Calls `visit` once for each user record that starts with `prefix`, until it fails. It leaves out expired
 /// records, and those of slots that the shard did not own. The same arguments always give the same order.
 /// `scratch` must be empty. Errors: those of the arguments; corrupt if the log has a gap.
-Result<void> replay(ChainSource& chain, const ShardCut& cut, const Topology& topology, std::string_view prefix,
-                    Scratch& scratch, const std::function<Result<void>(const RestoredRecord&)>& visit,
-                    const Rules& rules = {});
+Result<void> replay(ChainSource& chain, const ShardCut& cut, const Topology& topology,
+                    std::string_view prefix, Scratch& scratch,
+                    const std::function<Result<void>(const RestoredRecord&)>& visit, const Rules& rules = {});
 
 }  // namespace dkv::backup

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <string_view>
@@ -132,6 +133,13 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_checkpoints_total", "counter", "Checkpoints written.", &ShardMeasures::checkpoints);
   family("distrikv_checkpoint_failures_total", "counter", "Checkpoints that failed.",
          &ShardMeasures::checkpoints_failed);
+  page.family("distrikv_backup_age_seconds", "gauge",
+              "Time since the last restore point that was reported to this node as the shard's primary.");
+  const double now = in_seconds(std::chrono::system_clock::now().time_since_epoch());
+  for (const auto& [shard, one] : shards) {
+    if (const std::uint64_t at_ms = one->backed_up_ms.value(); at_ms != 0)
+      page.sample(shard_label(shard), std::max(0.0, now - static_cast<double>(at_ms) / 1e3));
+  }
 }
 
 void add_members(const NodeStatus& status, Page& page) {

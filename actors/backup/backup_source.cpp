@@ -1,0 +1,153 @@
+#include "actors/backup/backup_source.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/snapshot/chunk.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+namespace {
+// A backup that is silent for this long no longer retains the log.
+constexpr Duration kBackupPatience = 10s;
+constexpr std::size_t kMaxBackupRuns = 64;
+// A run has one query at a time. Each may hold an answer as large as the largest value.
+constexpr std::size_t kMaxBackupQueries = 8;
+}  // namespace
+
+void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
+                            TimePoint now, Effects& out) {
+  Call call{std::move(asker), request_id, {}};
+  auto decoded = backup::decode_query(query);
+  if (!decoded) return refuse(call, decoded.error(), out);
+  call.query = std::move(*decoded);
+  if (!admit(call.query.run, now))
+    return refuse(call, {Errc::overloaded, "too many backups are running; retry shortly"}, out);
+  const auto& step = call.query.step;
+  if (const auto* completed = std::get_if<backup::Completed>(&step)) {
+    state_.copy.measures().backed_up_ms.set(completed->unix_ms);
+    answer(call, {}, out);
+  } else if (std::holds_alternative<backup::FramesQuery>(step)) {
+    ask_for_frames(std::move(call), committed, out);
+  } else if (std::holds_alternative<backup::ChunkQuery>(step)) {
+    unread_.push_back(std::move(call));
+  } else {
+    (std::holds_alternative<backup::MarkQuery>(step) ? marks_ : checks_).push_back(std::move(call));
+  }
+}
+
+bool BackupSource::admit(std::uint64_t run, TimePoint now) {
+  const std::size_t pending =
+      marks_.size() + checks_.size() + unread_.size() + unsent_.size() + awaiting_frames_.size();
+  if (pending >= kMaxBackupQueries || (runs_.size() >= kMaxBackupRuns && !runs_.contains(run))) return false;
+  runs_.try_emplace(run, Run{state_.head.seq, {}}).first->second.forgotten_at = now + kBackupPatience;
+  return true;
+}
+
+// ---- the log
+
+void BackupSource::ask_for_frames(Call call, Position committed, Effects& out) {
+  const auto wanted = std::get<backup::FramesQuery>(call.query.step);
+  if (wanted.from == Position{})
+    return answer(call, backup::encode(backup::Frames{LogReach::unknown, {}}), out);
+  runs_.at(call.query.run).log_needed_after = wanted.from.seq;
+  if (wanted.from == committed && !wanted.waits) return answer(call, backup::encode(backup::Frames{}), out);
+  awaiting_frames_.emplace(++last_frames_request_, std::move(call));
+  out.send(state_.self,
+           peer::ChangesRequest{state_.self.shard, last_frames_request_, 0, wanted.from, kMaxChangesBytes});
+}
+
+void BackupSource::on_changes(const peer::ChangesReply& reply, Effects& out) {
+  auto waiting = awaiting_frames_.extract(reply.process);
+  if (waiting.empty()) return;
+  if (reply.outcome == peer::PullOutcome::refused)
+    return refuse(waiting.mapped(), {Errc::unavailable, "the primary cannot read its log now"}, out);
+  const LogReach reach = reply.outcome == peer::PullOutcome::ok        ? LogReach::found
+                         : reply.outcome == peer::PullOutcome::too_old ? LogReach::too_old
+                                                                       : LogReach::unknown;
+  answer(waiting.mapped(), backup::encode(backup::Frames{reach, reply.frames}), out);
+}
+
+Seq BackupSource::log_needed_after() const {
+  Seq lowest{UINT64_MAX};
+  for (const auto& [id, run] : runs_) lowest = std::min(lowest, run.log_needed_after);
+  return lowest;
+}
+
+// ---- cuts
+
+Seq BackupSource::check_cuts(const Revealed& revealed, TimePoint now, Effects& out) {
+  for (Call& call : checks_) {
+    pauses_.end(call.query.run);
+    if (const char* objection = objection_to(std::get<backup::CheckQuery>(call.query.step), revealed)) {
+      refuse(call, {Errc::unavailable, objection}, out);
+    } else {
+      answer(call, {}, out);
+    }
+  }
+  checks_.clear();
+  pauses_.expire(now);
+  return pauses_.limit();
+}
+
+const char* BackupSource::objection_to(const backup::CheckQuery& check, const Revealed& revealed) const {
+  if (rules_.leased && !revealed.has_lease) return "the primary has no lease";
+  if (rules_.same_topology && check.topology_version != state_.topology->version)
+    return "the topology changed during the cut";
+  if (check.mark.epoch != state_.epoch) return "the shard entered a new epoch during the cut";
+  if ((rules_.nothing_committed && revealed.committed.seq > check.mark.seq) ||
+      (rules_.nothing_answered &&
+       revealed.answered_locally > std::max(check.mark.seq, revealed.committed.seq)))
+    return "the cut took longer than 100 ms; run the backup closer to the cluster";
+  return nullptr;
+}
+
+void BackupSource::tick(Seq commit, TimePoint now, Effects& out) {
+  for (Call& call : marks_) {
+    pauses_.begin(call.query.run, state_.head.seq, now);
+    answer(call, backup::encode(backup::Marked{state_.head, state_.copy.wall_ms(now)}), out);
+  }
+  marks_.clear();
+  if (!unread_.empty()) read_chunk(out);
+  std::erase_if(unsent_, [&](UnsentChunk& chunk) {
+    if (chunk.at > commit) return false;
+    answer(chunk.call, std::move(chunk.answer), out);
+    return true;
+  });
+  std::erase_if(runs_, [&](const auto& entry) { return entry.second.forgotten_at <= now; });
+}
+
+// ---- chunks
+
+void BackupSource::read_chunk(Effects& out) {
+  Call call = std::move(unread_.front());
+  unread_.pop_front();
+  const auto& wanted = std::get<backup::ChunkQuery>(call.query.step);
+  const auto chunk = read_record_chunk(state_.copy, wanted.from_key, wanted.max_bytes, wanted.stubs_upto);
+  if (!chunk) return refuse(call, chunk.error(), out);
+  std::string bytes = backup::encode(backup::Chunk{state_.head, chunk->next_key, chunk->records});
+  unsent_.push_back({std::move(call), state_.head.seq, std::move(bytes)});
+}
+
+// ---- replies
+
+void BackupSource::abandon(const std::string& reason, Effects& out) {
+  const Error error{Errc::unavailable, reason};
+  for (Call& call : std::exchange(marks_, {})) refuse(call, error, out);
+  for (Call& call : std::exchange(checks_, {})) refuse(call, error, out);
+  for (Call& call : std::exchange(unread_, {})) refuse(call, error, out);
+  for (UnsentChunk& chunk : std::exchange(unsent_, {})) refuse(chunk.call, error, out);
+  for (auto& [id, call] : std::exchange(awaiting_frames_, {})) refuse(call, error, out);
+}
+
+void BackupSource::answer(Call& call, std::string bytes, Effects& out) const {
+  send_reply(state_.self.node, std::move(call.asker),
+             {call.request_id, rpc::MaintenanceReply{std::move(bytes)}}, out);
+}
+
+void BackupSource::refuse(Call& call, Error error, Effects& out) const {
+  send_reply(state_.self.node, std::move(call.asker), {call.request_id, std::move(error)}, out);
+}
+
+}  // namespace dkv

@@ -1,0 +1,86 @@
+// The primary's end of a backup. It serves chunks and committed frames, retains the log that a running backup
+// needs, and takes part in cuts. It changes nothing in the shard.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/backup/cut_pauses.hpp"
+#include "actors/backup/cut_rules.hpp"
+#include "actors/execution/primary_state.hpp"
+#include "actors/reply.hpp"
+#include "messages/backup.hpp"
+
+namespace dkv {
+
+class BackupSource {
+ public:
+  /// How far the primary has revealed its log.
+  struct Revealed {
+    Position committed;  // ends a frame
+    Seq answered_locally;
+    bool has_lease = false;
+  };
+
+  /// `state` must outlive it.
+  BackupSource(PrimaryState& state, CutRules rules) : state_(state), rules_(rules) {}
+
+  /// `committed` is the last committed event.
+  void on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
+                TimePoint now, Effects& out);
+  /// Frames come from the primary's ChangeFeed: a backup asks for them as a watch does.
+  void on_changes(const peer::ChangesReply& reply, Effects& out);
+
+  /// At the end of a turn, before the commit: answers the checks, and returns the last event that may be
+  /// committed or answered.
+  Seq check_cuts(const Revealed& revealed, TimePoint now, Effects& out);
+  /// After the commit: sets marks, reads one chunk and sends the committed ones. Requires that the head ends
+  /// a frame.
+  void tick(Seq commit, TimePoint now, Effects& out);
+  TimePoint wake_at() const { return unread_.empty() ? pauses_.wake_at() : TimePoint{}; }
+
+  /// The log after this event is about to be read.
+  Seq log_needed_after() const;
+  /// Fails every pending query.
+  void abandon(const std::string& reason, Effects& out);
+
+ private:
+  struct Call {
+    Asker asker;
+    std::uint64_t request_id = 0;
+    backup::Query query;
+  };
+  struct UnsentChunk {
+    Call call;
+    Seq at;
+    std::string answer;
+  };
+  struct Run {
+    Seq log_needed_after;
+    TimePoint forgotten_at;
+  };
+
+  bool admit(std::uint64_t run, TimePoint now);
+  void ask_for_frames(Call call, Position committed, Effects& out);
+  const char* objection_to(const backup::CheckQuery& check, const Revealed& revealed) const;
+  void read_chunk(Effects& out);
+  void answer(Call& call, std::string bytes, Effects& out) const;
+  void refuse(Call& call, Error error, Effects& out) const;
+
+  PrimaryState& state_;
+  CutRules rules_;
+  std::map<std::uint64_t, Run> runs_;
+  CutPauses pauses_;
+  std::vector<Call> marks_;
+  std::vector<Call> checks_;
+  std::deque<Call> unread_;
+  std::vector<UnsentChunk> unsent_;
+  std::map<std::uint64_t, Call> awaiting_frames_;  // by ChangesRequest::process
+  std::uint64_t last_frames_request_ = 0;
+};
+
+}  // namespace dkv

@@ -1,0 +1,235 @@
+#include "gateway/backup/copier.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/backup/chain_reader.hpp"
+#include "messages/backup.hpp"
+
+namespace dkv::backup {
+
+namespace {
+
+// Each answer may be as large as the largest value, so this bounds the memory.
+constexpr std::size_t kMaxShardsPerRound = 4;
+
+rpc::Maintenance call_of(ShardId shard, const Query& query) {
+  return {shard, rpc::Service::backup, encode(query)};
+}
+
+/// Repeating the request cannot help.
+std::optional<Error> fatal_error(const Result<std::string>& answer) {
+  if (answer) return std::nullopt;
+  const Errc code = answer.error().code;
+  if (code == Errc::bad_request)
+    return Error{Errc::wrong_version, "its primary runs a release without backups; upgrade that node"};
+  if (code == Errc::forbidden || code == Errc::unauthenticated) return answer.error();
+  return std::nullopt;
+}
+
+}  // namespace
+
+Copier::Copier(ChainSink& sink, TopologyPtr topology, const std::vector<ChainEnd>& stored, Options options)
+    : sink_(sink), options_(options) {
+  for (const ChainEnd& end : stored)
+    chains_[end.shard] =
+        std::make_unique<ChainReader>(sink_, end.shard, end, options_.chunk_bytes, options_.rules);
+  set_topology(std::move(topology));
+}
+
+Copier::~Copier() = default;
+
+void Copier::set_topology(TopologyPtr topology) {
+  if (topology_ && topology->version <= topology_->version) return;
+  topology_ = std::move(topology);
+  std::size_t changes = std::erase_if(
+      chains_, [&](const auto& entry) { return topology_->find_shard(entry.first) == nullptr; });
+  for (const ShardInfo& shard : topology_->shards) {
+    if (chains_.contains(shard.id)) continue;
+    chains_[shard.id] =
+        std::make_unique<ChainReader>(sink_, shard.id, std::nullopt, options_.chunk_bytes, options_.rules);
+    ++changes;
+  }
+  if (changes == 0) return;
+  phase_ = Phase::copying;
+  std::erase_if(failing_, [&](ShardId shard) { return !chains_.contains(shard); });
+}
+
+void Copier::request_cut() { wants_cut_ = true; }
+
+void Copier::renew_bases() {
+  for (const auto& [shard, chain] : chains_) chain->renew_base();
+}
+
+bool Copier::is_urgent() const { return phase_ == Phase::checking; }
+
+// ---- calls
+
+std::vector<rpc::Maintenance> Copier::next_calls() {
+  if (phase_ == Phase::copying && may_cut()) {
+    phase_ = Phase::marking;
+    cut_ = {topology_, {}};
+    checked_ = 0;
+    cut_failure_.reset();
+  }
+  auto calls = phase_ == Phase::marking || phase_ == Phase::checking ? cut_calls() : data_calls();
+  asked_.clear();
+  for (const rpc::Maintenance& call : calls) asked_.push_back(call.shard);
+  return calls;
+}
+
+/// A mark pauses the other shards, so none is set while a shard is known to fail.
+bool Copier::may_cut() const {
+  return wants_cut_ && failing_.empty() &&
+         std::all_of(chains_.begin(), chains_.end(), [&](const auto& entry) {
+           return (entry.second->has_base() || !options_.rules.to_last_chunk) && !entry.second->is_behind();
+         });
+}
+
+std::vector<rpc::Maintenance> Copier::data_calls() {
+  const auto any = [&](bool (ChainReader::*holds)() const) {
+    return std::any_of(chains_.begin(), chains_.end(), [&](const auto& entry) {
+      return !failing_.contains(entry.first) && (*entry.second.*holds)();
+    });
+  };
+  if (!wants_cut_ && failing_.empty() && !any(&ChainReader::is_reading_base)) return {};
+  // A silent shard delays its whole round, so it waits while others have log to catch up on.
+  const bool skips_failing = any(&ChainReader::is_behind);
+  std::vector<rpc::Maintenance> calls;
+  auto chain = chains_.upper_bound(last_served_);
+  for (std::size_t i = 0; i < chains_.size() && calls.size() < kMaxShardsPerRound; ++i, ++chain) {
+    if (chain == chains_.end()) chain = chains_.begin();
+    last_served_ = chain->first;
+    if (skips_failing && failing_.contains(chain->first)) continue;
+    calls.push_back(
+        call_of(chain->first, chain->second->next_query(options_.id, awaited_mark(chain->first))));
+  }
+  return calls;
+}
+
+std::optional<Position> Copier::awaited_mark(ShardId shard) const {
+  if (phase_ != Phase::collecting) return std::nullopt;
+  return std::find_if(cut_.shards.begin(), cut_.shards.end(),
+                      [&](const ShardCut& one) { return one.shard == shard; })
+      ->mark;
+}
+
+/// B2: all shards are marked in one round, and checked in the next.
+std::vector<rpc::Maintenance> Copier::cut_calls() {
+  std::vector<rpc::Maintenance> calls;
+  if (phase_ == Phase::marking) {
+    const std::size_t end = options_.rules.marks_first ? cut_.topology->shards.size() : checked_ + 1;
+    for (std::size_t i = checked_; i < end; ++i)
+      calls.push_back(call_of(cut_.topology->shards[i].id, {options_.id, MarkQuery{}}));
+    return calls;
+  }
+  for (std::size_t i = checked_; i < cut_.shards.size(); ++i) {
+    const ShardCut& marked = cut_.shards[i];
+    calls.push_back(call_of(marked.shard, {options_.id, CheckQuery{marked.mark, cut_.topology->version}}));
+  }
+  return calls;
+}
+
+std::vector<rpc::Maintenance> Copier::completion_calls(std::uint64_t unix_ms) const {
+  std::vector<rpc::Maintenance> calls;
+  calls.reserve(chains_.size());
+  for (const auto& [shard, chain] : chains_)
+    calls.push_back(call_of(shard, {options_.id, Completed{unix_ms}}));
+  return calls;
+}
+
+// ---- answers
+
+Result<Copier::Round> Copier::on_answers(std::vector<Result<std::string>> answers) {
+  DKV_ASSERT(answers.size() == asked_.size());
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    if (const auto fatal = fatal_error(answers[i])) return about(asked_[i], *fatal);
+  }
+  Round round;
+  if (phase_ == Phase::marking) {
+    take_marks(answers, round);
+  } else if (phase_ == Phase::checking) {
+    take_checks(answers, round);
+  } else if (auto taken = take_data(answers, round); !taken) {
+    return taken.error();
+  }
+  return round;
+}
+
+Result<void> Copier::take_data(std::vector<Result<std::string>>& answers, Round& round) {
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    const ShardId shard = asked_[i];
+    const auto step = answers[i] ? chains_.at(shard)->on_answer(*answers[i])
+                                 : ChainReader::Step{.setback = answers[i].error()};
+    if (!step) return step.error();
+    if (step->setback) {
+      round.setback = about(shard, *step->setback);
+      failing_.insert(shard);
+      continue;
+    }
+    failing_.erase(shard);
+    round.bytes += answers[i]->size();
+    round.records += step->records;
+    if (step->restarted) round.restarted.push_back(shard);
+  }
+  if (!round.restarted.empty()) phase_ = Phase::copying;
+  if (phase_ == Phase::collecting) finish_cut(round);
+  return {};
+}
+
+/// A failed cut is still checked, because that ends the pause of the shards that were marked.
+void Copier::take_marks(const std::vector<Result<std::string>>& answers, Round& round) {
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    const auto marked = answers[i] ? decode_marked(*answers[i]) : answers[i].error();
+    if (marked) {
+      cut_.shards.push_back({asked_[i], {}, marked->mark, marked->clock_ms});
+    } else {
+      cut_failure_ = about(asked_[i], marked.error());
+      failing_.insert(asked_[i]);
+    }
+  }
+  phase_ = Phase::checking;
+  if (cut_.shards.size() == checked_) take_checks({}, round);
+}
+
+void Copier::take_checks(const std::vector<Result<std::string>>& answers, Round& round) {
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    if (answers[i]) continue;
+    if (!cut_failure_) cut_failure_ = about(asked_[i], answers[i].error());
+    failing_.insert(asked_[i]);
+  }
+  checked_ = cut_.shards.size();
+  round.setback = cut_failure_;
+  if (cut_failure_) {
+    phase_ = Phase::copying;
+  } else {
+    phase_ = checked_ == chains_.size() ? Phase::collecting : Phase::marking;
+  }
+}
+
+void Copier::finish_cut(Round& round) {
+  const Rules& rules = options_.rules;
+  for (const ShardCut& cut : cut_.shards) {
+    const ChainReader& chain = *chains_.at(cut.shard);
+    if (!chain.has_base() || (rules.log_has_mark && !chain.has_passed(cut.mark))) return;
+  }
+  phase_ = Phase::copying;
+  for (ShardCut& cut : cut_.shards) {
+    const ChainReader& chain = *chains_.at(cut.shard);
+    if ((rules.log_has_mark && !chain.contains(cut.mark)) ||
+        (rules.to_last_chunk && cut.mark < chain.last_chunk())) {
+      round.setback = about(cut.shard, {Errc::unavailable, "its primary changed during the cut"});
+      failing_.insert(cut.shard);
+      return;
+    }
+    cut.base_start = chain.base_start();
+  }
+  wants_cut_ = false;
+  round.point = std::move(cut_);
+}
+
+Error Copier::about(ShardId shard, const Error& error) const {
+  return {error.code, "shard " + topology_->find_shard(shard)->name + ": " + error.message};
+}
+
+}  // namespace dkv::backup
