@@ -1,8 +1,12 @@
 #include "gateway/cli/global_options.hpp"
 
+#include <algorithm>
+#include <arpa/inet.h>
 #include <charconv>
 #include <cstdlib>
 #include <sstream>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
@@ -17,6 +21,8 @@ constexpr double kMaxTimeoutSeconds = 86400;
 
 // The primaries of topology/india.toml, which scripts/run-multi starts.
 constexpr const char* kDefaultNodes = "127.0.0.2:7001,127.0.0.3:7001,127.0.0.4:7001,127.0.0.5:7001";
+// What `distrikvd --data DIR` starts.
+constexpr const char* kOneNodeStore = "127.0.0.1:7001";
 
 std::vector<std::string> split(const std::string& list) {
   std::vector<std::string> parts;
@@ -25,6 +31,30 @@ std::vector<std::string> split(const std::string& list) {
     if (!part.empty()) parts.push_back(part);
   }
   return parts;
+}
+
+/// For an IPv4 loopback endpoint, which answers at once unless its backlog is full.
+bool accepts_connections(const std::string& loopback) {
+  const Endpoint endpoint = *parse_endpoint(loopback);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(endpoint.port);
+  inet_pton(AF_INET, endpoint.host.c_str(), &address.sin_addr);
+  const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return false;
+  const timeval limit{1, 0};
+  ::setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+  const bool is_connected = ::connect(probe, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0;
+  ::close(probe);
+  return is_connected;
+}
+
+/// Never both: a client asks any of its seeds, so it would reach either cluster by chance.
+std::vector<std::string> default_nodes() {
+  std::vector<std::string> cities = split(kDefaultNodes);
+  if (std::none_of(cities.begin(), cities.end(), accepts_connections) && accepts_connections(kOneNodeStore))
+    return {kOneNodeStore};
+  return cities;
 }
 
 /// Node endpoints that a person wrote in `place`, in their canonical spelling.
@@ -64,7 +94,7 @@ void GlobalOptions::declare(Usage& usage, Globals accepted) {
   if (accepted == Globals::all) {
     usage.option("--node", "HOST:PORT", nodes,
                  "Nodes to contact (rpc endpoints; comma-separated or repeated). Default: $DISTRIKV_NODES, "
-                 "or 127.0.0.2:7001 to 127.0.0.5:7001");
+                 "or 127.0.0.2:7001 to 127.0.0.5:7001, or 127.0.0.1:7001 if only that listens");
     usage.option("--topology", "FILE", topology_file, "Contact the nodes in this topology file instead")
         .not_empty();
     usage.parsed("--timeout", "SECONDS", timeout, parse_timeout, "Time limit (default: 5)");
@@ -104,7 +134,7 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
   } else {
     const char* named = std::getenv("DISTRIKV_NODES");
     auto seeds =
-        read_endpoints(split(named != nullptr && *named != '\0' ? named : kDefaultNodes), "DISTRIKV_NODES");
+        read_endpoints(named != nullptr && *named != '\0' ? split(named) : default_nodes(), "DISTRIKV_NODES");
     if (!seeds) return seeds.error();
     made.seeds = *std::move(seeds);
   }
