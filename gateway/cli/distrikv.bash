@@ -1,4 +1,4 @@
-# Bash completion for distrikv. Commands, options and their values come from the program's --help.
+# Bash completion for distrikv and distrikvd. Commands, options and their values come from the program's --help.
 
 _distrikv() {
   local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
@@ -41,4 +41,4 @@ _distrikv_placeholder() {
 # The commands that a help text on stdin lists.
 _distrikv_commands() { sed -n '/^Subcommands:/I,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
 
-complete -o default -F _distrikv distrikv
+complete -o default -F _distrikv distrikv distrikvd

@@ -1,8 +1,8 @@
 // run-multi, stop, remove-all and load-test; and what all scripts have in common.
+#include "tests/e2e/scripts.hpp"
+
 #include <signal.h>
 #include <unistd.h>
-
-#include "tests/e2e/scripts.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -190,8 +190,9 @@ TEST_F(Scripts, ProgramsThatDistrikvBinNamesAreNotBuilt) {
 }
 
 TEST_F(Scripts, EveryScriptExplainsItselfAndRefusesUnknownOptions) {
-  for (const std::string name : {"add-shard", "build", "install-dependencies", "load-test", "namespaces",
-                                 "remove-all", "remove-shard", "run-multi", "soak", "stop", "test"}) {
+  for (const std::string name :
+       {"add-shard", "build", "install-dependencies", "load-test", "namespaces", "package", "remove-all",
+        "remove-shard", "run-multi", "soak", "stop", "test"}) {
     const std::string path = std::string(DKV_SOURCE) + "/scripts/" + name;
     const Finished help = run({path, "--help"});
     EXPECT_EQ(help.code, 0) << name;

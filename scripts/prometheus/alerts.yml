@@ -1,0 +1,79 @@
+# Prometheus alert rules. Scrape every node, with one job per cluster. Job names must start with "distrikv".
+groups:
+  - name: distrikv
+    rules:
+      - alert: DistrikvNodeDown
+        expr: up{job=~"distrikv.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+
+      # The nodes that are down count too, or a shard that lost all its copies would vanish from this rule.
+      - alert: DistrikvNoPrimary
+        expr: |
+          group by (job, shard) (
+            distrikv_copy_leased or (last_over_time(distrikv_copy_leased[1d]) and on (job, instance) up == 0)
+          ) unless on (job, shard) distrikv_copy_leased == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has no serving primary. Run distrikv status."
+
+      - alert: DistrikvNoReplicaInSync
+        expr: max by (job, shard) (distrikv_replicas_in_sync and distrikv_replicas > 0) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has no replica in sync and cannot fail over."
+
+      - alert: DistrikvNoKeeperMajority
+        expr: distrikv_keepers_reached * 2 <= distrikv_keepers
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority of the keepers, which failover needs."
+
+      - alert: DistrikvKeeperUnreachable
+        expr: min by (job) (distrikv_keepers_reached < distrikv_keepers)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A keeper is unreachable. Run distrikv status."
+
+      - alert: DistrikvNodeNotReady
+        expr: distrikv_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A copy on {{ $labels.instance }} is not ready. Run distrikv status."
+
+      - alert: DistrikvDiskAlmostFull
+        expr: distrikv_disk_free_bytes / distrikv_disk_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
+
+      - alert: DistrikvCertificateExpires
+        expr: distrikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} or its CA has less than 30 days left."
+
+      # The lowest age that any copy reports. Nodes forget it when they restart, so the last week's samples count too.
+      - alert: DistrikvBackupIsOld
+        expr: |
+          time() - max by (job, shard) (max_over_time((time() - distrikv_backup_age_seconds)[7d:5m])) > 26 * 3600
+          and on (job, shard) distrikv_copy_epoch
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of shard {{ $labels.shard }} is more than 26 hours old."
+
+      - alert: DistrikvOpenPorts
+        expr: distrikv_open_ports > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} serves callers without credentials."

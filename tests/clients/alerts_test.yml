@@ -1,0 +1,130 @@
+# For `promtool test rules`. Samples are a minute apart. "stale" is how Prometheus ends the series of a node that is down.
+rule_files: [../../scripts/prometheus/alerts.yml]
+evaluation_interval: 1m
+
+tests:
+  - name: a shard is without a primary, even if all its nodes are down, but not once it is removed or has failed over
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x2 0x20}
+      - {series: 'up{job="distrikv", instance="b"}', values: 1x22}
+      - {series: 'up{job="other", instance="c"}', values: 0x22}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="failed-over"}', values: 1x2 stale}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="failed-over"}', values: 0x3 1x20}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="stuck"}', values: 1x2 stale}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="stuck"}', values: 0x22}
+      - {series: 'distrikv_copy_leased{job="distrikv-2", instance="d", shard="stuck"}', values: 1x22}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="lost"}', values: 1x2 stale}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="removed"}', values: 1x2 stale}
+    alert_rule_test:
+      - {alertname: DistrikvNoPrimary, eval_time: 3m, exp_alerts: []}
+      - alertname: DistrikvNoPrimary
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: stuck, severity: critical}
+            exp_annotations: {summary: "Shard stuck has no serving primary. Run distrikv status."}
+          - exp_labels: {job: distrikv, shard: lost, severity: critical}
+            exp_annotations: {summary: "Shard lost has no serving primary. Run distrikv status."}
+      - {alertname: DistrikvNodeDown, eval_time: 4m, exp_alerts: []}
+      - alertname: DistrikvNodeDown
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "a does not answer."}
+
+  - name: no replica is in sync, unless the shard has none or the replica only restarts
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_replicas{job="distrikv", instance="a", shard="alone"}', values: 0x10}
+      - {series: 'distrikv_replicas_in_sync{job="distrikv", instance="a", shard="alone"}', values: 0x10}
+      - {series: 'distrikv_replicas{job="distrikv", instance="a", shard="restarts"}', values: 1x10}
+      - {series: 'distrikv_replicas_in_sync{job="distrikv", instance="a", shard="restarts"}', values: 1 1 0 0 1x6}
+      - {series: 'distrikv_replicas{job="distrikv", instance="a", shard="one-left"}', values: 2x10}
+      - {series: 'distrikv_replicas_in_sync{job="distrikv", instance="a", shard="one-left"}', values: 1x10}
+      - {series: 'distrikv_replicas{job="distrikv", instance="a", shard="behind"}', values: 1x10}
+      - {series: 'distrikv_replicas_in_sync{job="distrikv", instance="a", shard="behind"}', values: 1 1 0x8}
+    alert_rule_test:
+      - {alertname: DistrikvNoReplicaInSync, eval_time: 3m, exp_alerts: []}
+      - alertname: DistrikvNoReplicaInSync
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: behind, severity: critical}
+            exp_annotations: {summary: "Shard behind has no replica in sync and cannot fail over."}
+
+  - name: one keeper fails, then the majority
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_keepers{job="distrikv", instance="a"}', values: 3x20}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="a"}', values: 3x5 2x5 1x8}
+    alert_rule_test:
+      - {alertname: DistrikvKeeperUnreachable, eval_time: 5m, exp_alerts: []}
+      - alertname: DistrikvKeeperUnreachable
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: warning}
+            exp_annotations: {summary: "A keeper is unreachable. Run distrikv status."}
+      - {alertname: DistrikvNoKeeperMajority, eval_time: 11m, exp_alerts: []}
+      - alertname: DistrikvNoKeeperMajority
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: critical}
+            exp_annotations: {summary: "a reaches no majority of the keepers, which failover needs."}
+
+  - name: node a is unwell and node b is well
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_disk_bytes{job="distrikv", instance="a"}', values: 100x60}
+      - {series: 'distrikv_disk_free_bytes{job="distrikv", instance="a"}', values: 9x60}
+      - {series: 'distrikv_disk_bytes{job="distrikv", instance="b"}', values: 100x60}
+      - {series: 'distrikv_disk_free_bytes{job="distrikv", instance="b"}', values: 10x60}
+      - {series: 'distrikv_ready{job="distrikv", instance="a"}', values: 0x60}
+      - {series: 'distrikv_ready{job="distrikv", instance="b"}', values: 0x10 1x50}
+      - {series: 'distrikv_open_ports{job="distrikv", instance="a"}', values: 5x60}
+      - {series: 'distrikv_open_ports{job="distrikv", instance="b"}', values: 0x60}
+      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="a"}', values: 2592600x60}
+      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 9000000x60}
+    alert_rule_test:
+      - alertname: DistrikvDiskAlmostFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "The disk of a has 9% free."}
+      - alertname: DistrikvNodeNotReady
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "A copy on a is not ready. Run distrikv status."}
+      - alertname: DistrikvOpenPorts
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: info}
+            exp_annotations: {summary: "a serves callers without credentials."}
+      - {alertname: DistrikvCertificateExpires, eval_time: 10m, exp_alerts: []}
+      - alertname: DistrikvCertificateExpires
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "The certificate of a or its CA has less than 30 days left."}
+
+  - name: the newest backup of a shard counts, also after its nodes have restarted
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_copy_epoch{job="distrikv", instance="a", shard="fresh"}', values: 1x60}
+      - {series: 'distrikv_backup_age_seconds{job="distrikv", instance="a", shard="fresh"}', values: 200000+60x60}
+      - {series: 'distrikv_backup_age_seconds{job="distrikv", instance="b", shard="fresh"}', values: 0+60x60}
+      - {series: 'distrikv_copy_epoch{job="distrikv", instance="a", shard="old"}', values: 1x60}
+      - {series: 'distrikv_backup_age_seconds{job="distrikv", instance="a", shard="old"}', values: 93000+60x60}
+      - {series: 'distrikv_copy_epoch{job="distrikv", instance="a", shard="restarted"}', values: 1x60}
+      - {series: 'distrikv_backup_age_seconds{job="distrikv", instance="a", shard="restarted"}', values: 93000+60x5 stale}
+      - {series: 'distrikv_copy_epoch{job="distrikv", instance="a", shard="removed"}', values: 1x5 stale}
+      - {series: 'distrikv_backup_age_seconds{job="distrikv", instance="a", shard="removed"}', values: 93000+60x5 stale}
+      - {series: 'distrikv_copy_epoch{job="distrikv", instance="a", shard="never-backed-up"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: DistrikvBackupIsOld, eval_time: 15m, exp_alerts: []}
+      - alertname: DistrikvBackupIsOld
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: old, severity: warning}
+            exp_annotations: {summary: "The last backup of shard old is more than 26 hours old."}
+          - exp_labels: {job: distrikv, shard: restarted, severity: warning}
+            exp_annotations: {summary: "The last backup of shard restarted is more than 26 hours old."}

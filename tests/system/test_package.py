@@ -1,0 +1,94 @@
+"""What scripts/package builds, and the command of its systemd unit. Nothing is installed."""
+
+import gzip
+import os
+import pathlib
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+
+from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
+from system_test import SystemTest
+
+NOBODY = 65534
+
+
+def output(*command: str | pathlib.Path) -> str:
+    return subprocess.check_output(command, text=True, timeout=5 * PATIENCE_S)
+
+
+class Package(SystemTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.folder.chmod(0o755)
+        output("env", f"DISTRIKV_BIN={PROGRAMS}", ROOT / "scripts/package", "--fast", "--out", cls.folder)
+        [deb], [cls.wheel] = cls.folder.glob("*.deb"), cls.folder.glob("*.whl")
+        cls.tree = cls.folder / "tree"
+        output("dpkg-deb", "--raw-extract", deb, cls.tree)
+
+    def read(self, path: str) -> str:
+        content = (self.tree / path).read_bytes()
+        return (gzip.decompress(content) if path.endswith(".gz") else content).decode()
+
+    def test_it_declares_its_libraries_and_its_configuration(self) -> None:
+        for package in ("libzmq5", "liblmdb0", "libsystemd0", "adduser"):
+            self.assertRegex(self.read("DEBIAN/control"), rf"(?m)^Depends:.* {package}\b")
+        self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/distrikvd.toml\n")
+        self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))
+        self.assertIn("distrikvd", self.read("usr/share/bash-completion/completions/distrikvd"))
+
+    def test_an_upgrade_restarts_the_service_and_a_removal_stops_it_but_keeps_the_data(self) -> None:
+        self.assertIn("try-restart 'distrikv.service'", self.read("DEBIAN/postinst"))
+        self.assertIn("stop distrikv.service", self.read("DEBIAN/prerm"))
+        self.assertFalse((self.tree / "var").exists())
+        self.assertNotIn("/var/lib", self.read("DEBIAN/prerm") + self.read("DEBIAN/postrm"))
+
+    def test_the_man_pages_have_the_options_of_help(self) -> None:
+        for page, (program, *command) in (("man8/distrikvd.8", ["distrikvd"]), ("man1/distrikv.1", ["distrikv", "node", "move"])):
+            options = set(re.findall(r"--[a-z-]+", output(PROGRAMS / program, *command, "--help")))
+            self.assertLessEqual(options, set(re.findall(r"--[a-z-]+", self.read(f"usr/share/man/{page}.gz").replace("\\-", "-"))))
+
+    def test_the_wheel_works_without_the_sources(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        program = (f"import distrikv; client = distrikv.Client('{cluster.rpc('a')}', timeout={PATIENCE_S}); "
+                   "client.put('k', 'v'); print(distrikv.__file__, client.get('k'))")
+        self.assertEqual(output("env", f"PYTHONPATH={self.wheel}", sys.executable, "-c", program),
+                         f"{self.wheel}/distrikv/__init__.py b'v'\n")
+
+    def test_the_command_of_the_unit_serves_a_one_node_store(self) -> None:
+        if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode != 0:
+            self.skipTest("namespaces need root")
+        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", next(self.tree.rglob("distrikv.service")).read_text()))
+        self.assertEqual((unit["Type"], unit["User"]), ("notify", "distrikv"))
+        state = self.folder / "state" / unit["StateDirectory"]
+        state.mkdir(parents=True)
+        os.chown(state, NOBODY, NOBODY)
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        systemd.bind(str(self.folder / "notify"))
+        (self.folder / "notify").chmod(0o666)
+        systemd.settimeout(PATIENCE_S)
+        node = self.enterContext(subprocess.Popen(
+            ["unshare", "--net", "--mount", "sh", "-ec",
+             f"ip link set lo up; mount -n --bind state /var/lib; mount -n --bind tree/etc /etc; "
+             f"exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups tree{unit['ExecStart']}"],
+            cwd=self.folder, env={"PATH": os.environ["PATH"], "NOTIFY_SOCKET": str(self.folder / "notify")}))
+        self.addCleanup(node.kill)
+        while not systemd.recv(4096).startswith(b"READY=1"):
+            pass
+        inside = ["nsenter", f"--net=/proc/{node.pid}/ns/net", "env", "--ignore-environment"]
+        eventually(lambda: subprocess.run([*inside, self.tree / "usr/bin/distrikv", "set", "city", "Delhi"], check=False).returncode == 0,
+                   "the CLI finds the store by default")
+        self.assertEqual(output(*inside, "curl", "-sS", "http://127.0.0.1:8080/v1/kv/city"), "Delhi")
+        node.terminate()
+        self.assertEqual(node.wait(PATIENCE_S), 0)
+        self.assertTrue((state / "shard-main").is_dir())
+
+
+class AlertRules(SystemTest):
+    def test_a_node_reports_every_metric_of_the_rules(self) -> None:
+        metrics = self.cluster({"s": ["a"]}, ["a"], secure=True).http("a", "GET", "/metrics").body.decode()
+        used = set(re.findall(r"\bdistrikv_\w+", (ROOT / "scripts/prometheus/alerts.yml").read_text()))
+        self.assertEqual(used - set(re.findall(r"(?m)^\w+", metrics)), {"distrikv_backup_age_seconds"})  # only after a backup
