@@ -64,6 +64,10 @@ Result<std::string> parse_host(std::string_view text) {
   return parse_address(host);
 }
 
+bool is_loopback_host(std::string_view host) {
+  return host == "localhost" || host == "::1" || (host.starts_with("127.") && !is_hostname(host));
+}
+
 std::string to_string(const Endpoint& endpoint) {
   const bool v6 = endpoint.host.find(':') != std::string::npos;
   return (v6 ? "[" + endpoint.host + "]" : endpoint.host) + ":" + std::to_string(endpoint.port);

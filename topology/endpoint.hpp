@@ -17,13 +17,16 @@ struct Endpoint {
   bool operator==(const Endpoint&) const = default;
 };
 
-/// An IPv4 or IPv6 literal in its canonical spelling: what a node can listen on, as ZeroMQ looks no name up
-/// to bind to it. Errors: bad_request, also for addresses that nobody can be reached at (0.0.0.0, multicast).
+/// An IPv4 or IPv6 literal in its canonical spelling. Errors: bad_request, also for addresses that nobody can
+/// be reached at (0.0.0.0, multicast).
 Result<std::string> parse_address(std::string_view text);
 
 /// An address or a hostname (RFC 1123), in its canonical spelling: IPv6 shortened, names in
 /// lower case. Errors: bad_request, as parse_address().
 Result<std::string> parse_host(std::string_view text);
+
+/// Whether a host from parse_host() is a loopback address or localhost.
+bool is_loopback_host(std::string_view host);
 
 /// "host:port", "[::1]:port" for an IPv6 host: fit for a URL, and for ZeroMQ behind "tcp://".
 std::string to_string(const Endpoint& endpoint);

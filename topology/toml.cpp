@@ -84,11 +84,11 @@ std::string quoted(std::string_view text) {
   return out + (text.size() > kMaxShown ? "…\"" : "\"");
 }
 
-/// What is wrong with a text that is no address; `error` says so of any text.
+/// `error` is from parse_host(), and speaks only of addresses.
 std::string problem_of(std::string_view text, const Error& error) {
-  if (!parse_host(text)) return error.message;
-  return "is a hostname; use an IPv4 or IPv6 address such as 127.0.0.2, because listen addresses are not "
-         "resolved";
+  const bool is_wildcard = text == "0.0.0.0" || text == "::";
+  return error.message +
+         (is_wildcard ? "; to listen on all addresses, use distrikvd --listen" : " or a host name");
 }
 
 std::string list(Keys keys) {
@@ -168,9 +168,9 @@ class TableReader {
   }
 
   At<std::string> host(std::string_view key) {
-    At<std::string> text = this->text(key, "an address");
+    At<std::string> text = this->text(key, "an address or a host name");
     if (text.place.line == 0) return text;
-    Result<std::string> address = parse_address(text.value);
+    Result<std::string> address = parse_host(text.value);
     if (address) return {*std::move(address), text.place};
     mistakes_.add(text.place, std::string(key) + " = " + quoted(text.value) + " " +
                                   problem_of(text.value, address.error()));
@@ -549,7 +549,7 @@ Result<Topology> load_topology(const std::string& path) {
 
 Result<std::vector<std::string>> node_addresses(std::string_view host, std::string_view clients,
                                                 const ServicePorts& ports) {
-  const auto address = parse_address(host);
+  const auto address = parse_host(host);
   if (!address) return Error{Errc::bad_request, quoted(host) + " " + problem_of(host, address.error())};
   const auto outer = clients.empty() ? address : parse_host(clients);
   if (!outer) return Error{Errc::bad_request, quoted(clients) + " " + kNoHost};

@@ -34,7 +34,7 @@ Result<Topology> parse_topology(std::string_view text, const std::string& file_n
 using ServicePorts = std::array<std::uint16_t, 5>;
 
 /// A node's addresses on that host, in this order. `clients`: the host where clients reach it, if that is
-/// another one. Errors: bad_request, for what is no address.
+/// another one. Errors: bad_request, for what is no address or host name.
 Result<std::vector<std::string>> node_addresses(std::string_view host, std::string_view clients = {},
                                                 const ServicePorts& ports = {});
 

@@ -65,7 +65,7 @@ void RegisterActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 void RegisterActor::handle(ProposeChange& message, const Address& from, TimePoint, Effects& out) {
   const std::uint64_t id = message.change.id;
   auto added = changes_.add(from, std::move(message.change), message.expires);
-  if (!added) out.send(from, ChangeSettled{id, ChangeOutcome::refused, known_.topology, added.error()});
+  if (!added) out.send(from, ChangeSettled{id, ChangeOutcome::refused, with_addresses(), added.error()});
 }
 
 void RegisterActor::handle(ReadRegister& message, const Address& from, TimePoint, Effects& out) {
@@ -380,14 +380,16 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   // The first round may need keepers whose addresses this node did not know when it started.
   if (known_.topology->layout == 0 || known_.topology->version <= file_->version) return;
   for (const Address& listener : options_.listeners) {
-    if (listener.role == Role::world) out.send(listener, TopologyChanged{known_.topology});
+    if (listener.role == Role::world) out.send(listener, TopologyChanged{with_addresses()});
   }
 }
 
-/// The newest. As long as no command has changed the layout, with the addresses that the file has now: the
-/// register keeps those of the day it began on, and a cluster may have moved since.
+/// The newest. Until a command changes the layout, with the addresses that this node started with: the
+/// cluster may have moved while it was down, by an edit of the file or by --new-hosts.
 TopologyPtr RegisterActor::with_addresses() const {
-  if (known_.topology->layout != 0) return known_.topology;
+  const TopologyPtr& known = known_.topology;
+  if (!known || (known->layout != 0 && known->layout != file_->layout) || known->nodes == file_->nodes)
+    return known;
   auto topology = std::make_shared<Topology>(*known_.topology);
   for (NodeInfo& node : topology->nodes) {
     const NodeInfo* in_file = file_->find_node(node.name);
@@ -415,8 +417,8 @@ void RegisterActor::push(const Balloted& chosen, const Topology& before, Effects
 
 void RegisterActor::settle(PendingChanges::Settled settled, Effects& out) {
   for (auto& [asker, message] : settled) {
-    message.topology =
-        known_.topology;  // what others got chosen since a round began is newer than its result
+    // What others got chosen since a round began is newer than its result.
+    message.topology = with_addresses();
     out.send(asker, std::move(message));
   }
 }

@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <memory>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <string>
 #include <sys/socket.h>
 #include <system_error>
@@ -26,6 +27,9 @@ Result<Descriptor> listen_on(const Endpoint& endpoint, std::string_view what) {
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
   Descriptor listener(::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   const int on = 1;
+  const int off = 0;
+  // "::" includes IPv4, as it does for libzmq's ports, whatever the system's default is.
+  if (endpoint.host == "::") ::setsockopt(listener.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   if (listener.get() < 0 || ::setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
       ::bind(listener.get(), found->ai_addr, found->ai_addrlen) != 0 ||
       ::listen(listener.get(), kBacklog) != 0)

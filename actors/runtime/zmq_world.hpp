@@ -55,6 +55,8 @@ struct ZmqWorldOptions {
   TopologyPtr accepted{};
   /// Secures the ports with CURVE, according to its mode. Null: they are open.
   std::shared_ptr<AccessControl> access{};
+  /// The numeric address to bind, which may be 0.0.0.0 or ::. Empty: the host of this node's `peer`.
+  std::string listen{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

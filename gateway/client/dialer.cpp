@@ -1,5 +1,6 @@
 #include "gateway/client/dialer.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <cstring>
 #include <string_view>
@@ -14,7 +15,7 @@ namespace {
 // A node that has vanished is noticed after this, by what TCP leaves unacknowledged. Not by ZeroMQ's
 // heartbeats: their answers wait behind a large reply, and would end a slow connection in the midst of it.
 constexpr int kVanishedMs = 3000;
-// Some failures cause no event, such as a host name that cannot be resolved.
+// Some failures cause no event, such as a lack of file descriptors.
 constexpr std::chrono::milliseconds kTryTimeout{3000};
 // A node that cannot check a login yet (ZAP status 300) just falls silent, so the first handshake is short.
 constexpr std::chrono::milliseconds kFirstHandshakeTimeout{1000};
@@ -72,9 +73,13 @@ void use_curve(zmq::socket_t& socket, const KeyPair& own, const std::string& ser
 
 }  // namespace
 
-Dialer::Dialer(zmq::context_t& context, const std::string& endpoint, int max_replies,
-               CredentialsSource& credentials)
-    : context_(context), endpoint_(endpoint), max_replies_(max_replies), credentials_(credentials) {
+Dialer::Dialer(zmq::context_t& context, const std::string& endpoint, Destination& destination,
+               int max_replies, CredentialsSource& credentials)
+    : context_(context),
+      endpoint_(endpoint),
+      destination_(destination),
+      max_replies_(max_replies),
+      credentials_(credentials) {
   if (credentials_.get() == nullptr) credentials_.reload();
   if (credentials_.is_configured() && credentials_.get() == nullptr) {
     refusal_ = credentials_.problem();
@@ -86,7 +91,12 @@ Dialer::Dialer(zmq::context_t& context, const std::string& endpoint, int max_rep
 Dialer::State Dialer::start() {
   generation_ = credentials_.generation();
   tries_ = 0;
-  return try_next();
+  greeting_.reset();
+  numeric_ = destination_.choose();
+  if (!numeric_.empty()) return try_next();
+  stop_monitor();
+  socket_.close();
+  return destination_.is_pending() ? State::dialing : State::failed;
 }
 
 Dialer::State Dialer::try_next() {
@@ -113,13 +123,13 @@ void Dialer::connect(zmq::socket_t socket) {
   socket_ = std::move(socket);
   socket_.set(zmq::sockopt::linger, 0);
   socket_.set(zmq::sockopt::reconnect_ivl, -1);
-  socket_.set(zmq::sockopt::ipv6, endpoint_.starts_with('['));
+  socket_.set(zmq::sockopt::ipv6, numeric_.starts_with('['));
   monitor_ = zmq::socket_t(context_, zmq::socket_type::pair);
   try {
     monitor_.set(zmq::sockopt::linger, 0);
     if (zmq_socket_monitor(socket_.handle(), address.c_str(), kFailureEvents) != 0) throw zmq::error_t();
     monitor_.connect(address);
-    socket_.connect("tcp://" + endpoint_);
+    socket_.connect("tcp://" + numeric_);
   } catch (const zmq::error_t&) {
     stop_monitor();  // no destructor runs if the constructor throws
     throw;
@@ -141,11 +151,23 @@ bool Dialer::is_connected() const {
 Dialer::State Dialer::advance(Time now) {
   if (!refusal_.empty()) return State::refused;
   try {
-    const State state = greeting_ ? read_greeting() : step(now);
-    return state == State::dialing && now >= started_ + kTryTimeout ? State::failed : state;
+    if (numeric_.empty() || destination_.has_moved()) return start();
+    const State state = step_at_address(now);
+    if (state == State::connected) destination_.note_success();
+    return state == State::failed && destination_.note_failure() ? start() : state;
   } catch (const zmq::error_t&) {  // a signal, or too many open files
     return State::failed;
   }
+}
+
+Time Dialer::due_at(Time now) const {
+  if (!numeric_.empty()) return Time::max();
+  return now + std::max<Clock::duration>((now - started_) / 2, std::chrono::milliseconds(1));
+}
+
+Dialer::State Dialer::step_at_address(Time now) {
+  const State state = greeting_ ? read_greeting() : step(now);
+  return state == State::dialing && now >= started_ + kTryTimeout ? State::failed : state;
 }
 
 Dialer::State Dialer::step(Time now) {
@@ -187,6 +209,7 @@ Dialer::State Dialer::refuse(std::string why) {
 }
 
 void Dialer::add_poll_items(std::vector<zmq::pollitem_t>& items) {
+  if (!socket_) return;
   items.push_back({socket_.handle(), 0, static_cast<short>(greeting_ ? ZMQ_POLLIN : ZMQ_POLLOUT), 0});
   items.push_back({monitor_.handle(), 0, ZMQ_POLLIN, 0});
 }

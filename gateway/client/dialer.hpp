@@ -3,6 +3,7 @@
 //
 // A node with another key, a node with another mechanism and a proxy without a backend all just close the
 // connection. So after the last try the dialer reads the node's ZMTP greeting, which names its mechanism.
+// It does all this for each address of a host name, until one answers.
 //
 // Never blocks. One thread only.
 #pragma once
@@ -14,6 +15,7 @@
 #include <zmq.hpp>
 
 #include "gateway/client/transport.hpp"
+#include "topology/resolver.hpp"
 
 namespace dkv::client {
 
@@ -27,7 +29,7 @@ class Dialer {
   };
 
   /// The references must outlive the dialer. Throws zmq::error_t, as for a malformed endpoint.
-  Dialer(zmq::context_t& context, const std::string& endpoint, int max_replies,
+  Dialer(zmq::context_t& context, const std::string& endpoint, Destination& destination, int max_replies,
          CredentialsSource& credentials);
   ~Dialer() { stop_monitor(); }
   Dialer(const Dialer&) = delete;
@@ -39,6 +41,8 @@ class Dialer {
   bool is_connected() const;
   /// Appends what wakes a poll when advance() has work.
   void add_poll_items(std::vector<zmq::pollitem_t>& items);
+  /// When to call advance() at the latest. The end of a lookup wakes no poll.
+  Time due_at(Time now) const;
 
   /// REQUIRES: `connected`.
   zmq::socket_t take_socket();
@@ -50,18 +54,21 @@ class Dialer {
   void connect(zmq::socket_t socket);
   void stop_monitor();
   State step(Time now);
+  State step_at_address(Time now);
   State try_next();
   State read_greeting();
   State refuse(std::string why);
 
   zmq::context_t& context_;
   const std::string& endpoint_;
+  Destination& destination_;
+  std::string numeric_;  // the endpoint of these tries; empty until the host name has an address
   const int max_replies_;
   CredentialsSource& credentials_;
   std::uint64_t generation_ = 0;  // of the credentials of these tries
   std::size_t tries_ = 0;
   bool is_patient_ = false;  // a handshake has timed out
-  Time started_{};  // the present try
+  Time started_ = Clock::now();  // the present try
   zmq::socket_t socket_;
   zmq::socket_t monitor_;
   std::optional<std::string> greeting_;  // set while socket_ reads it

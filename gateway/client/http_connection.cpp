@@ -12,6 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "topology/resolver.hpp"
+
 namespace dkv::client {
 
 namespace {
@@ -46,11 +48,10 @@ bool needs_more_input(const SSL* tls, int result) {
   return needs_more;
 }
 
-}  // namespace
-
-std::unique_ptr<HttpConnection> HttpConnection::open(const Endpoint& endpoint, Time until) {
+std::unique_ptr<HttpConnection> connect_to_address(const Endpoint& endpoint, HttpConnection::Time until) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICHOST;
   addrinfo* found = nullptr;
   if (::getaddrinfo(endpoint.host.c_str(), std::to_string(endpoint.port).c_str(), &hints, &found) != 0)
     return nullptr;
@@ -67,6 +68,21 @@ std::unique_ptr<HttpConnection> HttpConnection::open(const Endpoint& endpoint, T
   }
   if (failed != 0) return nullptr;
   return connection;
+}
+
+}  // namespace
+
+std::unique_ptr<HttpConnection> HttpConnection::open(const Endpoint& endpoint, Time until) {
+  using std::chrono::steady_clock;
+  // Half of the time remains for the last known addresses, in case DNS does not answer.
+  const auto addresses = resolve_host(endpoint.host, until - (until - steady_clock::now()) / 2).addresses;
+  auto left = static_cast<int>(addresses.size());
+  for (const std::string& address : addresses) {
+    const Time now = steady_clock::now();
+    if (auto connection = connect_to_address({address, endpoint.port}, now + (until - now) / left--))
+      return connection;
+  }
+  return nullptr;
 }
 
 HttpConnection::~HttpConnection() {

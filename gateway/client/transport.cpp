@@ -19,6 +19,7 @@
 
 #include "gateway/client/dialer.hpp"
 #include "messages/rpc.hpp"
+#include "topology/resolver.hpp"
 
 namespace dkv::client {
 
@@ -120,12 +121,15 @@ struct Transport::Connection {
   };
 
   std::string endpoint;
+  Destination destination;
+  Time connected_at{};
+  Time check_name_at{};
   std::optional<Dialer> dialer;  // until there is a socket
   std::optional<zmq::socket_t> socket;
   std::optional<Membership> membership;  // of the node behind this socket
   Time next_step{};                      // when to connect, or to identify the node
   std::size_t unanswered = 0;            // requests on this socket
-  std::optional<Time> replace_by;        // the node no longer accepts this socket's login
+  std::optional<Time> replace_by;        // this socket's login or address is out of date
   bool has_failed = false;               // the last attempt to connect or to log in
   std::string refusal;                   // its cause, if that lies in the credentials
   std::uint64_t bytes_seen = 0;
@@ -144,7 +148,7 @@ struct Transport::Connection {
 
   Result<void> open(zmq::context_t& context, int max_replies, CredentialsSource& credentials) {
     try {
-      dialer.emplace(context, endpoint, max_replies, credentials);
+      dialer.emplace(context, endpoint, destination, max_replies, credentials);
     } catch (const zmq::error_t& error) {
       close({});
       // An interrupted attempt is repeated; any other error lies in the endpoint.
@@ -155,6 +159,14 @@ struct Transport::Connection {
       }
     }
     return {};
+  }
+
+  /// Starts to replace a socket whose host name now leads elsewhere.
+  void follow_name(Time now) {
+    if (!socket || replace_by || now < check_name_at) return;
+    // A new socket may have the last known address, and lead to a node that redirects everything back to it.
+    if (now >= connected_at + kAnswerTimeout) check_name_at = now + kReconnectPause;
+    if (destination.has_moved()) replace_by = now + kAnswerTimeout;
   }
 
   void close(Time reopen_at) {
@@ -177,7 +189,7 @@ struct Transport::Connection {
     if (state == Dialer::State::connected) {
       socket = dialer->take_socket();
       dialer.reset();
-      next_step = now;
+      next_step = connected_at = check_name_at = now;
       has_failed = false;
       refusal.clear();
     } else if (state != Dialer::State::dialing) {
@@ -291,7 +303,8 @@ struct Transport::State {
     if (connection.unsent.empty()) return Time::max();
     // The loss of a connection wakes nobody.
     const Time check_at = now + kReconnectPause;
-    return connection.dialer || connection.replace_by ? check_at : std::min(connection.next_step, check_at);
+    if (connection.dialer) return std::min(connection.dialer->due_at(now), check_at);
+    return connection.replace_by ? check_at : std::min(connection.next_step, check_at);
   }
 
   /// Whether nothing but a message from this peer needs attention.
@@ -333,7 +346,9 @@ Result<Peer> Transport::peer(const std::string& endpoint) {
     return Error{Errc::overloaded, "the limit of 2048 endpoints was reached; create a new client"};
   }
   const Peer number{state_->connections.size()};
-  state_->connections.emplace_back().endpoint = endpoint;
+  Connection& connection = state_->connections.emplace_back();
+  connection.endpoint = endpoint;
+  connection.destination = Destination(endpoint);
   state_->numbers.emplace(endpoint, number);
   return number;
 }
@@ -346,6 +361,7 @@ Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Mem
     auto opened = connection.open(*state_->context, state_->max_replies, state_->credentials);
     if (!opened) return opened;
   }
+  if (!connection.destination.name().empty()) connection.follow_name(Clock::now());
   zmq::message_t message = to_zmq_message(std::move(bytes));
   // In the order of sending: nothing overtakes what still waits.
   if (connection.unsent.empty() && connection.permits(required) && connection.try_send(message)) return {};
@@ -395,7 +411,11 @@ std::string Transport::obstacle(Peer peer) const {
     return connection.endpoint + " belongs to another cluster";
   if (connection.membership == Membership::unconfirmed)
     return connection.endpoint + " has not joined this client's cluster";
-  return (connection.is_connected() ? "no answer from " : "no connection to ") + connection.endpoint;
+  if (connection.is_connected()) return "no answer from " + connection.endpoint;
+  const Destination& destination = connection.destination;
+  const std::string why =
+      destination.is_pending() ? "still resolving " + destination.name() : destination.problem();
+  return "no connection to " + connection.endpoint + (why.empty() ? "" : " (" + why + ")");
 }
 
 bool Transport::is_connected(Peer peer) const { return state_->connections[peer.value].is_connected(); }

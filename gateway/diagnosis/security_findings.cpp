@@ -31,10 +31,10 @@ std::string expiry_problem(const std::string& node, std::int64_t expires, std::i
          "credentials rotate --help";
 }
 
-/// A node listens on the host of its peer port.
+/// A node listens on the host of its peer port. Its status does not report --listen.
 bool is_exposed(const NodeInfo& node) {
   const auto endpoint = parse_endpoint(node.peer);
-  return endpoint && !endpoint->host.starts_with("127.") && endpoint->host != "::1";
+  return endpoint && !is_loopback_host(endpoint->host);
 }
 
 std::string open_nodes_warning(const SecurityStatus& status, const std::vector<std::string>& nodes) {

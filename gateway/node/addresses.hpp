@@ -1,18 +1,39 @@
-// Whether a node can listen where its topology file says: asked before anything is written for it.
+// Where a node listens: on --listen, or else on the host at which the other nodes know it.
 #pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
 
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
 
-/// Nobody can connect meanwhile. Errors: in_use, somebody else listens at one of its addresses; bad_request,
-/// one is not of this machine.
-Result<void> check_addresses(const NodeInfo& node);
+/// The value of --listen: what parse_host() accepts, 0.0.0.0 or ::. Errors: bad_request.
+Result<std::string> parse_listen_host(std::string_view text);
 
-/// A wrong address of the only keeper can be corrected only while that keeper runs. So if `node` is the only
-/// keeper and cannot listen on its addresses, this returns a copy of `topology` that has it at `host`, with
-/// the same ports. Otherwise, or if `host` is no other address, it returns `topology`.
-TopologyPtr with_fallback_host(const TopologyPtr& topology, const std::string& node, const std::string& host);
+struct ListenOptions {
+  std::string host{};  // from parse_listen_host(); may be empty
+  /// A wrong address of the only keeper can be corrected only while that keeper runs. So it listens here if
+  /// it cannot use its registered addresses. May be empty.
+  std::string fallback_host{};
+  std::function<void(const std::string&)> warn{};
+};
+
+/// The numeric address for `self`, which need not be in `topology` yet. Waits up to 30 s for a host name to
+/// lead to this machine. Errors: bad_request.
+Result<std::string> listen_address(const Topology& topology, const NodeInfo& self,
+                                   const ListenOptions& options);
+
+/// The host that listen_address() starts from. `listen` is ListenOptions::host.
+std::string listen_host(const NodeInfo& self, const std::string& listen);
+
+/// Whether `host` is a name that has left `address` for another address of this machine. Waits 50 ms at most.
+bool has_name_moved_here(const std::string& host, const std::string& address);
+
+/// Whether `node` can listen on `address` with its ports. Asked before anything is written for it. Errors:
+/// in_use, another process listens there; bad_request, the address is not of this machine.
+Result<void> check_addresses(const NodeInfo& node, const std::string& address);
 
 }  // namespace dkv

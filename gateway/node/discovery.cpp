@@ -86,8 +86,13 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
 
 /// A node that could not start must not be added.
 Result<void> check_new_node(const Topology& cluster, const std::string& node,
-                            const std::vector<std::string>& at) {
-  if (!at.empty()) return check_addresses(inner_addresses({{}, node, at[0], at[1], at[2], at[3], at[4]}));
+                            const std::vector<std::string>& at, const ListenOptions& listen) {
+  if (!at.empty()) {
+    const NodeInfo self{{}, node, at[0], at[1], at[2], at[3], at[4]};
+    const auto address = listen_address(cluster, self, listen);
+    if (!address) return address.error();
+    return check_addresses(self, *address);
+  }
   Error unknown = unknown_node("the cluster", cluster, node);
   unknown.message += ". To add it, specify --host ADDRESS";
   return unknown;
@@ -122,11 +127,13 @@ TopologyPtr ask_other_nodes(const NodeSecurity& security, const Topology& known,
   return told && !is_foreign(**told, known) ? *told : nullptr;
 }
 
-TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file) {
+TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file,
+                               const std::string& address) {
   TopologyPtr heard;
   runtime::Shared shared;
   shared.options.self = file->nodes.front().id;
   shared.options.topology = file;
+  shared.options.listen = address;
   shared.options.access = security.access();
   shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
   auto context = runtime::make_context();
@@ -145,7 +152,8 @@ TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& 
 }
 
 Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
-                                 const std::string& node, const std::vector<std::string>& addresses) {
+                                 const std::string& node, const std::vector<std::string>& addresses,
+                                 const ListenOptions& listen) {
   const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
   auto timeout = kDiscoveryTimeout;
   std::uint64_t cluster = 0;
@@ -170,7 +178,8 @@ Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::
       add_endpoints(**topology, node, endpoints);
       continue;
     }
-    if (auto possible = check_new_node(**topology, node, addresses); !possible) return possible.error();
+    if (auto possible = check_new_node(**topology, node, addresses, listen); !possible)
+      return possible.error();
     const auto failures = [&](const std::string& one) {
       return std::count(failed.begin(), failed.end(), one);
     };

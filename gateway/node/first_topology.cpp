@@ -26,10 +26,10 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
   if (!sources.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
     if (sources.host.empty() || DataFolder::is_taken(sources.data))
-      return join_cluster(sources.security, sources.join, sources.node, {});
+      return join_cluster(sources.security, sources.join, sources.node, {}, sources.listen);
     const auto addresses = node_addresses(sources.host, sources.clients);
     if (!addresses) return addresses.error();
-    return join_cluster(sources.security, sources.join, sources.node, *addresses);
+    return join_cluster(sources.security, sources.join, sources.node, *addresses, sources.listen);
   }
   const bool is_alone = sources.file.empty() && sources.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
@@ -37,7 +37,9 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
   if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
   // A single node needs nobody's consent to bootstrap a cluster.
   if (saved.accepted || (*file)->nodes.size() > 1) return file;
-  const TopologyPtr grown = listen_for_cluster(sources.security, *file);
+  const auto address = listen_address(**file, (*file)->nodes.front(), sources.listen);
+  if (!address) return address.error();
+  const TopologyPtr grown = listen_for_cluster(sources.security, *file, *address);
   if (!grown) return file;
   sources.say(is_alone ? "this store has grown into a cluster; rejoining it"
                        : "the cluster has grown since " + sources.file + " was written; rejoining it");
@@ -68,7 +70,9 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
     if ((*file)->id != known->id) return *file;
     sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
   }
-  if (!told) told = ask_other_nodes(sources.security, *known, sources.node);
+  const auto moved = with_new_hosts(known, sources.new_hosts);
+  if (!moved) return moved;
+  if (!told) told = ask_other_nodes(sources.security, **moved, sources.node);
   if (!told) return known;
   if (has_split_from(saved, *told)) return told;
   // A node that was wiped may be running a second cluster from the original file. It will be called back.
@@ -78,6 +82,30 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
                  "the data folder " + sources.data +
                      " belongs to another cluster, not to that of the --join nodes; nothing was changed"};
   return told->version >= known->version ? told : known;
+}
+
+Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
+  for (const auto& [node, host] : sources.new_hosts) {
+    if (topology->find_node(node) == nullptr)
+      sources.listen.warn("--new-hosts: " + unknown_node("the cluster", *topology, node).message);
+  }
+  auto moved = with_new_hosts(topology, sources.new_hosts);
+  if (moved && !sources.new_hosts.empty()) {
+    sources.listen.warn(std::string("--new-hosts overrides the registered addresses. ") +
+                        (topology->is_changed()
+                             ? "Remove the option once the cluster is healthy"
+                             : "Write them into the topology file, and remove the option"));
+  }
+  return moved;
+}
+
+void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
+  const auto host = parse_host(sources.host);
+  if (!host || parse_endpoint(self.peer)->host == *host) return;
+  sources.listen.warn("node " + self.name + " is registered at " + self.peer +
+                      ", and --host does not change that. To move it, run: distrikv node move " + self.name +
+                      " --host " + *host +
+                      ". If the cluster is down because its addresses changed, use --new-hosts");
 }
 
 }  // namespace
@@ -90,24 +118,27 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
     const TopologyPtr known = restart_point(sources, *saved);
     found = known ? brought_up_to_date(known, sources, *saved) : from_options(sources, *saved);
   }
+  if (found) found = apply_new_hosts(*found, sources);
   if (!found) return found.error();
   FirstTopology first{*found};
   const Topology& topology = *first.topology;
   if (auto ours = DataFolder::check(sources.data, sources.node, topology.id); !ours) return ours.error();
   const NodeInfo* self = topology.find_node(sources.node);
-  if (const auto host = parse_address(sources.host);
-      host && self != nullptr && parse_endpoint(self->peer)->host != *host) {
-    sources.say("node " + sources.node + " is registered at " + self->peer +
-                ", and --host does not change that. To move it, run: distrikv node move " + sources.node +
-                " --host " + *host);
-  }
   const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
   // A folder that never took part has only guessed its id from the file.
   first.starts_empty = has_split_from(*saved, topology) || (has_other_id && !saved->accepted);
   first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
   if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
-      saved->accepted->version > topology.version)
-    first.accepted = saved->accepted;
+      saved->accepted->version > topology.version) {
+    const auto accepted = with_new_hosts(saved->accepted, sources.new_hosts);
+    if (!accepted) return accepted.error();
+    first.accepted = *accepted;
+  }
+  if (first.is_removed) return first;
+  warn_of_ignored_host(*self, sources);
+  const auto address = listen_address(topology, *self, sources.listen);
+  if (!address) return address.error();
+  first.address = *address;
   return first;
 }
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "gateway/node/addresses.hpp"
+#include "gateway/node/new_hosts.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
@@ -22,6 +24,8 @@ struct TopologySources {
   std::string clients;            // where clients reach it, if that is another host
   std::function<void(const std::string&)> say;
   TopologyPtr discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
+  ListenOptions listen{};
+  NewHosts new_hosts{};
 };
 
 struct FirstTopology {
@@ -29,6 +33,7 @@ struct FirstTopology {
   TopologyPtr accepted{};     // see ZmqWorldOptions
   bool is_removed = false;    // the cluster has removed the node that owns the data folder
   bool starts_empty = false;  // the folder's contents are not this cluster's and must be set aside
+  std::string address{};      // to listen on; numeric
 };
 
 /// Writes nothing to disk. Errors: bad_request, unavailable (nobody answers), in_use (an address, or the

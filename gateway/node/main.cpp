@@ -113,6 +113,8 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
         log_line(LogLevel::warning,
                  "the node key that this node listens with was dropped; restarting with the new one");
         return std::nullopt;
+      case Node::State::moved:
+        return std::nullopt;
       case Node::State::outdated:
         log_line(LogLevel::warning,
                  "this node's topology is out of date; restarting with the cluster's topology");
@@ -139,7 +141,10 @@ Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecu
                                .host = options.host,
                                .clients = options.clients,
                                .say = [](const std::string& text) { log_line(LogLevel::info, text); },
-                               .discovered = std::move(discovered)});
+                               .discovered = std::move(discovered),
+                               .listen = {options.listen, options.host,
+                                          [](const std::string& text) { log_line(LogLevel::warning, text); }},
+                               .new_hosts = options.new_hosts});
   pthread_sigmask(SIG_BLOCK, &stops, nullptr);
   return first;
 }
@@ -198,7 +203,7 @@ int run(DaemonOptions& options) {
     const auto node =
         Node::start({*security, first->topology, options.node, options.data, options.limits, options.forwards,
                      options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
-                     first->starts_empty, options.host},
+                     first->starts_empty, first->address, options.listen, options.new_hosts},
                     failure);
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());

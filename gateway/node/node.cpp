@@ -25,6 +25,7 @@
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
+#include "topology/resolver.hpp"
 
 namespace dkv {
 
@@ -33,6 +34,7 @@ namespace {
 /// For the status that has_failed() asks for; a node that is busy for so long has not failed.
 constexpr std::chrono::milliseconds kStatusTimeout{1'000};
 constexpr std::chrono::seconds kAsksOthersAfter{10};
+constexpr std::chrono::seconds kOwnNameInterval{3};
 constexpr std::chrono::seconds kFirstAsksOthersAfter{3};
 /// Enough to hand a shard over and, if the new primary dies, to take it back.
 constexpr std::chrono::seconds kDrainTimeout{3};
@@ -48,10 +50,10 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
 
 HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
                                const std::optional<ForeignNodes>& foreign) {
-  const auto endpoint = parse_endpoint(inner_addresses(self).http);
+  const auto endpoint = parse_endpoint(self.http);
   DKV_ASSERT(endpoint);  // the topology was checked
   HttpServerOptions options;
-  options.host = endpoint->host;
+  options.host = setup.address;
   options.port = endpoint->port;
   options.node_name = self.name;
   options.max_value_bytes = setup.limits.primary.max_value_bytes;
@@ -59,8 +61,15 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
   options.allowed_origins = setup.allowed_origins;
-  if (const auto outer = parse_endpoint(self.http)) options.own_host = outer->host;
+  options.own_host = endpoint->host;
   return options;
+}
+
+/// For this node's own clients, which forward batches and scans.
+void route_own_rpc(const NodeInfo& self, const std::string& address) {
+  const std::string endpoint = inner_addresses(self).rpc;
+  const std::string host = address == "0.0.0.0" || address == "::" ? "127.0.0.1" : address;
+  route_locally(endpoint, {host, parse_endpoint(endpoint)->port});
 }
 
 }  // namespace
@@ -69,15 +78,14 @@ class Node::Impl {
  public:
   Impl(const NodeSetup& setup, DataFolder data)
       : setup_(setup),
-        listening_(with_fallback_host(setup.topology, setup.name, setup.fallback_host)),
-        self_(*listening_->find_node(setup.name)),
+        self_(*setup.topology->find_node(setup.name)),
         data_(std::move(data)),
         layout_(data_, self_.id, *setup.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
         world_({.self = self_.id,
-                .topology = listening_,
+                .topology = setup.topology,
                 .log = setup.log,
                 .on_news = [this](const WatchNews& news) { tell(news); },
                 .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
@@ -85,7 +93,8 @@ class Node::Impl {
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
                 .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
                 .accepted = setup.accepted,
-                .access = setup.security.access()}),
+                .access = setup.security.access(),
+                .listen = setup.address}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
@@ -102,12 +111,6 @@ class Node::Impl {
                  "this node was started from an outdated topology file, apart from its cluster. It rejoins "
                  "the cluster empty; anything that it stored meanwhile is in " +
                      *aside);
-    }
-    if (listening_ != setup_.topology) {
-      setup_.log(LogLevel::warning,
-                 "cannot listen on the registered addresses; using --host instead. To register it, run: "
-                 "distrikv --node " +
-                     self_.rpc + " node move " + self_.name + " --host " + setup_.fallback_host);
     }
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
     layout_.save(*setup_.topology);
@@ -160,6 +163,10 @@ class Node::Impl {
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
     if (!status) return State::serves;
+    if (has_own_name_moved() || has_lost_new_hosts(status->isolated)) {
+      discovered_ = nullptr;
+      return State::moved;
+    }
     if (has_lost_its_cluster(status->isolated)) return State::outdated;
     return has_failed(status->members) ? State::failed : State::serves;
   }
@@ -172,7 +179,8 @@ class Node::Impl {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
     return (setup_.security.has_secure_ports() ? "https://" : "http://") + self_.http + " (node " +
-           self_.name + copies + "; rpc " + self_.rpc + ")";
+           self_.name + copies + "; rpc " + self_.rpc +
+           (setup_.address == listen_host(self_, "") ? "" : "; listening on " + setup_.address) + ")";
   }
 
  private:
@@ -261,6 +269,27 @@ class Node::Impl {
            !is_foreign(*other, *own);
   }
 
+  bool has_own_name_moved() {
+    const auto now = std::chrono::steady_clock::now();
+    if (now < resolves_own_name_at_) return false;
+    resolves_own_name_at_ = now + kOwnNameInterval;
+    const std::string host = listen_host(self_, setup_.listen);
+    if (!has_name_moved_here(host, setup_.address)) return false;
+    setup_.log(LogLevel::warning,
+               host + " no longer resolves to " + setup_.address + "; restarting at its new address");
+    return true;
+  }
+
+  /// A node that had missed a change of the layout learns it after its start, with the old addresses.
+  bool has_lost_new_hosts(bool is_isolated) {
+    const TopologyPtr own = known();
+    if (!is_isolated || lasts_ || own->layout == setup_.topology->layout) return false;
+    const auto moved = with_new_hosts(own, setup_.new_hosts);
+    if (!moved || *moved == own) return false;
+    setup_.log(LogLevel::warning, "restarting to apply --new-hosts to a newer layout");
+    return true;
+  }
+
   /// Nobody calls a node that was removed or moved while it was cut off, so it asks.
   bool has_lost_its_cluster(bool is_isolated) {
     const auto now = std::chrono::steady_clock::now();
@@ -345,7 +374,6 @@ class Node::Impl {
   // In this order: whoever comes later uses what comes before.
   NodeSetup setup_;
   NodeOptions options_ = setup_.limits;  // with what the node sets itself
-  TopologyPtr listening_;  // for the sockets, and the router's first; the register never sees it
   NodeInfo self_;
   DataFolder data_;
   ClockFiles clocks_;
@@ -362,20 +390,20 @@ class Node::Impl {
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
   std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point asks_others_at_ = started_ + kFirstAsksOthersAfter;
+  std::chrono::steady_clock::time_point resolves_own_name_at_ = started_ + kOwnNameInterval;
   bool lasts_ = false;
   bool failed_ = false;
 };
 
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
-  if (auto prepared =
-          setup.security.prepare(*setup.topology, *setup.topology->find_node(setup.name), setup.data);
-      !prepared) {
+  const NodeInfo& self = *setup.topology->find_node(setup.name);
+  if (auto prepared = setup.security.prepare(*setup.topology, self, setup.address, setup.data); !prepared) {
     failure = {prepared.error(), false};
     return nullptr;
   }
   // A folder that is made for a node which cannot start would refuse another cluster's later.
   if (!DataFolder::is_taken(setup.data)) {
-    if (auto free = check_addresses(inner_addresses(*setup.topology->find_node(setup.name))); !free) {
+    if (auto free = check_addresses(self, setup.address); !free) {
       failure = {free.error(), false};
       return nullptr;
     }
@@ -385,6 +413,7 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
     failure = {data.error(), true};
     return nullptr;
   }
+  route_own_rpc(self, setup.address);
   std::unique_ptr<Node> node(new Node(std::make_unique<Impl>(setup, std::move(*data))));
   if (auto started = node->impl_->start(); !started) {
     failure = {started.error(), false};

@@ -9,6 +9,7 @@
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/actor.hpp"
+#include "gateway/node/new_hosts.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
@@ -27,7 +28,9 @@ struct NodeSetup {
   std::function<void()> wake{};                         // from any thread: Node::tend() should be called now
   TopologyPtr accepted{};                               // see FirstTopology
   bool starts_empty = false;                            // likewise
-  std::string fallback_host{};                          // see with_fallback_host()
+  std::string address{};                                // likewise
+  std::string listen{};                                 // --listen
+  NewHosts new_hosts{};
 };
 
 class Node {
@@ -50,6 +53,7 @@ class Node {
     removed,   ///< the cluster has removed this node
     outdated,  ///< it cannot reach its cluster as it is, and must restart from discovered()
     rekeyed,   ///< its ports have a node key that was dropped, so it must restart
+    moved,     ///< it must restart with other addresses, and has logged why
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
   State tend();

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "gateway/help_formatter.hpp"
+#include "gateway/node/addresses.hpp"
 #include "gateway/node/machine_memory.hpp"
 #include "gateway/node/settings.hpp"
 #include "messages/limits.hpp"
@@ -63,6 +64,28 @@ std::string contradiction(const NodeOptions& limits) {
   return {};
 }
 
+void add_address_options(CLI::App& app, DaemonOptions& options) {
+  const auto take_listen = [&options](const std::string& text) {
+    const auto host = parse_listen_host(text);
+    if (!host) throw CLI::ValidationError("--listen", host.error().message);
+    options.listen = *host;
+  };
+  app.add_option_function<std::string>(
+         "--listen", take_listen,
+         "Listen here instead of on this node's host; 0.0.0.0 or :: for all addresses")
+      ->option_text("HOST");
+  const auto take_new_hosts = [&options](const std::vector<std::string>& entries) {
+    const auto hosts = parse_new_hosts(entries);
+    if (!hosts) throw CLI::ValidationError(hosts.error().message);
+    options.new_hosts = *hosts;
+  };
+  app.add_option_function<std::vector<std::string>>("--new-hosts", take_new_hosts,
+                                                    "Restart a cluster whose addresses have changed. Give "
+                                                    "every node the same comma-separated list, once")
+      ->option_text("NODE=HOST")
+      ->delimiter(',');
+}
+
 /// Each option here can also come from the environment or the configuration file.
 void add_options(CLI::App& app, DaemonOptions& options) {
   add_settings(app, options.warnings);
@@ -76,13 +99,14 @@ void add_options(CLI::App& app, DaemonOptions& options) {
         const auto endpoint = read_endpoint(text);
         return endpoint ? "" : endpoint.error().message;
       });
-  app.add_option(
-         "--host", options.host,
-         "Address of a one-node store (default: 127.0.0.1). With --join: add this node to the cluster "
-         "at this address. A sole keeper listens here if it cannot use its registered address")
+  app.add_option("--host", options.host,
+                 "Address or host name of a one-node store (default: 127.0.0.1). With --join: add this node "
+                 "to the cluster "
+                 "at this address. A sole keeper listens here if it cannot use its registered address")
       ->option_text("ADDRESS");
   app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
       ->option_text("HOST");
+  add_address_options(app, options);
   app.add_option(
          "--node", options.node,
          "Name of this node (default: the name in the data folder, or node-1 for a new one-node store)")

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actors/assembly.hpp"
+#include "gateway/node/new_hosts.hpp"
 
 namespace dkv {
 
@@ -13,6 +14,8 @@ struct DaemonOptions {
   std::vector<std::string> join;
   std::string host;
   std::string clients;
+  std::string listen;
+  NewHosts new_hosts;
   std::string node;  // empty: see choose_node_name()
   std::string data;
   std::string credentials;

@@ -8,7 +8,6 @@
 
 #include "gateway/node/small_file.hpp"
 #include "topology/endpoint.hpp"
-#include "topology/inner.hpp"
 
 namespace dkv {
 
@@ -33,11 +32,6 @@ std::string stamps_of_credentials(const std::string& folder) {
               std::to_string(file.st_ctim.tv_sec) + '.' + std::to_string(file.st_ctim.tv_nsec) + ' ';
   }
   return stamps;
-}
-
-bool listens_on_loopback(const NodeInfo& node) {
-  const auto endpoint = parse_endpoint(inner_addresses(node).peer);
-  return endpoint && (endpoint->host.starts_with("127.") || endpoint->host == "::1");
 }
 
 }  // namespace
@@ -66,12 +60,13 @@ UserPolicy NodeSecurity::user_policy() const {
   return {access_->credentials()->first_admin, access_->mode() == SecurityMode::allow};
 }
 
-Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& self, const std::string& data) {
+Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& self, const std::string& address,
+                                   const std::string& data) {
   std::error_code ignored;
   if (!access_ && !topology.users.empty()) return needs_credentials("this cluster has users");
   if (!access_ && std::filesystem::exists(data + kSecuredFile, ignored))
     return needs_credentials("this node has run with secure ports, as " + data + kSecuredFile + " records");
-  if (!status().open_ports.empty() && !listens_on_loopback(self)) {
+  if (!status().open_ports.empty() && !is_loopback_host(address)) {
     log_(LogLevel::warning,
          std::string("this node's ports are open: anybody who reaches them can read and delete all data. ") +
              (access_ ? "Continue with --security prefer"

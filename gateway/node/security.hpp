@@ -35,9 +35,10 @@ class NodeSecurity {
   UserPolicy user_policy() const;
   SecurityStatus status() const { return access_ ? access_->status() : open_node_status(); }
 
-  /// Before the ports open. Warns of open ports beyond loopback. Errors: bad_request, if the node has no
-  /// credentials but its cluster has users, or it has run with secure ports.
-  Result<void> prepare(const Topology& topology, const NodeInfo& self, const std::string& data);
+  /// Before the ports open on `address`. Warns of open ports beyond loopback. Errors: bad_request, if the
+  /// node has no credentials but its cluster has users, or it has run with secure ports.
+  Result<void> prepare(const Topology& topology, const NodeInfo& self, const std::string& address,
+                       const std::string& data);
   /// Notes in the data folder that the ports are secure, so that a forgotten option cannot open them.
   Result<void> record_in(const std::string& data) const;
   /// Every second or so. Takes changed files, and keeps the old credentials while the new ones are unusable.

@@ -16,6 +16,7 @@ from journal import Journal
 from nodes import NO_ANSWER, Cluster, request
 
 NETWORK = "10.77.0."
+NAME_PREFIX = "host-"  # host-5 is the name of 10.77.0.5
 DISK_BYTES = 96 << 20
 RESERVE_BYTES = DISK_BYTES // 16  # a node refuses writes when less is free
 NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for it vanish
@@ -23,6 +24,10 @@ NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for i
 
 def system(command: str, *arguments: object) -> None:
     subprocess.run([*command.split(), *map(str, arguments)], check=True)
+
+
+def address_of(host: str) -> str:
+    return host.replace(NAME_PREFIX, NETWORK)
 
 
 def members(shard: Mapping[str, Any]) -> list[str]:
@@ -35,7 +40,10 @@ def by_name(entries: Sequence[Any]) -> dict[str, Any]:
 
 class Machines(Cluster):
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 journal: Journal) -> None:
+                 journal: Journal, named: bool = False) -> None:
+        if named:
+            (folder / "hosts").write_text("".join(f"{NETWORK}{n} {NAME_PREFIX}{n}\n" for n in range(2, 255)), encoding="utf-8")
+            system("mount -n --bind", folder / "hosts", "/etc/hosts")
         system("mount -n -t tmpfs none /run")  # for `ip netns`
         system("ip link add switch address 02:00:00:00:00:01 up type bridge")
         system(f"ip address add {NETWORK}1/24 dev switch")
@@ -45,7 +53,7 @@ class Machines(Cluster):
         self.disk_was_exhausted = False
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
         self._may_refuse: set[subprocess.Popen[bytes]] = set()
-        super().__init__(folder, shards, keepers, network=NETWORK)
+        super().__init__(folder, shards, keepers, network=NAME_PREFIX if named else NETWORK)
         # Small limits make checkpoints and new log segments frequent.
         self.options = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
 
@@ -59,7 +67,7 @@ class Machines(Cluster):
                 self.data(node).parent.mkdir()
                 system(f"mount -n -t tmpfs -o size={DISK_BYTES} none", self.data(node).parent)
             host = super().new_host(node)
-            system(f"ip -n {node} address add {host}/24 dev eth0")
+            system(f"ip -n {node} address add {address_of(host)}/24 dev eth0")
             return host
 
     def manage_credentials(self, command: str, *arguments: str) -> None:
@@ -107,7 +115,7 @@ class Machines(Cluster):
                     self.journal.violation("crash", f"node {node} exited with {code}; its log ends: {last_line}")
 
     def cut(self, sender: str, host: str) -> None:
-        system(f"ip -n {sender} neighbour replace {host} lladdr {NOWHERE} nud permanent dev eth0")
+        system(f"ip -n {sender} neighbour replace {address_of(host)} lladdr {NOWHERE} nud permanent dev eth0")
 
     def reconnect(self, sender: str) -> None:
         system(f"ip -n {sender} neighbour flush dev eth0 nud permanent")

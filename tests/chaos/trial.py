@@ -22,7 +22,7 @@ from users import Users, add_client_user
 def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal) -> Machines:
     nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
     shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
-    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal)
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named=choice.random() < 0.3)
 
 
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float) -> None:

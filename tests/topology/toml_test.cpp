@@ -315,9 +315,7 @@ INSTANTIATE_TEST_SUITE_P(
         Case{6, "host = \"127.0.0.2:80\"", "6:8", "is not an IPv4 or IPv6 address"},
         Case{6, "host = \"\"", "6:8", "is not an IPv4 or IPv6 address"},
         // A node could not listen there: names are not looked up.
-        Case{6, "host = \"localhost\"", "6:8",
-             "host = \"localhost\" is a hostname; use an IPv4 or IPv6 address"},
-        Case{10, "host = \"B.Example.com\"", "10:8", "is a hostname"},
+        Case{10, "host = \"b..example.com\"", "10:8", "is not an IPv4 or IPv6 address or a host name"},
         Case{7, "clients = \"0.0.0.0\"", "7:11",
              "clients = \"0.0.0.0\" is not an address or hostname that clients"},
         Case{7, "clients = \"a b\"", "7:11", "\"a b\" is not an address or hostname"}));

@@ -17,23 +17,43 @@ std::vector<std::string> Dialer::candidates() const {
 }
 
 std::unique_ptr<OutgoingSocket> Dialer::dial(const SocketOptions& options, const std::string& endpoint,
-                                             TimePoint now) {
+                                             TimePoint now, const std::string& routing_id) {
+  if (endpoint != endpoint_) destination_ = Destination(endpoint);
+  endpoint_ = endpoint;
+  const std::string& numeric = destination_.choose();
+  log_resolution();
+  if (numeric.empty()) return nullptr;
   if (const auto& access = shared_->options.access) {
     const auto all = candidates();
     if (std::find(all.begin(), all.end(), candidate_) == all.end()) candidate_ = all.front();
     keys_ = {*candidate_, access->credentials()->keys.front()};
-    endpoint_ = endpoint;
   }
-  return OutgoingSocket::open(*context_, options, endpoint, keys_, now);
+  return OutgoingSocket::open(*context_, options, numeric, keys_, routing_id, now);
+}
+
+/// Once per name and outage, for all dialers together.
+void Dialer::log_resolution() {
+  const std::string& name = destination_.name();
+  if (name.empty() || destination_.is_pending()) return;
+  if (destination_.problem().empty()) {
+    if (shared_->unresolved.erase(name) != 0) shared_->log(LogLevel::info, name + " resolves now");
+  } else if (shared_->unresolved.insert(name).second) {
+    shared_->log(LogLevel::warning, destination_.problem() + "; retrying");
+  }
+}
+
+bool Dialer::may_keep(const OutgoingSocket& connection) {
+  if (connection.state() == OutgoingSocket::State::connected) destination_.note_success();
+  return !used_dropped_key() && !destination_.has_moved();
 }
 
 bool Dialer::try_next(const OutgoingSocket& closed) {
   using Handshake = OutgoingSocket::Handshake;
-  if (!shared_->options.access) return false;
-  if (closed.handshake() == Handshake::unanswered || closed.handshake() == Handshake::succeeded) {
+  if (!shared_->options.access || closed.handshake() == Handshake::unanswered ||
+      closed.handshake() == Handshake::succeeded) {
     refused_ = 0;
     is_distrusted_ = false;
-    return false;
+    return closed.handshake() != Handshake::succeeded && destination_.note_failure();
   }
   is_distrusted_ = is_distrusted_ || closed.handshake() == Handshake::distrusted;
   const auto all = candidates();
@@ -43,7 +63,7 @@ bool Dialer::try_next(const OutgoingSocket& closed) {
   // A node that is stopping also cuts handshakes short, but only for one round.
   if (is_distrusted_ || refused_ > all.size()) log_refusal();
   is_distrusted_ = false;
-  return false;
+  return destination_.note_failure();
 }
 
 void Dialer::log_refusal() const {

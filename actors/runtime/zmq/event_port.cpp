@@ -88,7 +88,7 @@ void EventPort::connect(Subscription& subscription) {
   const std::string endpoint = publisher == nullptr ? "" : inner_addresses(*publisher).events;
   const TimePoint now = boot_now();
   auto& connection = subscription.connection;
-  if (endpoint == subscription.endpoint && connection && !subscription.dialer.used_dropped_key()) {
+  if (endpoint == subscription.endpoint && connection && subscription.dialer.may_keep(*connection)) {
     if (connection->refresh(now) != OutgoingSocket::State::closed) return;
     subscription.dialer.try_next(*connection);
   }
@@ -118,6 +118,12 @@ void EventPort::tidy() {
   if (guard_ != nullptr) guard_->disconnect_dropped_keys();
   for (Subscription& one : subscriptions_) connect(one);
   poll_events(publisher_);
+}
+
+bool EventPort::awaits_lookup() const {
+  return std::any_of(subscriptions_.begin(), subscriptions_.end(), [](const Subscription& one) {
+    return !one.endpoint.empty() && one.dialer.awaits_lookup();
+  });
 }
 
 void EventPort::add_awaited(std::vector<Awaited*>& all) {

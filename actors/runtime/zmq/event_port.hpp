@@ -33,6 +33,8 @@ class EventPort {
 
   /// Every second or so.
   void tidy();
+  /// A publisher's host name is being looked up for the first time, so tidy() is due sooner.
+  bool awaits_lookup() const;
   /// One burst of frames, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
 

@@ -1,6 +1,10 @@
 #include "actors/runtime/zmq/link.hpp"
 
 #include <algorithm>
+#include <atomic>
+#include <charconv>
+#include <cstdint>
+#include <random>
 
 #include "actors/runtime/zmq/shared.hpp"
 
@@ -33,7 +37,28 @@ constexpr Duration kLongestPause = 1s;
 /// Much longer than the pauses of all who speak regularly.
 constexpr Duration kClosesAfter = 10s;
 
+/// A link's routing id is this, the other node's id in decimal, a space, and 8 bytes that make it unique.
+constexpr std::string_view kAddresseePrefix = "dkv-to ";
+
+std::string new_routing_id(NodeId to) {
+  static std::atomic<std::uint64_t> next = [] {
+    std::random_device device;
+    return std::uniform_int_distribution<std::uint64_t>()(device);
+  }();
+  const std::uint64_t unique = next++;
+  std::string id = std::string(kAddresseePrefix) + std::to_string(to.value) + ' ';
+  return id.append(reinterpret_cast<const char*>(&unique), sizeof unique);
+}
+
 }  // namespace
+
+bool is_misdirected(std::string_view routing_id, NodeId self) {
+  if (!routing_id.starts_with(kAddresseePrefix)) return false;
+  NodeId to;
+  std::from_chars(routing_id.data() + kAddresseePrefix.size(), routing_id.data() + routing_id.size(),
+                  to.value);
+  return to != self;
+}
 
 void Link::open(TimePoint now) {
   is_open_ = true;
@@ -78,7 +103,7 @@ void Link::reach(TimePoint now) {
 }
 
 void Link::connect(TimePoint now) {
-  connection_ = dialer_.dial(kLinkSocket, endpoint_, now);
+  connection_ = dialer_.dial(kLinkSocket, endpoint_, now, new_routing_id(to_));
   if (!connection_) return;
   if (!introduction_.empty()) send_part(connection_->socket(), to_message(introduction_));
   for (const std::string& message : waiting_) send_part(connection_->socket(), to_message(message));
@@ -122,7 +147,7 @@ std::size_t Link::flush() {
 
 void Link::tidy(TimePoint now) {
   if (!is_open_) return;
-  if (connection_ && dialer_.used_dropped_key()) disconnect();
+  if (connection_ && !dialer_.may_keep(*connection_)) disconnect();
   now < used_at_ + kClosesAfter ? reach(now) : close();
 }
 

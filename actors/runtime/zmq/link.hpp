@@ -11,6 +11,7 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "actors/runtime/zmq/counted_message.hpp"
@@ -20,12 +21,16 @@
 
 namespace dkv::runtime {
 
+/// Whether the connection with this routing id was made for another node than `self`. That happens when nodes
+/// swap addresses and DNS lags behind. Older releases do not say whom they mean.
+bool is_misdirected(std::string_view routing_id, NodeId self);
+
 class Link {
  public:
-  /// `endpoint`: the other node's `peer`.
+  /// `endpoint`: the `peer` of the other node, `to`.
   /// `introduction` must outlive the link. Unless empty, it is the first message on each connection.
-  Link(Dialer dialer, std::string endpoint, const std::string& introduction)
-      : dialer_(std::move(dialer)), endpoint_(std::move(endpoint)), introduction_(introduction) {}
+  Link(Dialer dialer, NodeId to, std::string endpoint, const std::string& introduction)
+      : dialer_(std::move(dialer)), to_(to), endpoint_(std::move(endpoint)), introduction_(introduction) {}
 
   const std::string& endpoint() const { return endpoint_; }
   bool is_open() const { return is_open_; }
@@ -62,6 +67,7 @@ class Link {
   zmq::message_t to_message(std::string bytes) const;
 
   Dialer dialer_;
+  NodeId to_;
   std::string endpoint_;
   const std::string& introduction_;
   std::unique_ptr<OutgoingSocket> connection_;

@@ -25,7 +25,7 @@ OutgoingSocket::OutgoingSocket(zmq::context_t& context, const SocketOptions& opt
 
 std::unique_ptr<OutgoingSocket> OutgoingSocket::open(zmq::context_t& context, const SocketOptions& options,
                                                      const std::string& endpoint, const CurveKeys& keys,
-                                                     TimePoint now) {
+                                                     const std::string& routing_id, TimePoint now) {
   try {
     std::unique_ptr<OutgoingSocket> outgoing(new OutgoingSocket(context, options, now));
     if (!keys.server_key.empty()) {
@@ -33,6 +33,7 @@ std::unique_ptr<OutgoingSocket> OutgoingSocket::open(zmq::context_t& context, co
       outgoing->socket_.set(zmq::sockopt::curve_publickey, keys.own.public_key);
       outgoing->socket_.set(zmq::sockopt::curve_secretkey, keys.own.secret_key);
     }
+    if (!routing_id.empty()) outgoing->socket_.set(zmq::sockopt::routing_id, routing_id);
     start_monitor(outgoing->socket_, kStateEvents, outgoing->monitor_);
     connect_socket(outgoing->socket_, endpoint);
     return outgoing;

@@ -32,10 +32,10 @@ class OutgoingSocket {
   };
 
   /// Starts to connect. Messages can be queued at once. Returns null if the process is out of file
-  /// descriptors or `endpoint` is malformed.
+  /// descriptors or `endpoint` is malformed. Without a `routing_id`, the server makes one up.
   static std::unique_ptr<OutgoingSocket> open(zmq::context_t& context, const SocketOptions& options,
                                               const std::string& endpoint, const CurveKeys& keys,
-                                              TimePoint now);
+                                              const std::string& routing_id, TimePoint now);
   /// Lingers only if connected.
   ~OutgoingSocket();
   OutgoingSocket(const OutgoingSocket&) = delete;

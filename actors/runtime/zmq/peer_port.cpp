@@ -174,7 +174,7 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
       outgoing_.erase(known);
     }
     const Dialer dialer(context_, shared_, cannot_connect_);
-    Link& link = outgoing_.try_emplace(node.id, dialer, node.peer, introduction_).first->second;
+    Link& link = outgoing_.try_emplace(node.id, dialer, node.id, node.peer, introduction_).first->second;
     if (nodes.size() <= kFewNodes) link.open(boot_now());
   }
 }
@@ -220,7 +220,7 @@ void PeerPort::drain(std::vector<Envelope>& arrived) {
   reader_.read_burst([&](MessageParts parts) {
     if (guard_ != nullptr && !is_from_node(parts.back())) return;
     if (parts.size() != 2 || parts[1].empty()) return refuse("empty or multipart message");
-    take(std::hash<std::string_view>{}(parts[0].to_string_view()), parts[1].to_string_view(), arrived);
+    take(parts[0].to_string_view(), parts[1].to_string_view(), arrived);
   });
 }
 
@@ -233,7 +233,7 @@ bool PeerPort::is_from_node(const zmq::message_t& part) {
   return false;
 }
 
-void PeerPort::take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived) {
+void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::vector<Envelope>& arrived) {
   auto message = open(bytes);
   if (!message) return;
   if (const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body)) {
@@ -244,9 +244,14 @@ void PeerPort::take(std::uint64_t connection, std::string_view bytes, std::vecto
       return report_introduction(chosen->topology);
     if (is_stranger) return deliver(std::move(*message), arrived);
   }
+  // After the introduction, which corrects a node that has the wrong id.
+  if (is_misdirected(routing_id, shared_.options.self)) {
+    return refuse("node " + std::to_string(message->from.value) +
+                  " expects another node at this address; is a host name out of date?");
+  }
   Link& link = outgoing_.at(message->from);
   const TimePoint now = boot_now();
-  if (link.greeting.heard_through(connection)) {
+  if (link.greeting.heard_through(std::hash<std::string_view>{}(routing_id))) {
     if (link.is_open()) link.call_now(now);  // it may have restarted
     link.pieces.clear();
     link.arriving.clear();
@@ -279,6 +284,9 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
     refuse(message.error().message);
   } else if (message->topology_id != shared_.options.topology->id) {
     refuse("the sender belongs to another cluster");
+  } else if (message->from == shared_.options.self &&
+             !std::holds_alternative<peer::RegisterChosen>(message->body)) {
+    refuse("it is from this node, which has another node's former address");
   } else if (!outgoing_.contains(message->from) &&
              !std::holds_alternative<peer::RegisterChosen>(message->body)) {
     refuse("its sender, node " + std::to_string(message->from.value) + ", is not in the topology");

@@ -48,7 +48,7 @@ class PeerPort {
   void report_introduction(const std::string& bytes) const;
   /// Disconnects a sender whose key was dropped from node.key.
   bool is_from_node(const zmq::message_t& part);
-  void take(std::uint64_t connection, std::string_view bytes, std::vector<Envelope>& arrived);
+  void take(std::string_view routing_id, std::string_view bytes, std::vector<Envelope>& arrived);
   void take(Link& link, const peer::Piece& piece, TimePoint now, std::vector<Envelope>& arrived);
   /// Refuses messages of other clusters, and all but a chosen topology from unknown nodes.
   std::optional<peer::Message> open(std::string_view bytes);

@@ -34,11 +34,13 @@ void Ports::drain(std::vector<Envelope>& arrived) {
 }
 
 void Ports::tidy(TimePoint now) {
-  if (peer_.misses_first_node() && tidy_at_ > now + kCallInterval) tidy_at_ = now;
+  if ((peer_.misses_first_node() || events_.awaits_lookup()) && tidy_at_ > now + kCallInterval)
+    tidy_at_ = now;
   if (now < tidy_at_) return;
   peer_.tidy();
   events_.tidy();
-  tidy_at_ = now + (peer_.calls(now) || peer_.misses_first_node() ? kCallInterval : kTidyInterval);
+  const bool is_urgent = peer_.calls(now) || peer_.misses_first_node() || events_.awaits_lookup();
+  tidy_at_ = now + (is_urgent ? kCallInterval : kTidyInterval);
 }
 
 void Ports::end_turn() {

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <time.h>
 
@@ -37,9 +38,13 @@ struct Shared {
   ZmqWorldOptions options;
   Counters counters;
   Authenticator* authenticator = nullptr;  // null if the ports are open
+  std::set<std::string> unresolved{};      // host names that were reported as such; main thread only
 
   /// Where it listens.
-  NodeInfo self() const { return inner_addresses(*options.topology->find_node(options.self)); }
+  NodeInfo self() const {
+    const NodeInfo& node = *options.topology->find_node(options.self);
+    return options.listen.empty() ? inner_addresses(node) : at_host(node, options.listen);
+  }
   void log(LogLevel level, std::string_view text) const {
     if (options.log) options.log(level, text);
   }

@@ -41,7 +41,8 @@ zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options)
 
 /// `endpoint` is "address:port". Errors are those of cannot_listen(), and mention `port_name`.
 Result<void> bind_socket(zmq::socket_t& socket, const std::string& endpoint, std::string_view port_name);
-/// Does not wait. Throws zmq::error_t if `endpoint` is malformed.
+/// Does not wait. `endpoint` must be numeric: see topology/resolver.hpp. Throws zmq::error_t if it is
+/// malformed.
 void connect_socket(zmq::socket_t& socket, const std::string& endpoint);
 
 /// Connects the PAIR socket `reader` to a monitor of `socket`. `events` is a mask of ZMQ_EVENT_ values.

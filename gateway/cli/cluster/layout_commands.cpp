@@ -48,7 +48,7 @@ class AddressCommand : public LayoutCommand {
  public:
   void declare(Usage& usage) override {
     declare_node(usage);
-    usage.option("--host", "ADDRESS", host_, "IP address at which other nodes reach it").required();
+    usage.option("--host", "HOST", host_, "Host name or IP address at which other nodes reach it").required();
     usage.option("--clients", "HOST", clients_, "Host at which clients reach it (default: --host)");
     usage.option("--http", "PORT", ports_[0], "HTTP port (default: 8080)").range(1, UINT16_MAX);
     usage.option("--rpc", "PORT", ports_[1], "RPC port (default: 7001)").range(1, UINT16_MAX);

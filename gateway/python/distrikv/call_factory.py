@@ -16,6 +16,7 @@ from .operations import READS, Operation
 from .session import Session
 
 Nodes = Union[Iterable[str], str, None]
+_LOWEST_PORT = 80  # a smaller number is more likely meant as seconds
 
 
 def _seeds(nodes: Nodes) -> list[str]:
@@ -39,7 +40,10 @@ class CallFactory:
     """After a fork, the child's factory has its own connections and idempotency keys."""
 
     def __init__(self, network: Network, nodes: Nodes, timeout: float, ack: str, exactly_once: bool) -> None:
-        self.cluster = Cluster(network, _seeds(nodes), timeout)
+        seeds = _seeds(nodes)
+        if not any(":" in seed for seed in seeds) and isinstance(timeout, int) and timeout >= _LOWEST_PORT:
+            raise ValueError(f'the second argument is the timeout, not a port: pass "{seeds[0]}:{timeout}" as the first')
+        self.cluster = Cluster(network, seeds, timeout)
         self._ack = _ack_mode(ack)
         self._exactly_once = exactly_once
         self.reset()

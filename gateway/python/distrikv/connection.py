@@ -7,6 +7,7 @@ import zmq
 from .credentials import CredentialsSource
 from .dialer import DONTWAIT, POLLIN, POLLOUT, Dialer, State, has_event
 from .errors import Unavailable
+from .resolver import Destination
 
 
 class Connection:
@@ -14,6 +15,7 @@ class Connection:
 
     def __init__(self, context: "zmq.Context[Any]", endpoint: str, credentials: CredentialsSource) -> None:
         self.endpoint = endpoint
+        self.destination = Destination(endpoint)
         self.identity: Optional[bytes] = None  # a topology that the node has sent and that awaits checking
         self.is_confirmed = False  # the node belongs to the client's cluster
         self.rejection: Optional[str] = None  # why its last answer did not confirm that
@@ -21,7 +23,7 @@ class Connection:
         self.identify_at = 0.0  # when it may be asked again
         self.socket: Any = None  # once it has connected
         try:
-            self.dialer: Optional[Dialer] = Dialer(context, endpoint, credentials)  # until it connects or fails
+            self.dialer: Optional[Dialer] = Dialer(context, self.destination, credentials)  # until it connects or fails
         except zmq.ZMQError as error:
             raise Unavailable(f"cannot connect to {endpoint!r}: {error} (an endpoint is HOST:PORT)") from error
 

@@ -76,13 +76,14 @@ class Network(abc.ABC):
             raise ClientClosed("the client is closed")
 
     def connect(self, endpoint: str) -> Connection:
-        """Returns the endpoint's connection, replacing a failed one. Raises Unavailable for a malformed endpoint."""
+        """Returns the endpoint's connection. Replaces one that has failed, or whose host name now leads elsewhere.
+        Raises Unavailable for a malformed endpoint."""
         self.check_usable()
         for retired in [one for one, close_at in self._retired.items() if time.monotonic() >= close_at]:
             self._drop(retired)
         connection = self.connections.get(endpoint)
         if connection is not None:
-            if not connection.has_failed():
+            if not connection.has_failed() and (connection.dialer or not connection.destination.has_moved()):
                 return connection
             self._read(connection)
             if connection.is_connected():

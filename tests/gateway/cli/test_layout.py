@@ -68,7 +68,7 @@ class LayoutTest(ScriptedTest):
                 (["shard"], "the commands of shard are add"), (["node", "ad"], 'unknown command "ad"'),
                 (["shard", "add", "town"], "NODES is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
-                (["node", "add", "pune", "--host", "pune.example"], '"pune.example" is a hostname'),
+                (["node", "add", "pune", "--host", "0.0.0.0"], "use distrikvd --listen"),
                 (["node", "add", "pune", "--host", "127.0.0.1", "--clients", "a b"], '"a b" is not an address or hostname'),
                 (["node", "add", "pune", "--host", "127.0.0"], '"127.0.0" is not an IPv4 or IPv6 address'),
                 (["rebalance", "--limit", "0"], "--limit"), (["rebalance", "--pause", "--stop"], "excludes --stop")):

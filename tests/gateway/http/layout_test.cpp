@@ -77,7 +77,7 @@ TEST_F(LayoutPaths, SayThatACommandIsUnderWay) {
 TEST_F(LayoutPaths, SayWhatIsWrong) {
   const std::pair<std::string, std::string> cases[] = {
       {"/v1/nodes/pune", "'host' is missing"},
-      {"/v1/nodes/pune?host=pune.example", "hostname"},
+      {"/v1/nodes/pune?host=pune..example", "host name"},
       {"/v1/nodes/pune?host=127.0.0.1&rpc=70000", "'rpc' must be a positive integer"},
       {"/v1/nodes/pune?host=127.0.0.1&hots=1", "hots"},
       {"/v1/copies/delhi", "/v1/copies/SHARD/NODE"},
