@@ -15,6 +15,7 @@ namespace dkv::backup {
 struct PointInfo {
   std::uint64_t number = 0;   // rises with each point of the folder
   std::uint64_t time_ms = 0;  // Unix time. The point holds no write that began later
+  bool operator==(const PointInfo&) const = default;
 };
 
 /// A restore point whose files can be read.

@@ -1,0 +1,192 @@
+#include "gateway/backup/folder/block_file.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <fcntl.h>
+#include <memory>
+#include <sys/stat.h>
+#include <xxhash.h>
+#include <zstd.h>
+
+#include "actors/runtime/posix_disk.hpp"
+#include "messages/codec/little_endian.hpp"
+
+namespace dkv::backup {
+
+namespace {
+
+constexpr std::size_t kBlockHeaderBytes = 32;
+constexpr std::size_t kBlockFieldBytes = 24;  // the header without its own checksum
+constexpr std::size_t kBlockTrailerBytes = 16;
+/// Far above the largest chunk. It bounds what a reader allocates.
+constexpr std::size_t kMaxBlockBytes = std::size_t{128} << 20;
+/// The fastest regular level: a backup often shares its processors with a node.
+constexpr int kBlockZstdLevel = 1;
+constexpr std::uint64_t kWriteBackBytes = std::uint64_t{8} << 20;
+
+std::uint64_t trailer_checksum(const std::string& name, std::uint64_t last_block, std::uint64_t end) {
+  std::string covered = name;
+  append_little_endian(covered, last_block);
+  return XXH3_64bits_withSeed(covered.data(), covered.size(), end);
+}
+
+}  // namespace
+
+Result<void> make_durable_folder(const std::filesystem::path& folder) {
+  if (::mkdir(folder.c_str(), 0700) == 0) return sync_folder(folder / "..");
+  return errno == EEXIST ? Result<void>{} : system_error(errno, "cannot create folder", folder);
+}
+
+StagedFile::~StagedFile() {
+  if (file_.get() >= 0) ::unlink(path_.c_str());
+}
+
+Result<void> StagedFile::append(std::string_view bytes) {
+  if (file_.get() < 0) file_ = Descriptor(::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (file_.get() < 0) return system_error(errno, "cannot create", path_);
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0) return system_error(errno, "cannot write to", path_);
+    bytes.remove_prefix(static_cast<std::size_t>(written));
+    size_ += static_cast<std::uint64_t>(written);
+  }
+  return size_ - written_back_ < kWriteBackBytes ? Result<void>{} : write_back();
+}
+
+// Keeps the final sync short. Primaries release their logs if the backup is silent for too long.
+Result<void> StagedFile::write_back() {
+  written_back_ = size_;
+  if (::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0) return {};
+  // The kernel reports a failed write only once, so the final sync would miss it.
+  const bool has_lost_data = errno == EIO || errno == ENOSPC || errno == EDQUOT;
+  return has_lost_data ? system_error(errno, "cannot write to", path_) : Result<void>{};
+}
+
+Result<void> StagedFile::publish(const std::filesystem::path& target) {
+  if (::fdatasync(file_.get()) != 0) return system_error(errno, "cannot sync", path_);
+  if (auto made = make_durable_folder(target.parent_path()); !made) return made;
+  if (::rename(path_.c_str(), target.c_str()) != 0) return system_error(errno, "cannot create", target);
+  file_.close();
+  return sync_folder(target.parent_path());
+}
+
+Result<void> BlockWriter::add(std::uint64_t stream, std::string_view bytes) {
+  if (bytes.size() > kMaxBlockBytes) return Error{Errc::too_large, "a backup block is larger than 128 MiB"};
+  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(), ZSTD_freeCCtx);
+  thread_local std::string buffer;
+  buffer.resize(std::max(buffer.size(), kBlockHeaderBytes + ZSTD_compressBound(bytes.size())));
+  char* const header = buffer.data();
+  char* const payload = header + kBlockHeaderBytes;
+  const std::size_t stored = ZSTD_compressCCtx(context.get(), payload, buffer.size() - kBlockHeaderBytes,
+                                               bytes.data(), bytes.size(), kBlockZstdLevel);
+  if (ZSTD_isError(stored) != 0)
+    return Error{Errc::internal, std::string("cannot compress: ") + ZSTD_getErrorName(stored)};
+  last_block_ = file_.size();
+  put_little_endian(header, stream);
+  put_little_endian(header + 8, static_cast<std::uint32_t>(stored));
+  put_little_endian(header + 12, static_cast<std::uint32_t>(bytes.size()));
+  put_little_endian<std::uint64_t>(header + 16, XXH3_64bits(payload, stored));
+  put_little_endian<std::uint64_t>(header + kBlockFieldBytes, XXH3_64bits_withSeed(header, kBlockFieldBytes, last_block_));
+  return file_.append({header, kBlockHeaderBytes + stored});
+}
+
+Result<void> BlockWriter::publish(const std::filesystem::path& folder, const std::string& name) {
+  std::string trailer;
+  append_little_endian(trailer, last_block_);
+  append_little_endian(trailer, trailer_checksum(name, last_block_, file_.size()));
+  if (auto written = file_.append(trailer); !written) return written;
+  return file_.publish(folder / name);
+}
+
+std::uint64_t BlockReader::Block::end() const { return offset + kBlockHeaderBytes + stored_bytes; }
+
+Result<BlockReader> BlockReader::open(const std::filesystem::path& folder, const std::string& name) {
+  const std::string path = folder / name;
+  Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.get() < 0 && errno == ENOENT) return Error{Errc::corrupt, path + " is missing"};
+  struct stat about {};
+  if (file.get() < 0 || ::fstat(file.get(), &about) != 0) return system_error(errno, "cannot open", path);
+  BlockReader reader(path, std::move(file));
+  const auto size = static_cast<std::uint64_t>(about.st_size);
+  reader.end_ = size - std::min<std::uint64_t>(size, kBlockTrailerBytes);
+  const auto trailer = reader.read_exactly(reader.end_, kBlockTrailerBytes);
+  if (!trailer) return trailer.error();
+  reader.last_block_ = get_little_endian<std::uint64_t>(*trailer);
+  if (get_little_endian<std::uint64_t>(*trailer, 8) != trailer_checksum(name, reader.last_block_, reader.end_))
+    return Error{Errc::corrupt, path + " is truncated or damaged: it has no valid trailer"};
+  return reader;
+}
+
+std::uint64_t BlockReader::size() const { return end_ + kBlockTrailerBytes; }
+
+Result<BlockReader::Block> BlockReader::block_at(std::uint64_t offset) const {
+  const auto header = read_exactly(offset, kBlockHeaderBytes);
+  if (!header) return header.error();
+  const Block block{offset, get_little_endian<std::uint64_t>(*header), get_little_endian<std::uint32_t>(*header, 8),
+                    get_little_endian<std::uint32_t>(*header, 12), get_little_endian<std::uint64_t>(*header, 16)};
+  const bool is_intact = get_little_endian<std::uint64_t>(*header, kBlockFieldBytes) ==
+                         XXH3_64bits_withSeed(header->data(), kBlockFieldBytes, offset);
+  if (is_intact && block.end() <= end_ && block.plain_bytes <= kMaxBlockBytes &&
+      block.stored_bytes <= ZSTD_compressBound(block.plain_bytes))
+    return block;
+  return damage("invalid block header at byte " + std::to_string(offset));
+}
+
+Result<std::string> BlockReader::read(const Block& block) const {
+  const auto stored = read_stored(block);
+  if (!stored) return stored.error();
+  thread_local const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
+  std::string plain(block.plain_bytes, '\0');
+  if (ZSTD_decompressDCtx(context.get(), plain.data(), plain.size(), stored->data(), stored->size()) != plain.size())
+    return damage("cannot decompress the block at byte " + std::to_string(block.offset));
+  return plain;
+}
+
+Result<std::string> BlockReader::read_last() const {
+  const auto block = block_at(last_block_);
+  return block ? read(*block) : block.error();
+}
+
+Result<void> BlockReader::for_each(const std::function<Result<void>(const Block&)>& visit) const {
+  for (std::uint64_t offset = 0; offset < end_;) {
+    const auto block = block_at(offset);
+    if (!block) return block.error();
+    if (auto visited = visit(*block); !visited) return visited;
+    offset = block->end();
+  }
+  return {};
+}
+
+Result<void> BlockReader::verify(const std::function<void(std::uint64_t bytes)>& on_read) const {
+  on_read(kBlockTrailerBytes);
+  return for_each([&](const Block& block) -> Result<void> {
+    if (const auto stored = read_stored(block); !stored) return stored.error();
+    on_read(block.end() - block.offset);
+    return {};
+  });
+}
+
+Error BlockReader::damage(const std::string& what) const { return {Errc::corrupt, path_ + " is damaged: " + what}; }
+
+Result<std::string> BlockReader::read_exactly(std::uint64_t offset, std::size_t size) const {
+  std::string bytes(size, '\0');
+  for (std::size_t filled = 0; filled < size;) {
+    const ssize_t count = ::pread(file_.get(), bytes.data() + filled, size - filled, static_cast<off_t>(offset + filled));
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return system_error(errno, "cannot read", path_);
+    if (count == 0) return Error{Errc::corrupt, path_ + " is truncated"};
+    filled += static_cast<std::size_t>(count);
+  }
+  return bytes;
+}
+
+Result<std::string> BlockReader::read_stored(const Block& block) const {
+  auto stored = read_exactly(block.offset + kBlockHeaderBytes, block.stored_bytes);
+  if (stored && XXH3_64bits(stored->data(), stored->size()) != block.checksum)
+    return damage("checksum mismatch in the block at byte " + std::to_string(block.offset));
+  return stored;
+}
+
+}  // namespace dkv::backup

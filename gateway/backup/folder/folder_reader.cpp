@@ -1,0 +1,197 @@
+#include "gateway/backup/folder/folder_reader.hpp"
+
+#include <algorithm>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "gateway/backup/folder/base_file.hpp"
+#include "gateway/backup/folder/block_file.hpp"
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/backup/folder/manifest.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::backup {
+
+namespace {
+
+class FolderPoint final : public StoredPoint {
+ public:
+  FolderPoint(std::filesystem::path folder, Descriptor pin, Manifest manifest, TopologyPtr topology)
+      : folder_(std::move(folder)), pin_(std::move(pin)), manifest_(std::move(manifest)) {
+    point_.topology = std::move(topology);
+    for (const ShardEntry& entry : manifest_.shards) point_.shards.push_back(entry.cut);
+  }
+
+  PointInfo info() const override { return manifest_.self; }
+  const RestorePoint& point() const override { return point_; }
+  std::uint64_t base_records() const override;
+  Result<void> verify(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) override;
+  std::unique_ptr<ChainSource> chain(ShardId shard) override;
+
+  const std::filesystem::path& folder() const { return folder_; }
+  /// The point files that it needs, oldest first. They are looked up at the first call.
+  const Result<std::vector<PointInfo>>& log_files();
+
+ private:
+  Result<std::vector<PointInfo>> find_log_files() const;
+
+  std::filesystem::path folder_;
+  Descriptor pin_;
+  Manifest manifest_;
+  RestorePoint point_;
+  std::once_flag looked_up_;
+  Result<std::vector<PointInfo>> log_files_ = std::vector<PointInfo>{};
+};
+
+class FolderChain final : public ChainSource {
+ public:
+  FolderChain(FolderPoint& point, const ShardEntry& entry) : point_(point), entry_(entry) {}
+
+  Result<std::unique_ptr<BaseReader>> open_base(std::string_view from_key) override {
+    return open_base_file(point_.folder(), base_file(entry_.base.first_use, entry_.cut.shard), from_key);
+  }
+
+  Result<void> read_log(const std::function<Result<void>(std::string_view frames)>& visit) override {
+    if (entry_.base.first_log.number == 0) return {};
+    const auto& files = point_.log_files();
+    if (!files) return files.error();
+    for (const PointInfo& point : *files) {
+      if (point.number < entry_.base.first_log.number) continue;
+      const auto file = BlockReader::open(point_.folder(), point_file(point));
+      if (!file) return file.error();
+      auto visited = file->for_each([&](const BlockReader::Block& block) -> Result<void> {
+        if (block.stream != entry_.chain) return {};
+        const auto frames = file->read(block);
+        return frames ? visit(*frames) : frames.error();
+      });
+      if (!visited) return visited;
+    }
+    return {};
+  }
+
+ private:
+  FolderPoint& point_;
+  const ShardEntry& entry_;
+};
+
+std::uint64_t FolderPoint::base_records() const {
+  std::uint64_t records = 0;
+  for (const ShardEntry& entry : manifest_.shards) records += entry.base.records;
+  return records;
+}
+
+Result<void> FolderPoint::verify(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
+  if (!log_files()) return log_files().error();
+  std::vector<std::string> names = manifest_.shared_files();
+  for (const PointInfo& file : *log_files()) names.push_back(point_file(file));
+  std::uint64_t total = 0;
+  for (const std::string& name : names) {
+    const auto file = BlockReader::open(folder_, name);
+    if (!file) return file.error();
+    total += file->size();
+  }
+  std::uint64_t done = 0;
+  for (const std::string& name : names) {
+    const auto file = BlockReader::open(folder_, name);
+    if (!file) return file.error();
+    auto verified = file->verify([&](std::uint64_t bytes) {
+      if (progress) progress(done += bytes, total);
+    });
+    if (!verified) return verified;
+  }
+  return {};
+}
+
+std::unique_ptr<ChainSource> FolderPoint::chain(ShardId shard) {
+  const auto entry = std::find_if(manifest_.shards.begin(), manifest_.shards.end(),
+                                  [&](const ShardEntry& one) { return one.cut.shard == shard; });
+  DKV_ASSERT(entry != manifest_.shards.end());
+  return std::make_unique<FolderChain>(*this, *entry);
+}
+
+const Result<std::vector<PointInfo>>& FolderPoint::log_files() {
+  std::call_once(looked_up_, [this] { log_files_ = find_log_files(); });
+  return log_files_;
+}
+
+// Follows the manifests backwards, so that a missing file has a name.
+Result<std::vector<PointInfo>> FolderPoint::find_log_files() const {
+  std::vector<PointInfo> files{manifest_.self};
+  const std::uint64_t first = manifest_.first_needed().number;
+  for (PointInfo file = manifest_.previous; file.number >= first;) {
+    const auto earlier = read_manifest(folder_, file);
+    if (!earlier) return earlier.error();
+    files.push_back(std::exchange(file, earlier->previous));
+  }
+  std::reverse(files.begin(), files.end());
+  return files;
+}
+
+Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& folder, Descriptor pin, PointInfo info) {
+  auto manifest = read_manifest(folder, info);
+  if (!manifest) return manifest.error();
+  auto topology = read_topology(folder, manifest->topology);
+  if (!topology) return topology.error();
+  const std::vector<ShardInfo>& shards = (*topology)->shards;
+  if (!std::equal(shards.begin(), shards.end(), manifest->shards.begin(), manifest->shards.end(),
+                  [](const ShardInfo& shard, const ShardEntry& entry) { return shard.id == entry.cut.shard; }))
+    return Error{Errc::corrupt, (folder / point_file(info)).string() + " does not match its topology"};
+  return std::unique_ptr<StoredPoint>(
+      std::make_unique<FolderPoint>(folder, std::move(pin), std::move(*manifest), std::move(*topology)));
+}
+
+Error no_such_point_error(const std::filesystem::path& folder, std::uint64_t time_ms) {
+  const auto points = list_points(folder);
+  if (!points) return points.error();
+  if (points->empty()) return {Errc::not_found, folder.string() + " has no restore point: no backup into it has finished"};
+  return {Errc::not_found, folder.string() + " has no restore point at or before " + utc_text(time_ms) +
+                               "; its points range from " + utc_text(points->front().time_ms) + " to " +
+                               utc_text(points->back().time_ms)};
+}
+
+/// Fails if a missing file may be a better match for `time_ms` than `found`.
+Result<void> check_no_point_is_skipped(const std::filesystem::path& folder, PointInfo found, std::uint64_t time_ms) {
+  const auto next = first_point_file_after(folder, time_ms);
+  if (!next) return next.error();
+  if (next->number <= found.number + 1 || time_ms == found.time_ms) return {};
+  const auto manifest = read_manifest(folder, *next);
+  if (!manifest) return manifest.error();
+  return Error{Errc::corrupt, (folder / point_file(manifest->previous)).string() +
+                                  " is missing; the last point before the gap is " + utc_text(found.time_ms)};
+}
+
+}  // namespace
+
+Result<std::vector<PointInfo>> list_points(const std::filesystem::path& folder) {
+  const auto pin = pin_folder(folder);
+  if (!pin) return pin.error();
+  auto points = all_point_files(folder);
+  if (!points) return points;
+  const auto newest = last_intact_manifest(folder);
+  if (!newest) return newest.error();
+  std::erase_if(*points, [&](const PointInfo& point) { return point.number < newest->oldest.number; });
+  return points;
+}
+
+Result<std::unique_ptr<StoredPoint>> open_point(const std::filesystem::path& folder,
+                                                std::optional<std::uint64_t> time_ms) {
+  auto pin = pin_folder(folder);
+  if (!pin) return pin.error();
+  const std::uint64_t latest_ms = time_ms.value_or(kMaxTimeMs);
+  const auto info = last_point_file(folder, latest_ms);
+  if (!info) return info.error();
+  if (info->number == 0) return no_such_point_error(folder, latest_ms);
+  auto point = load_point(folder, std::move(*pin), *info);
+  const auto newest = last_intact_manifest(folder);
+  if (!newest) return newest.error();
+  // A copy of the folder from which nothing is deleted still has the files of expired points.
+  const bool is_gone = info->number < newest->oldest.number && !(point && (*point)->verify({}));
+  if (is_gone) return no_such_point_error(folder, latest_ms);
+  if (point && time_ms) {
+    if (const auto checked = check_no_point_is_skipped(folder, *info, *time_ms); !checked) return checked.error();
+  }
+  return point;
+}
+
+}  // namespace dkv::backup

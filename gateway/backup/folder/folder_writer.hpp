@@ -1,0 +1,95 @@
+// Adds restore points to a backup folder. It reads no clock: the caller passes the times.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/runtime/descriptor.hpp"
+#include "gateway/backup/folder/block_file.hpp"
+#include "gateway/backup/folder/manifest.hpp"
+
+namespace dkv::backup {
+
+/// After an error of a ChainSink function or of commit(), it can only be destroyed. That deletes what it wrote
+/// since the last point.
+class FolderWriter final : public ChainSink {
+ public:
+  /// Points expire once a newer one is `keep_ms` old. 0: never.
+  FolderWriter(std::filesystem::path folder, std::uint64_t keep_ms);
+
+  /// Creates the folder if needed, locks it, and removes what an interrupted run left. Errors: bad_request if
+  /// it holds something else; in_use; disk_full; those of list_points().
+  Result<void> open();
+  /// Of the newest point that can be read. nullptr if there is none.
+  const TopologyPtr& last_topology() const { return topology_; }
+  /// Checks the files of the newest point, and returns the chains that can be continued. After an error the
+  /// writer can still start new chains. Errors: those of StoredPoint::verify().
+  Result<std::vector<ChainEnd>> resume(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
+
+  Result<void> begin_chain(ShardId shard, Position start) override;
+  Result<void> add_frames(ShardId shard, std::string frames, Position last) override;
+  Result<void> begin_base(ShardId shard, Position start) override;
+  Result<void> add_chunk(ShardId shard, std::string records) override;
+  Result<void> finish_base(ShardId shard) override;
+  /// Only bases that a point uses can be read.
+  std::unique_ptr<BaseReader> open_last_base(ShardId shard) override;
+
+  /// Whether it has the same contents as the newest point.
+  bool is_unchanged(const RestorePoint& point) const;
+  /// Makes the point durable. Its time is `time_ms`, or just after the previous point's if that is later.
+  Result<PointInfo> commit(const RestorePoint& point, std::uint64_t time_ms);
+  /// Deletes up to about `max_files` files of expired points. An error leaves the writer usable.
+  Result<void> prune(std::size_t max_files);
+
+  /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
+  bool wants_new_bases(std::uint64_t now_ms) const;
+  /// Number 0: none.
+  PointInfo newest() const { return newest_; }
+  /// The size of the files that this writer has completed.
+  std::uint64_t stored_bytes() const { return stored_bytes_; }
+
+ private:
+  struct Base {
+    Position start{};
+    BaseEntry entry{};
+    std::unique_ptr<BlockWriter> file{};  // until a point uses it
+    bool is_complete = false;
+  };
+  struct Chain {
+    std::uint64_t id = 0;
+    Position log_end{};
+    PointInfo first_log{};
+    std::vector<Base> bases{};  // oldest first; only the last can be incomplete
+  };
+
+  Result<void> lock();
+  Result<void> load_newest();
+  std::unique_ptr<BlockWriter> new_file();
+  Result<void> publish(BlockWriter& file, const std::string& name);
+  Result<void> store_topology(const TopologyPtr& topology, Manifest& manifest);
+  Result<ShardEntry> store_base(const ShardCut& cut, PointInfo point);
+  void date_new_logs(PointInfo point);
+  Result<void> expire(Manifest& manifest);
+
+  std::filesystem::path folder_;
+  std::uint64_t keep_ms_;
+  Descriptor lock_;
+  PointInfo newest_;
+  Manifest last_;  // the newest that can be read
+  TopologyPtr topology_;
+  bool builds_on_last_ = false;  // its files are known to be intact
+  std::map<ShardId, Chain> chains_;
+  std::unique_ptr<BlockWriter> log_;  // becomes the next point file
+  std::uint64_t files_begun_ = 0;
+  std::uint64_t stored_bytes_ = 0;
+  std::uint64_t next_expiry_ms_ = 0;
+  PointInfo pruned_up_to_;
+};
+
+}  // namespace dkv::backup
