@@ -12,6 +12,9 @@ void add_import_command(Commands& commands);
 void add_watch_command(Commands& commands);
 void add_batch_command(Commands& commands);
 
+// backup/
+void add_backup_commands(Commands& commands);
+
 // cluster/
 void add_status_command(Commands& commands);
 void add_primary_commands(Commands& commands);

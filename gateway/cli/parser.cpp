@@ -35,19 +35,28 @@ void declare_globals(CLI::App& app, GlobalOptions& options, Globals accepted) {
   app.option_defaults()->group("Options");
 }
 
+/// A group may share its name with an earlier command, as in `backup DIR` and `backup list DIR`.
+CLI::App* find_command(CLI::App& app, const std::string& name) {
+  const auto found = app.get_subcommands([&](CLI::App* command) { return command->get_name() == name; });
+  return found.empty() ? nullptr : found.front();
+}
+
 /// Parsing then stores the selected command in `chosen`.
 void declare_commands(CLI::App& app, const Commands& commands, GlobalOptions& options, Command*& chosen) {
   std::map<const CommandGroup*, CLI::App*> parents{{nullptr, &app}};
   for (const auto& command : commands) {
     const Help help = command->help();
     CLI::App*& parent = parents[help.group];
+    if (parent == nullptr) parent = find_command(app, help.group->name);
     if (parent == nullptr) {
       parent = app.add_subcommand(help.group->name, help.group->summary)->require_subcommand(1);
       parent->footer("Run distrikv " + parent->get_name() + " COMMAND --help for the options of a command.");
       declare_globals(*parent, options, Globals::all);
     }
     CLI::App& added = *parent->add_subcommand(help.name, help.summary);
-    added.footer(footer_of(help))->callback([&chosen, &command] { chosen = command.get(); });
+    added.footer(footer_of(help))->callback([&chosen, &command] {
+      if (chosen == nullptr) chosen = command.get();  // the innermost command is called first
+    });
     Usage usage(added);
     command->declare(usage);
     declare_globals(added, options, help.globals);

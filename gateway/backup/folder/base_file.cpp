@@ -1,5 +1,7 @@
 #include "gateway/backup/folder/base_file.hpp"
 
+#include <msgpack/null_visitor.hpp>
+#include <msgpack/parse.hpp>
 #include <msgpack/unpack.hpp>
 #include <utility>
 #include <vector>
@@ -62,8 +64,8 @@ struct ArraySizeVisitor : msgpack::null_visitor {
 
 }  // namespace
 
-Result<std::unique_ptr<BaseReader>> open_base_file(const std::filesystem::path& folder, const std::string& name,
-                                                   std::string_view from_key) {
+Result<std::unique_ptr<BaseReader>> open_base_file(const std::filesystem::path& folder,
+                                                   const std::string& name, std::string_view from_key) {
   auto file = BlockReader::open(folder, name);
   if (!file) return file.error();
   const auto offset = from_key.empty() ? Result<std::uint64_t>(0) : seek_chunk(*file, from_key);

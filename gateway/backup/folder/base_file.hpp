@@ -12,8 +12,8 @@
 namespace dkv::backup {
 
 /// Skips chunks whose keys are all below `from_key`. Errors: those of BlockReader.
-Result<std::unique_ptr<BaseReader>> open_base_file(const std::filesystem::path& folder, const std::string& name,
-                                                   std::string_view from_key);
+Result<std::unique_ptr<BaseReader>> open_base_file(const std::filesystem::path& folder,
+                                                   const std::string& name, std::string_view from_key);
 
 /// The number of records in a result of RecordPacker::finish(). It reads only the chunk's first bytes.
 std::uint64_t records_in_chunk(std::string_view chunk);

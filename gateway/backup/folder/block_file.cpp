@@ -43,7 +43,8 @@ StagedFile::~StagedFile() {
 }
 
 Result<void> StagedFile::append(std::string_view bytes) {
-  if (file_.get() < 0) file_ = Descriptor(::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (file_.get() < 0)
+    file_ = Descriptor(::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (file_.get() < 0) return system_error(errno, "cannot create", path_);
   while (!bytes.empty()) {
     const ssize_t written = ::write(file_.get(), bytes.data(), bytes.size());
@@ -58,7 +59,8 @@ Result<void> StagedFile::append(std::string_view bytes) {
 // Keeps the final sync short. Primaries release their logs if the backup is silent for too long.
 Result<void> StagedFile::write_back() {
   written_back_ = size_;
-  if (::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0) return {};
+  if (::sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
+    return {};
   // The kernel reports a failed write only once, so the final sync would miss it.
   const bool has_lost_data = errno == EIO || errno == ENOSPC || errno == EDQUOT;
   return has_lost_data ? system_error(errno, "cannot write to", path_) : Result<void>{};
@@ -74,7 +76,8 @@ Result<void> StagedFile::publish(const std::filesystem::path& target) {
 
 Result<void> BlockWriter::add(std::uint64_t stream, std::string_view bytes) {
   if (bytes.size() > kMaxBlockBytes) return Error{Errc::too_large, "a backup block is larger than 128 MiB"};
-  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(), ZSTD_freeCCtx);
+  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
+                                                                                  ZSTD_freeCCtx);
   thread_local std::string buffer;
   buffer.resize(std::max(buffer.size(), kBlockHeaderBytes + ZSTD_compressBound(bytes.size())));
   char* const header = buffer.data();
@@ -88,7 +91,8 @@ Result<void> BlockWriter::add(std::uint64_t stream, std::string_view bytes) {
   put_little_endian(header + 8, static_cast<std::uint32_t>(stored));
   put_little_endian(header + 12, static_cast<std::uint32_t>(bytes.size()));
   put_little_endian<std::uint64_t>(header + 16, XXH3_64bits(payload, stored));
-  put_little_endian<std::uint64_t>(header + kBlockFieldBytes, XXH3_64bits_withSeed(header, kBlockFieldBytes, last_block_));
+  put_little_endian<std::uint64_t>(header + kBlockFieldBytes,
+                                   XXH3_64bits_withSeed(header, kBlockFieldBytes, last_block_));
   return file_.append({header, kBlockHeaderBytes + stored});
 }
 
@@ -114,7 +118,8 @@ Result<BlockReader> BlockReader::open(const std::filesystem::path& folder, const
   const auto trailer = reader.read_exactly(reader.end_, kBlockTrailerBytes);
   if (!trailer) return trailer.error();
   reader.last_block_ = get_little_endian<std::uint64_t>(*trailer);
-  if (get_little_endian<std::uint64_t>(*trailer, 8) != trailer_checksum(name, reader.last_block_, reader.end_))
+  if (get_little_endian<std::uint64_t>(*trailer, 8) !=
+      trailer_checksum(name, reader.last_block_, reader.end_))
     return Error{Errc::corrupt, path + " is truncated or damaged: it has no valid trailer"};
   return reader;
 }
@@ -124,8 +129,9 @@ std::uint64_t BlockReader::size() const { return end_ + kBlockTrailerBytes; }
 Result<BlockReader::Block> BlockReader::block_at(std::uint64_t offset) const {
   const auto header = read_exactly(offset, kBlockHeaderBytes);
   if (!header) return header.error();
-  const Block block{offset, get_little_endian<std::uint64_t>(*header), get_little_endian<std::uint32_t>(*header, 8),
-                    get_little_endian<std::uint32_t>(*header, 12), get_little_endian<std::uint64_t>(*header, 16)};
+  const Block block{
+      offset, get_little_endian<std::uint64_t>(*header), get_little_endian<std::uint32_t>(*header, 8),
+      get_little_endian<std::uint32_t>(*header, 12), get_little_endian<std::uint64_t>(*header, 16)};
   const bool is_intact = get_little_endian<std::uint64_t>(*header, kBlockFieldBytes) ==
                          XXH3_64bits_withSeed(header->data(), kBlockFieldBytes, offset);
   if (is_intact && block.end() <= end_ && block.plain_bytes <= kMaxBlockBytes &&
@@ -137,9 +143,11 @@ Result<BlockReader::Block> BlockReader::block_at(std::uint64_t offset) const {
 Result<std::string> BlockReader::read(const Block& block) const {
   const auto stored = read_stored(block);
   if (!stored) return stored.error();
-  thread_local const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
+  thread_local const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(),
+                                                                                  ZSTD_freeDCtx);
   std::string plain(block.plain_bytes, '\0');
-  if (ZSTD_decompressDCtx(context.get(), plain.data(), plain.size(), stored->data(), stored->size()) != plain.size())
+  if (ZSTD_decompressDCtx(context.get(), plain.data(), plain.size(), stored->data(), stored->size()) !=
+      plain.size())
     return damage("cannot decompress the block at byte " + std::to_string(block.offset));
   return plain;
 }
@@ -168,12 +176,15 @@ Result<void> BlockReader::verify(const std::function<void(std::uint64_t bytes)>&
   });
 }
 
-Error BlockReader::damage(const std::string& what) const { return {Errc::corrupt, path_ + " is damaged: " + what}; }
+Error BlockReader::damage(const std::string& what) const {
+  return {Errc::corrupt, path_ + " is damaged: " + what};
+}
 
 Result<std::string> BlockReader::read_exactly(std::uint64_t offset, std::size_t size) const {
   std::string bytes(size, '\0');
   for (std::size_t filled = 0; filled < size;) {
-    const ssize_t count = ::pread(file_.get(), bytes.data() + filled, size - filled, static_cast<off_t>(offset + filled));
+    const ssize_t count =
+        ::pread(file_.get(), bytes.data() + filled, size - filled, static_cast<off_t>(offset + filled));
     if (count < 0 && errno == EINTR) continue;
     if (count < 0) return system_error(errno, "cannot read", path_);
     if (count == 0) return Error{Errc::corrupt, path_ + " is truncated"};

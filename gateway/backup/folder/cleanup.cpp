@@ -21,8 +21,9 @@ Result<void> delete_backup_file(const std::filesystem::path& path) {
   return {};
 }
 
-Result<void> delete_shared_files(const std::filesystem::path& folder,
-                                 const std::function<bool(PointInfo first_use, const std::string& name)>& is_unused) {
+Result<void> delete_shared_files(
+    const std::filesystem::path& folder,
+    const std::function<bool(PointInfo first_use, const std::string& name)>& is_unused) {
   for (const std::string kind : {kBasesFolder, kTopologiesFolder}) {
     const auto names = names_in(folder / kind);
     if (!names) return names.error();
@@ -36,7 +37,8 @@ Result<void> delete_shared_files(const std::filesystem::path& folder,
   return {};
 }
 
-Result<bool> delete_point_files_before(const std::filesystem::path& folder, PointInfo first_kept, std::size_t max_files) {
+Result<bool> delete_point_files_before(const std::filesystem::path& folder, PointInfo first_kept,
+                                       std::size_t max_files) {
   const auto hours = names_in(folder / kPointsFolder);
   if (!hours) return hours.error();
   for (const std::string& hour : *hours) {
@@ -45,7 +47,8 @@ Result<bool> delete_point_files_before(const std::filesystem::path& folder, Poin
     for (const PointInfo& point : *points) {
       if (point.number >= first_kept.number) return true;
       if (max_files-- == 0) return false;
-      if (const auto deleted = delete_backup_file(folder / point_file(point)); !deleted) return deleted.error();
+      if (const auto deleted = delete_backup_file(folder / point_file(point)); !deleted)
+        return deleted.error();
     }
     ::rmdir((folder / kPointsFolder / hour).c_str());  // fails if it holds files that are not ours
   }
@@ -55,8 +58,9 @@ Result<bool> delete_point_files_before(const std::filesystem::path& folder, Poin
 }  // namespace
 
 Result<void> delete_orphans(const std::filesystem::path& folder, PointInfo newest) {
-  return delete_shared_files(
-      folder, [&](PointInfo first_use, const std::string& /*name*/) { return first_use.number > newest.number; });
+  return delete_shared_files(folder, [&](PointInfo first_use, const std::string& /*name*/) {
+    return first_use.number > newest.number;
+  });
 }
 
 Result<bool> delete_expired(const std::filesystem::path& folder, PointInfo oldest, std::size_t max_files) {

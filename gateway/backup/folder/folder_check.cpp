@@ -28,7 +28,8 @@ std::uint64_t bytes_below(const std::filesystem::path& folder) {
 /// Takes the point files in order.
 class FolderChecker {
  public:
-  FolderChecker(std::filesystem::path folder, PointInfo oldest, std::function<void(std::uint64_t done)> progress)
+  FolderChecker(std::filesystem::path folder, PointInfo oldest,
+                std::function<void(std::uint64_t done)> progress)
       : folder_(std::move(folder)), oldest_(oldest), progress_(std::move(progress)) {}
 
   void check_point_file(PointInfo point, std::uint64_t first_needed) {
@@ -73,7 +74,8 @@ class FolderChecker {
     ++result_.files;
     const auto file = BlockReader::open(folder_, name);
     const auto verified =
-        file ? file->verify([this](std::uint64_t bytes) { progress_(result_.bytes += bytes); }) : file.error();
+        file ? file->verify([this](std::uint64_t bytes) { progress_(result_.bytes += bytes); })
+             : file.error();
     if (!verified) result_.problems.push_back(verified.error().message);
     return verified.has_value();
   }
@@ -89,8 +91,9 @@ class FolderChecker {
 
 }  // namespace
 
-Result<FolderCheck> check_folder(const std::filesystem::path& folder,
-                                 const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
+Result<FolderCheck> check_folder(
+    const std::filesystem::path& folder,
+    const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
   const auto pin = pin_folder(folder);
   if (!pin) return pin.error();
   const auto points = all_point_files(folder);

@@ -21,7 +21,8 @@ struct FolderCheck {
 };
 
 /// Reports progress in bytes. Errors: those of list_points().
-Result<FolderCheck> check_folder(const std::filesystem::path& folder,
-                                 const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
+Result<FolderCheck> check_folder(
+    const std::filesystem::path& folder,
+    const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
 
 }  // namespace dkv::backup

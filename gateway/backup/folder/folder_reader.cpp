@@ -81,7 +81,8 @@ std::uint64_t FolderPoint::base_records() const {
   return records;
 }
 
-Result<void> FolderPoint::verify(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
+Result<void> FolderPoint::verify(
+    const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
   if (!log_files()) return log_files().error();
   std::vector<std::string> names = manifest_.shared_files();
   for (const PointInfo& file : *log_files()) names.push_back(point_file(file));
@@ -128,14 +129,16 @@ Result<std::vector<PointInfo>> FolderPoint::find_log_files() const {
   return files;
 }
 
-Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& folder, Descriptor pin, PointInfo info) {
+Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& folder, Descriptor pin,
+                                                PointInfo info) {
   auto manifest = read_manifest(folder, info);
   if (!manifest) return manifest.error();
   auto topology = read_topology(folder, manifest->topology);
   if (!topology) return topology.error();
   const std::vector<ShardInfo>& shards = (*topology)->shards;
-  if (!std::equal(shards.begin(), shards.end(), manifest->shards.begin(), manifest->shards.end(),
-                  [](const ShardInfo& shard, const ShardEntry& entry) { return shard.id == entry.cut.shard; }))
+  if (!std::equal(
+          shards.begin(), shards.end(), manifest->shards.begin(), manifest->shards.end(),
+          [](const ShardInfo& shard, const ShardEntry& entry) { return shard.id == entry.cut.shard; }))
     return Error{Errc::corrupt, (folder / point_file(info)).string() + " does not match its topology"};
   return std::unique_ptr<StoredPoint>(
       std::make_unique<FolderPoint>(folder, std::move(pin), std::move(*manifest), std::move(*topology)));
@@ -144,14 +147,16 @@ Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& fol
 Error no_such_point_error(const std::filesystem::path& folder, std::uint64_t time_ms) {
   const auto points = list_points(folder);
   if (!points) return points.error();
-  if (points->empty()) return {Errc::not_found, folder.string() + " has no restore point: no backup into it has finished"};
+  if (points->empty())
+    return {Errc::not_found, folder.string() + " has no restore point: no backup into it has finished"};
   return {Errc::not_found, folder.string() + " has no restore point at or before " + utc_text(time_ms) +
                                "; its points range from " + utc_text(points->front().time_ms) + " to " +
                                utc_text(points->back().time_ms)};
 }
 
 /// Fails if a missing file may be a better match for `time_ms` than `found`.
-Result<void> check_no_point_is_skipped(const std::filesystem::path& folder, PointInfo found, std::uint64_t time_ms) {
+Result<void> check_no_point_is_skipped(const std::filesystem::path& folder, PointInfo found,
+                                       std::uint64_t time_ms) {
   const auto next = first_point_file_after(folder, time_ms);
   if (!next) return next.error();
   if (next->number <= found.number + 1 || time_ms == found.time_ms) return {};
@@ -189,7 +194,8 @@ Result<std::unique_ptr<StoredPoint>> open_point(const std::filesystem::path& fol
   const bool is_gone = info->number < newest->oldest.number && !(point && (*point)->verify({}));
   if (is_gone) return no_such_point_error(folder, latest_ms);
   if (point && time_ms) {
-    if (const auto checked = check_no_point_is_skipped(folder, *info, *time_ms); !checked) return checked.error();
+    if (const auto checked = check_no_point_is_skipped(folder, *info, *time_ms); !checked)
+      return checked.error();
   }
   return point;
 }

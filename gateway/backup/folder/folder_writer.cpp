@@ -33,15 +33,18 @@ Result<bool> prepare_backup_folder(const std::filesystem::path& folder) {
   if (format) return true;
   if (format.error().code != Errc::not_found) return format.error();
   std::error_code failure;
-  std::filesystem::create_directories((folder.has_filename() ? folder : folder.parent_path()).parent_path(), failure);
+  std::filesystem::create_directories((folder.has_filename() ? folder : folder.parent_path()).parent_path(),
+                                      failure);
   if (const auto made = make_durable_folder(folder); !made) return made.error();
-  if (!std::filesystem::is_directory(folder, failure)) return Error{Errc::bad_request, folder.string() + " is not a folder"};
+  if (!std::filesystem::is_directory(folder, failure))
+    return Error{Errc::bad_request, folder.string() + " is not a folder"};
   const auto names = names_in(folder);
   if (!names) return names.error();
   for (const std::string& name : *names) {
-    if (name == kWriterLockFile || name == kUnfinishedFolder || name == kFormatFile || name == "lost+found") continue;
-    return Error{Errc::bad_request, folder.string() + " is neither empty nor a backup folder: it holds \"" + name +
-                                        "\". Choose a new or empty folder"};
+    if (name == kWriterLockFile || name == kUnfinishedFolder || name == kFormatFile || name == "lost+found")
+      continue;
+    return Error{Errc::bad_request, folder.string() + " is neither empty nor a backup folder: it holds \"" +
+                                        name + "\". Choose a new or empty folder"};
   }
   return false;
 }
@@ -183,7 +186,8 @@ bool FolderWriter::is_unchanged(const RestorePoint& point) const {
            chains_.at(cut.shard).id == entry.chain;
   };
   return builds_on_last_ && !log_ && (point.topology == topology_ || *point.topology == *topology_) &&
-         std::equal(point.shards.begin(), point.shards.end(), last_.shards.begin(), last_.shards.end(), is_same);
+         std::equal(point.shards.begin(), point.shards.end(), last_.shards.begin(), last_.shards.end(),
+                    is_same);
 }
 
 Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t time_ms) {
@@ -230,15 +234,17 @@ Result<void> FolderWriter::store_topology(const TopologyPtr& topology, Manifest&
 
 Result<ShardEntry> FolderWriter::store_base(const ShardCut& cut, PointInfo point) {
   Chain& chain = chains_.at(cut.shard);
-  const auto used = std::find_if(chain.bases.begin(), chain.bases.end(),
-                                 [&](const Base& base) { return base.is_complete && base.start == cut.base_start; });
+  const auto used = std::find_if(chain.bases.begin(), chain.bases.end(), [&](const Base& base) {
+    return base.is_complete && base.start == cut.base_start;
+  });
   DKV_ASSERT(used != chain.bases.end() && cut.mark.seq <= chain.log_end.seq);
   chain.bases.erase(chain.bases.begin(), used);
   Base& base = chain.bases.front();
   chain.first_log = base.entry.first_log;  // earlier files may expire
   if (const std::unique_ptr<BlockWriter> file = std::move(base.file)) {
     base.entry.first_use = point;
-    if (const auto published = publish(*file, base_file(point, cut.shard)); !published) return published.error();
+    if (const auto published = publish(*file, base_file(point, cut.shard)); !published)
+      return published.error();
   }
   return ShardEntry{cut, chain.id, chain.log_end, base.entry};
 }

@@ -16,8 +16,8 @@
 
 namespace dkv::backup {
 
-/// After an error of a ChainSink function or of commit(), it can only be destroyed. That deletes what it wrote
-/// since the last point.
+/// After an error of a ChainSink function or of commit(), it can only be destroyed. That deletes what it
+/// wrote since the last point.
 class FolderWriter final : public ChainSink {
  public:
   /// Points expire once a newer one is `keep_ms` old. 0: never.
@@ -30,7 +30,8 @@ class FolderWriter final : public ChainSink {
   const TopologyPtr& last_topology() const { return topology_; }
   /// Checks the files of the newest point, and returns the chains that can be continued. After an error the
   /// writer can still start new chains. Errors: those of StoredPoint::verify().
-  Result<std::vector<ChainEnd>> resume(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
+  Result<std::vector<ChainEnd>> resume(
+      const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
 
   Result<void> begin_chain(ShardId shard, Position start) override;
   Result<void> add_frames(ShardId shard, std::string frames, Position last) override;

@@ -45,7 +45,8 @@ Result<Descriptor> open_format_file(const std::filesystem::path& folder) {
   const std::string path = folder / kFormatFile;
   Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0)
-    return errno == ENOENT || errno == ENOTDIR ? missing_format_error(folder) : system_error(errno, "cannot open", path);
+    return errno == ENOENT || errno == ENOTDIR ? missing_format_error(folder)
+                                               : system_error(errno, "cannot open", path);
   std::array<char, 64> buffer{};
   const ssize_t size = ::read(file.get(), buffer.data(), buffer.size());
   if (size < 0) return system_error(errno, "cannot read", path);
@@ -53,7 +54,8 @@ Result<Descriptor> open_format_file(const std::filesystem::path& folder) {
   if (line == kFormatLine) return file;
   const std::string_view words = kFormatLine.substr(0, kFormatLine.rfind(' ') + 1);
   unsigned version = 0;
-  if (line.starts_with(words)) std::from_chars(line.data() + words.size(), line.data() + line.size(), version);
+  if (line.starts_with(words))
+    std::from_chars(line.data() + words.size(), line.data() + line.size(), version);
   if (version <= 1) return Error{Errc::corrupt, path + " is damaged"};
   return Error{Errc::wrong_version, path + " names backup format " + std::to_string(version) +
                                         ", but this release reads only format 1; use a newer distrikv"};
@@ -71,11 +73,13 @@ std::string utc_text(std::uint64_t unix_ms) {
 }
 
 std::string point_file(PointInfo point) {
-  return std::string(kPointsFolder) + '/' + hour_folder_of(point.time_ms) + '/' + file_stem_of(point) + ".point";
+  return std::string(kPointsFolder) + '/' + hour_folder_of(point.time_ms) + '/' + file_stem_of(point) +
+         ".point";
 }
 
 std::string base_file(PointInfo first_use, ShardId shard) {
-  return std::string(kBasesFolder) + '/' + file_stem_of(first_use) + "-shard" + std::to_string(shard.value) + ".base";
+  return std::string(kBasesFolder) + '/' + file_stem_of(first_use) + "-shard" + std::to_string(shard.value) +
+         ".base";
 }
 
 std::string topology_file(PointInfo first_use) {

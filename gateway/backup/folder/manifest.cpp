@@ -58,7 +58,8 @@ ShardEntry read_shard_entry(Unpacker& in, PointInfo point) {
 PointInfo Manifest::first_needed() const {
   PointInfo first = self;
   for (const ShardEntry& entry : shards) {
-    if (entry.base.first_log.number != 0 && entry.base.first_log.number < first.number) first = entry.base.first_log;
+    if (entry.base.first_log.number != 0 && entry.base.first_log.number < first.number)
+      first = entry.base.first_log;
   }
   return first;
 }
@@ -93,8 +94,10 @@ Result<Manifest> read_manifest(const std::filesystem::path& folder, PointInfo po
   manifest.previous = read_point_info(in, point.number - 1);
   manifest.oldest = read_point_info(in, point.number);
   manifest.topology = read_point_info(in, point.number);
-  for (std::size_t left = in.array(); left > 0 && in.ok(); --left) manifest.shards.push_back(read_shard_entry(in, point));
-  if (!in.done() || manifest.previous.number + 1 != point.number) return file->damage("its manifest is malformed");
+  for (std::size_t left = in.array(); left > 0 && in.ok(); --left)
+    manifest.shards.push_back(read_shard_entry(in, point));
+  if (!in.done() || manifest.previous.number + 1 != point.number)
+    return file->damage("its manifest is malformed");
   return manifest;
 }
 

@@ -1,0 +1,268 @@
+// `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
+#include <cstdio>
+#include <sys/resource.h>
+
+#include "gateway/backup/folder/folder_check.hpp"
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/backup/backup_run.hpp"
+#include "gateway/cli/cluster/table.hpp"
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr CommandGroup kBackupGroup{"backup", "Back up the cluster into a folder"};
+constexpr std::chrono::seconds kBackupPatience{60};
+/// `list` shows points that are at most this far apart as one range. An idle cluster has one each minute.
+constexpr std::uint64_t kListedRangeGapMs = 90'000;
+constexpr std::size_t kMinListedRangePoints = 10;
+
+Result<std::uint64_t> parse_retention(const std::string& text) {
+  const auto ttl = parse_ttl(text);
+  if (ttl && ttl->kind == Ttl::Kind::limited) return ttl->ms;
+  if (text == "forever") return std::uint64_t{0};
+  return Error{Errc::bad_request,
+               '"' + text + "\" is not a whole number with s, m, h or d, such as 12h or 7d"};
+}
+
+Json restore_point_json(backup::PointInfo point) {
+  return {{"number", point.number}, {"time", backup::utc_text(point.time_ms)}, {"time_ms", point.time_ms}};
+}
+
+/// Each shard has one or two open files.
+void raise_open_file_limit() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+class BackupCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.name = kBackupGroup.name,
+            .summary = kBackupGroup.summary,
+            .details =
+                "Adds a restore point to DIR: one consistent moment of the whole cluster, with TTLs, content "
+                "types and users. Later runs copy only what has changed. It retries through failovers, and "
+                "fails after --timeout seconds without progress (default: 60). With --follow it never gives "
+                "up, and SIGINT or SIGTERM stops it after a last point.",
+            .examples =
+                "distrikv backup /backups/shop\n"
+                "distrikv backup /backups/shop --follow --keep 7d\n"
+                "distrikv backup list /backups/shop\n",
+            .exit_codes =
+                "0 a restore point was added, 2 usage error, wrong folder or access denied, 3 cluster "
+                "unavailable, disk error or interrupted"};
+  }
+
+  void declare(Usage& usage) override {
+    // The parser would take `list` for a required argument.
+    usage.argument("DIR", settings_.folder, "A new or empty folder, or an earlier backup of this cluster")
+        .optional()
+        .not_empty();
+    usage.flag("--follow", settings_.follow, "Keep running, and add a restore point about every second");
+    usage.parsed(
+        "--keep", "DURATION", settings_.keep_ms, parse_retention,
+        "Delete what is not needed to restore to a time this recent, such as 12h or 7d. Default: forever");
+    settings_.rate.declare(usage);
+    usage.flag("--full-speed", settings_.full_speed, "Do not slow down while clients keep the cluster busy");
+  }
+
+  int run(const GlobalOptions& options) override {
+    if (settings_.folder.empty())
+      return report({Errc::bad_request, "DIR is required, as in: distrikv backup /backups/shop"},
+                    options.json);
+    const auto client = client_options(options);
+    if (!client) return report(client.error(), options.json);
+    settings_.patience = options.timeout.value_or(kBackupPatience);
+    raise_open_file_limit();
+    const auto done = BackupRun(settings_, *client, [&](const BackupTotals& totals) {
+                        totals_ = totals;
+                        print_point(options.json);
+                      }).run();
+    if (!done && settings_.follow && options.json) {
+      print_line({{"error", {{"code", name_of(done.error().code)}, {"message", done.error().message}}}});
+      return report(done.error(), false);
+    }
+    if (!done) return report(done.error(), options.json);
+    if (settings_.follow && !options.json) {
+      std::printf("Stopped. Restore points added: %llu. The last is %s\n",
+                  static_cast<unsigned long long>(totals_.points),
+                  backup::utc_text(totals_.last_point.time_ms).c_str());
+    }
+    return kOk;
+  }
+
+ private:
+  static void print_line(const Json& json) {
+    std::puts(json.dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
+  }
+
+  void print_point(bool json) const {
+    const auto elapsed =
+        std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start_);
+    if (json) {
+      const Json result{{"point", restore_point_json(totals_.last_point)},
+                        {"incremental", totals_.is_incremental},
+                        {"records", totals_.records},
+                        {"received_bytes", totals_.received_bytes},
+                        {"stored_bytes", totals_.stored_bytes},
+                        {"elapsed_ms", elapsed.count()}};
+      settings_.follow ? print_line(result) : print(result);
+    } else if (totals_.points == 1) {
+      std::printf("Added restore point %s to %s (%s)\nRead %s and stored %s in %s\n",
+                  backup::utc_text(totals_.last_point.time_ms).c_str(), settings_.folder.c_str(),
+                  totals_.is_incremental ? "incremental" : "full",
+                  format_size(totals_.received_bytes).c_str(), format_size(totals_.stored_bytes).c_str(),
+                  format_duration(elapsed).c_str());
+      if (settings_.follow) std::puts("Following the cluster. Press Ctrl-C to stop.");
+    }
+    std::fflush(stdout);
+  }
+
+  BackupSettings settings_;
+  BackupTotals totals_;
+  std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
+};
+
+class BackupListCommand final : public Command {
+ public:
+  Help help() const override {
+    return {.group = &kBackupGroup,
+            .name = "list",
+            .summary = "List the restore points of a backup folder",
+            .details =
+                "Times are in UTC. The points of a continuous backup are shown as ranges. It reads only file "
+                "names; run distrikv backup verify to check the contents.",
+            .examples = "distrikv backup list /backups/shop\n",
+            .exit_codes = "0 success, 1 not a backup folder, 2 usage error, 3 the folder cannot be read",
+            .globals = Globals::json};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("DIR", folder_, "The backup folder").not_empty();
+    usage.flag("--all", shows_all_, "Show every point instead of ranges");
+  }
+
+  int run(const GlobalOptions& options) override {
+    const auto points = backup::list_points(folder_);
+    if (!points) return report(points.error(), options.json);
+    if (!points->empty() && points->back().number - points->front().number + 1 != points->size())
+      warn("point files are missing; run distrikv backup verify to see which points can be restored");
+    if (options.json) {
+      print_json(*points);
+    } else if (points->empty()) {
+      std::puts("No restore points: no backup into this folder has finished.");
+    } else {
+      print_table(*points);
+    }
+    return kOk;
+  }
+
+ private:
+  /// One point at a time, because there may be millions.
+  static void print_json(const std::vector<backup::PointInfo>& points) {
+    std::fputs("{\"points\": [", stdout);
+    for (const backup::PointInfo& point : points)
+      std::printf("%s\n  %s", &point == points.data() ? "" : ",", restore_point_json(point).dump().c_str());
+    std::puts("\n]}");
+  }
+
+  void print_table(const std::vector<backup::PointInfo>& points) const {
+    Table table({"TIME", "UNTIL", "POINTS"});
+    for (std::size_t first = 0, end = 0; first < points.size(); first = end) {
+      for (end = first + 1; !shows_all_ && end < points.size(); ++end) {
+        if (points[end].time_ms - points[end - 1].time_ms > kListedRangeGapMs) break;
+      }
+      if (end - first < kMinListedRangePoints) end = first + 1;
+      table.add({{backup::utc_text(points[first].time_ms)},
+                 {end - first > 1 ? backup::utc_text(points[end - 1].time_ms) : "-"},
+                 {std::to_string(end - first)}});
+    }
+    table.print();
+  }
+
+  std::string folder_;
+  bool shows_all_ = false;
+};
+
+class BackupVerifyCommand final : public Command {
+ public:
+  Help help() const override {
+    return {
+        .group = &kBackupGroup,
+        .name = "verify",
+        .summary = "Check every file of a backup folder",
+        .details =
+            "Names each missing, truncated or damaged file, and the newest point that can be restored. It "
+            "needs no cluster, and may run while a backup adds to the folder.",
+        .examples = "distrikv backup verify /backups/shop\n",
+        .exit_codes =
+            "0 every point can be restored, 1 damage or no restore point, 2 usage error, 3 the folder "
+            "cannot be read",
+        .globals = Globals::json};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("DIR", folder_, "The backup folder").not_empty();
+    rate_.declare(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    ProgressMeter meter("Checking", ProgressMeter::Unit::bytes);
+    const auto check = backup::check_folder(folder_, [&](std::uint64_t done, std::uint64_t total) {
+      rate_.wait(done - meter.done());
+      meter.set_total(total);
+      meter.set_done(done);
+    });
+    meter.clear();
+    if (!check) {
+      const int code = report(check.error(), options.json);
+      return check.error().code == Errc::corrupt ? kProblems : code;
+    }
+    const bool is_intact = check->problems.empty() && check->points > 0;
+    if (options.json) {
+      print({{"ok", is_intact},
+             {"points", check->points},
+             {"restorable", check->restorable},
+             {"newest_restorable",
+              check->restorable == 0 ? Json() : restore_point_json(check->newest_restorable)},
+             {"files", check->files},
+             {"bytes", check->bytes},
+             {"problems", check->problems}});
+    } else {
+      print_text(*check);
+    }
+    return is_intact ? kOk : kProblems;
+  }
+
+ private:
+  static void print_text(const backup::FolderCheck& check) {
+    for (const std::string& problem : check.problems) std::puts(problem.c_str());
+    if (check.points == 0) {
+      std::puts("No restore points: no backup into this folder has finished.");
+      return;
+    }
+    std::printf("Checked %llu files, %s. Restore points intact: %llu of %llu\n",
+                static_cast<unsigned long long>(check.files), format_size(check.bytes).c_str(),
+                static_cast<unsigned long long>(check.restorable),
+                static_cast<unsigned long long>(check.points));
+    if (check.restorable > 0)
+      std::printf("The newest intact point is %s\n",
+                  backup::utc_text(check.newest_restorable.time_ms).c_str());
+  }
+
+  std::string folder_;
+  RateLimit rate_;
+};
+
+}  // namespace
+
+void add_backup_commands(Commands& commands) {
+  add<BackupCommand, BackupListCommand, BackupVerifyCommand>(commands);
+}
+
+}  // namespace dkv::cli

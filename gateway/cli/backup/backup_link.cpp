@@ -1,0 +1,111 @@
+#include "gateway/cli/backup/backup_link.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "topology/lineage.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+// A primary keeps its log for 10 seconds after each request. One failed round and one refresh fit into that.
+constexpr std::chrono::seconds kBackupRoundDeadline{3};
+constexpr std::chrono::seconds kBackupScoutDeadline{1};
+constexpr std::chrono::milliseconds kUsageSampleInterval{300};
+constexpr std::uint64_t kBusyOperationsPerSecond = 2000;
+
+ClientOptions with_backup_deadline(ClientOptions options, std::chrono::seconds deadline) {
+  options.deadline = deadline;
+  return options;
+}
+
+std::uint64_t operations_per_second(const NodeUsage& before, const NodeUsage& after) {
+  const std::uint64_t earlier = before.reads + before.writes;
+  const std::uint64_t later = after.reads + after.writes;
+  if (after.uptime_ms <= before.uptime_ms || later < earlier) return 0;  // the node has restarted
+  return (later - earlier) * 1000 / (after.uptime_ms - before.uptime_ms);
+}
+
+}  // namespace
+
+BackupLink::BackupLink(const ClientOptions& options)
+    : client_(with_backup_deadline(options, kBackupRoundDeadline)),
+      scout_(with_backup_deadline(options, kBackupScoutDeadline)) {}
+
+Result<void> BackupLink::refresh(bool must_confirm) {
+  const auto known = topology_ ? topology_ : client_.topology();
+  if (!known) return known.error();
+  std::vector<std::string> endpoints;
+  for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
+  const auto statuses = scout_.status(endpoints);
+  if (auto admitted = check_admitted(statuses); !admitted) return admitted;
+  std::multimap<std::uint64_t, std::string, std::greater<>> newest_first;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    if (statuses[i]) newest_first.emplace(statuses[i]->topology_version, endpoints[i]);
+  }
+  Error failure{Errc::unavailable, "no node of the cluster answers"};
+  for (const auto& [version, endpoint] : newest_first) {
+    if (topology_ && version <= topology_->version && !must_confirm) return {};
+    auto whole = scout_.any_topology_of(endpoint);
+    if (!whole) {
+      failure = whole.error();
+    } else if (membership_of(lineage_of(*whole), lineage_of(**known)) != Membership::confirmed) {
+      failure = {Errc::unavailable,
+                 "the node at " + endpoint + " is starting, or belongs to another cluster"};
+    } else {
+      if (!topology_ || whole->version > topology_->version)
+        topology_ = std::make_shared<const Topology>(std::move(*whole));
+      return {};
+    }
+  }
+  if (failure.code == Errc::bad_request)
+    return Error{Errc::wrong_version, "the nodes run a release without backups; upgrade them"};
+  return failure;
+}
+
+std::vector<Result<std::string>> BackupLink::ask_primaries(std::vector<rpc::Maintenance> calls) {
+  std::vector<MaintenanceCall> addressed;
+  addressed.reserve(calls.size());
+  for (rpc::Maintenance& call : calls) {
+    const NodeInfo* primary = topology_->find_node(topology_->find_shard(call.shard)->primary);
+    addressed.push_back({primary->rpc, std::move(call)});
+  }
+  return client_.maintain(std::move(addressed));
+}
+
+void BackupLink::sample_usage() {
+  if (std::chrono::steady_clock::now() < next_sample_) return;
+  std::vector<std::string> endpoints;
+  for (const ShardInfo& shard : topology_->shards)
+    endpoints.push_back(topology_->find_node(shard.primary)->rpc);
+  std::sort(endpoints.begin(), endpoints.end());
+  endpoints.erase(std::unique(endpoints.begin(), endpoints.end()), endpoints.end());
+  const auto start = std::chrono::steady_clock::now();
+  const auto statuses = scout_.status_with_usage(endpoints);
+  std::uint64_t rate = 0;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    const std::optional<NodeUsage> usage = statuses[i] ? statuses[i]->usage : std::nullopt;
+    if (!usage) continue;
+    rate += operations_per_second(usage_.try_emplace(endpoints[i], *usage).first->second, *usage);
+    usage_[endpoints[i]] = *usage;
+    for (const MemberStatus& member : statuses[i]->members) {
+      if (member.primary) keys_[member.shard] = member.usage.keys;
+    }
+  }
+  is_busy_ = rate >= kBusyOperationsPerSecond;
+  // Slow answers make the samples rarer, so that they never take much of the time.
+  const auto end = std::chrono::steady_clock::now();
+  next_sample_ = end + kUsageSampleInterval + 10 * (end - start);
+}
+
+std::uint64_t BackupLink::estimated_keys() const {
+  std::uint64_t total = 0;
+  for (const auto& [shard, keys] : keys_) total += keys;
+  return total;
+}
+
+}  // namespace dkv::cli

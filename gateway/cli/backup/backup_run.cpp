@@ -1,0 +1,297 @@
+#include "gateway/cli/backup/backup_run.hpp"
+
+#include <algorithm>
+#include <cstdio>
+#include <random>
+#include <thread>
+#include <utility>
+
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/console.hpp"
+#include "topology/lineage.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::chrono::seconds kPointInterval{1};
+/// An idle cluster gets a point only this often. It would differ from the last one only in the TTLs left.
+constexpr std::uint64_t kIdlePointIntervalMs = 60'000;
+constexpr std::chrono::seconds kLastPointGrace{5};
+constexpr std::chrono::milliseconds kFirstBackupRetry{50};
+constexpr std::chrono::milliseconds kLongestBackupRetry{1000};
+/// Setbacks that are further apart belong to different outages.
+constexpr std::chrono::seconds kOutageGap{15};
+constexpr std::chrono::seconds kFirstOutageWarning{5};
+constexpr std::chrono::seconds kOutageWarningInterval{60};
+constexpr int kMaxChainRestarts = 5;
+/// Every primary must be asked within this time, well before it releases its log.
+constexpr std::chrono::milliseconds kLongestBackupPause{4000};
+constexpr std::size_t kShardsPacedTogether = 4;
+/// On a busy cluster, a pause is this many times as long as the round before it.
+constexpr int kBusyPauseFactor = 4;
+/// Bounds the delay of the next point.
+constexpr std::size_t kFilesPrunedPerPoint = 1000;
+
+std::uint64_t backup_time_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(now).count());
+}
+
+bool ends_backup(const Error& error) {
+  return error.code == Errc::forbidden || error.code == Errc::unauthenticated ||
+         error.code == Errc::wrong_version || error.code == Errc::bad_request;
+}
+
+Error backup_interrupted() { return {Errc::unavailable, "interrupted; no restore point was added"}; }
+
+}  // namespace
+
+BackupRun::BackupRun(const BackupSettings& settings, const ClientOptions& client,
+                     std::function<void(const BackupTotals&)> on_point)
+    : settings_(settings),
+      on_point_(std::move(on_point)),
+      writer_(settings.folder, settings.keep_ms),
+      link_(client) {}
+
+Result<void> BackupRun::run() {
+  if (auto opened = writer_.open(); !opened) return opened;
+  if (auto connected = connect(); !connected) return connected;
+  if (auto started = start_copier(); !started) return started;
+  signals_ = std::make_unique<StopSignals>();
+  meter_ = std::make_unique<ProgressMeter>("Copying", ProgressMeter::Unit::records);
+  last_progress_ = Steady::now();
+  auto result = settings_.follow ? follow() : take_one_point();
+  meter_.reset();
+  return result;
+}
+
+Result<void> BackupRun::connect() {
+  const auto deadline =
+      Steady::now() + std::min<std::chrono::milliseconds>(settings_.patience, kFirstOutageWarning);
+  while (true) {
+    auto connected = link_.refresh(true);
+    if (connected) connected = check_same_cluster();
+    if (connected || ends_backup(connected.error())) return connected;
+    if (!settings_.follow && Steady::now() >= deadline) return connected;
+    if (auto endured = endure(connected.error()); !endured) return endured;
+  }
+}
+
+Result<void> BackupRun::check_same_cluster() const {
+  const TopologyPtr& stored = writer_.last_topology();
+  if (!stored) return {};
+  const Membership membership = membership_of(lineage_of(*link_.topology()), lineage_of(*stored));
+  if (membership == Membership::confirmed) return {};
+  if (membership == Membership::unconfirmed) {
+    return Error{Errc::unavailable, "the cluster is still starting, or is not the one that " +
+                                        settings_.folder +
+                                        " was made from. A rebuilt cluster needs a new folder"};
+  }
+  return Error{Errc::bad_request, settings_.folder + " holds backups of another cluster, named \"" +
+                                      stored->name +
+                                      "\". Each cluster needs its own folder, also one that was rebuilt"};
+}
+
+Result<void> BackupRun::start_copier() {
+  ProgressMeter checking("Checking the last backup", ProgressMeter::Unit::bytes);
+  auto stored = writer_.resume([&](std::uint64_t done, std::uint64_t total) {
+    checking.set_total(total);
+    checking.set_done(done);
+  });
+  checking.clear();
+  if (!stored && stored.error().code != Errc::corrupt) return stored.error();
+  if (!stored) {
+    warn(stored.error().message + "; making a full backup");
+    stored = std::vector<backup::ChainEnd>{};
+  }
+  totals_.is_incremental = !stored->empty();
+  if (writer_.newest().time_ms > backup_time_ms() + 1000) {
+    warn("the last restore point, " + backup::utc_text(writer_.newest().time_ms) +
+         ", is ahead of this machine's clock; new points get times just after it");
+  }
+  std::random_device source;
+  backup::Copier::Options options{.id = std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX)(source)};
+  if (const std::uint64_t rate = settings_.rate.bytes_per_second(); rate != 0)
+    options.chunk_bytes =
+        std::clamp<std::uint64_t>(rate / 2 / link_.topology()->shards.size(), 256, options.chunk_bytes);
+  copier_ = std::make_unique<backup::Copier>(writer_, link_.topology(), *stored, options);
+  return {};
+}
+
+Result<void> BackupRun::take_one_point() {
+  // The cut waits until the copier is idle. Otherwise it would still use the old bases.
+  if (writer_.wants_new_bases(backup_time_ms())) copier_->renew_bases();
+  while (signals_->received() == 0 || copier_->is_urgent()) {
+    const auto done = step();
+    if (!done) return done.error();
+    if (*done == Step::took_point) return {};
+    if (*done == Step::idle) copier_->request_cut();
+  }
+  return backup_interrupted();
+}
+
+Result<void> BackupRun::follow() {
+  Steady::time_point next_cut = Steady::now();
+  Steady::time_point deadline = Steady::time_point::max();
+  bool is_cutting = false;
+  bool is_last_cut = false;  // it began after the signal, so it holds every write before that
+  while (true) {
+    const bool is_stopping = signals_->received() > 0;
+    if (is_stopping && !copier_->is_urgent()) {
+      if (totals_.points == 0) return backup_interrupted();
+      deadline = std::min(deadline, Steady::now() + kLastPointGrace);
+      if (signals_->received() > 1 || Steady::now() >= deadline) break;
+    }
+    if (!is_cutting && (is_stopping || Steady::now() >= next_cut)) {
+      copier_->request_cut();
+      is_cutting = true;
+      is_last_cut = is_stopping;
+      next_cut = Steady::now() + kPointInterval;
+    }
+    const auto done = step();
+    if (!done) return done.error();
+    if (*done == Step::idle) signals_->sleep(next_cut - Steady::now());
+    if (*done != Step::took_point) continue;
+    if (is_last_cut) return {};
+    is_cutting = false;
+    if (writer_.wants_new_bases(backup_time_ms())) copier_->renew_bases();
+  }
+  say("stopped without a last restore point; later writes are not in the backup");
+  return {};
+}
+
+Result<BackupRun::Step> BackupRun::step() {
+  if (must_confirm_cluster_) {
+    if (const auto refreshed = refresh_topology(); !refreshed) return refreshed.error();
+    if (must_confirm_cluster_) return Step::worked;
+  }
+  auto calls = copier_->next_calls();
+  if (calls.empty()) return Step::idle;
+  const bool checks_cut = copier_->is_urgent();
+  const auto start = Steady::now();
+  auto answers = link_.ask_primaries(std::move(calls));
+  // All marks are set by now, so the cut holds no write that begins later.
+  if (checks_cut) cut_time_ms_ = backup_time_ms();
+  const auto round = copier_->on_answers(std::move(answers));
+  if (!round) return round.error();
+  if (copier_->is_urgent()) return Step::worked;
+  const auto took = Steady::now() - start;
+  note_progress(*round);
+  Result<void> done = note_restarts(round->restarted);
+  if (done && round->point) done = store(*round->point);
+  if (done && round->setback) done = endure(*round->setback);
+  if (done && round->setback) done = refresh_topology();
+  if (!done) return done.error();
+  if (settings_.follow || !round->point) pace(*round, took);
+  return round->point ? Step::took_point : Step::worked;
+}
+
+Result<void> BackupRun::note_restarts(const std::vector<ShardId>& shards) {
+  for (const ShardId shard : shards) {
+    // Another cluster at the same addresses would look the same.
+    must_confirm_cluster_ = true;
+    const std::string& name = link_.topology()->find_shard(shard)->name;
+    if (++restarts_[shard] > kMaxChainRestarts && !settings_.follow) {
+      return Error{Errc::unavailable, "shard " + name +
+                                          " keeps dropping its log before the backup has read it; "
+                                          "free disk space on its primary, or raise --max-rate"};
+    }
+    // Between separate runs that is normal.
+    if (totals_.points > 0 || restarts_[shard] > 1)
+      say("shard " + name + " no longer has the log that the backup needs; reading its records again");
+  }
+  return {};
+}
+
+void BackupRun::note_progress(const backup::Copier::Round& round) {
+  totals_.records += round.records;
+  totals_.received_bytes += round.bytes;
+  if (round.records > 0 || round.point) last_progress_ = stalled_since_ = Steady::now();
+  if (round.records > 0 && !round.setback) link_.sample_usage();
+  if (meter_ && totals_.records > 0) {
+    // An incremental run may read only some of the shards.
+    meter_->set_total(link_.estimated_keys());
+    meter_->set_done(totals_.records);
+  }
+  const bool is_catching_up =
+      Steady::now() - std::max(last_progress_, last_setback_) > kOutageWarningInterval;
+  if (is_catching_up && Steady::now() >= next_warning_) {
+    next_warning_ = Steady::now() + kOutageWarningInterval;
+    say("still catching up with the logs; the cluster may write faster than the backup can read");
+  }
+}
+
+Result<void> BackupRun::store(const backup::RestorePoint& point) {
+  meter_.reset();
+  restarts_.clear();
+  const bool is_redundant = totals_.points > 0 && writer_.is_unchanged(point) &&
+                            cut_time_ms_ < writer_.newest().time_ms + kIdlePointIntervalMs;
+  if (!is_redundant) {
+    const auto stored = writer_.commit(point, cut_time_ms_);
+    if (!stored) return stored.error();
+    totals_.last_point = *stored;
+    totals_.stored_bytes = writer_.stored_bytes();
+    ++totals_.points;
+    on_point_(totals_);
+  }
+  if (std::exchange(has_warned_, false) && settings_.follow)
+    std::fprintf(stderr, "distrikv: the backup is current again at %s\n",
+                 backup::utc_text(cut_time_ms_).c_str());
+  next_warning_ = {};
+  (void)link_.ask_primaries(copier_->completion_calls(cut_time_ms_));
+  if (const auto pruned = writer_.prune(settings_.follow ? kFilesPrunedPerPoint : SIZE_MAX); !pruned)
+    warn("cannot delete expired restore points: " + pruned.error().message);
+  return {};
+}
+
+void BackupRun::pace(const backup::Copier::Round& round, Steady::duration took) {
+  Steady::duration pause = settings_.rate.charge(round.bytes);
+  if (round.records > 0 && !round.setback && link_.is_busy() && !settings_.full_speed)
+    pause = std::max<Steady::duration>(pause,
+                                       std::min<Steady::duration>(kBusyPauseFactor * took, kPointInterval));
+  const auto rounds = static_cast<int>((link_.topology()->shards.size() - 1) / kShardsPacedTogether + 1);
+  signals_->sleep(std::min<Steady::duration>(pause, kLongestBackupPause / rounds));
+}
+
+/// Fails only if the run must end.
+Result<void> BackupRun::refresh_topology() {
+  const auto refreshed = link_.refresh(must_confirm_cluster_);
+  if (refreshed) {
+    must_confirm_cluster_ = false;
+    copier_->set_topology(link_.topology());
+    return {};
+  }
+  if (ends_backup(refreshed.error())) return refreshed;
+  return must_confirm_cluster_ ? endure(refreshed.error()) : Result<void>{};
+}
+
+/// Pauses before the next attempt, or fails if the outage has lasted too long.
+Result<void> BackupRun::endure(const Error& setback) {
+  const auto now = Steady::now();
+  if (now - std::exchange(last_setback_, now) > kOutageGap) stalled_since_ = now;
+  const auto stalled = std::chrono::duration_cast<std::chrono::milliseconds>(now - stalled_since_);
+  if (!settings_.follow && stalled >= settings_.patience) {
+    return Error{Errc::unavailable, "no progress for " + format_duration(settings_.patience) + ": " +
+                                        setback.message + ". No restore point was added"};
+  }
+  if (stalled >= kFirstOutageWarning && now >= next_warning_) {
+    next_warning_ = now + kOutageWarningInterval;
+    say("no progress for " + format_duration(stalled) + ": " + setback.message + "; retrying");
+  }
+  const auto pause = std::clamp(stalled / 4, kFirstBackupRetry, kLongestBackupRetry);
+  if (signals_) {
+    signals_->sleep(pause);
+  } else {
+    std::this_thread::sleep_for(pause);
+  }
+  return {};
+}
+
+void BackupRun::say(const std::string& warning) {
+  if (meter_) meter_->clear();
+  has_warned_ = true;
+  warn(warning);
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,36 @@
+// Lets a command finish its step when it gets SIGINT or SIGTERM.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <ctime>
+
+namespace dkv::cli {
+
+/// Blocks both signals for the rest of the process. Other threads must block them too, as ZeroMQ's do.
+class StopSignals {
+ public:
+  StopSignals() {
+    sigemptyset(&signals_);
+    sigaddset(&signals_, SIGINT);
+    sigaddset(&signals_, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
+  }
+
+  /// Sleeps until a signal arrives, at most for `time`. With 0 it only looks for one.
+  void sleep(std::chrono::nanoseconds time) {
+    const auto ns = std::max<std::chrono::nanoseconds::rep>(time.count(), 0);
+    const timespec limit{ns / 1'000'000'000, ns % 1'000'000'000};
+    if (sigtimedwait(&signals_, nullptr, &limit) > 0) ++received_;
+  }
+
+  /// The signals that sleep() has seen.
+  int received() const { return received_; }
+
+ private:
+  sigset_t signals_{};
+  int received_ = 0;
+};
+
+}  // namespace dkv::cli

@@ -1,0 +1,1 @@
+dkv_test(backup_folder_test LABEL unit SOURCES backup_folder_test.cpp USES dkv_backup_folder)
