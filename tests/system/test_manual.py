@@ -79,6 +79,9 @@ class Examples(SystemTest):
     def test_operations(self) -> None:
         self.check_examples(DOCS / "operations.md")
 
+    def test_backup(self) -> None:
+        self.check_examples(DOCS / "backup.md")
+
     def test_security(self) -> None:
         self.check_examples(DOCS / "security.md", secure=True)
 

@@ -1,0 +1,145 @@
+"""`distrikv backup` and its folder. test_restore.py checks what a backup contains."""
+
+import json
+import pathlib
+import random
+import resource
+import signal
+import subprocess
+import tempfile
+from collections.abc import Callable
+from typing import Any
+
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from system_test import SystemTest
+
+
+def offline(*arguments: str | pathlib.Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([PROGRAMS / "distrikv", "backup", *arguments], capture_output=True, text=True, timeout=PATIENCE_S,
+                          check=False)
+
+
+def points(folder: pathlib.Path) -> list[int]:
+    """The numbers of the listed points."""
+    return [point["number"] for point in json.loads(offline("list", folder, "--json").stdout).get("points", [])]
+
+
+def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+class Backup(SystemTest):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "new/backup"
+
+    def single_node(self, secure: bool = False) -> Cluster:
+        cluster: Cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"], secure=secure)
+        return cluster
+
+    def fill(self, cluster: Cluster) -> None:
+        """Stores 2,000 values that compress to about 500 kB."""
+        source = random.Random(1)
+        rows = "".join(f"key{i},{source.randbytes(250).hex()}\n" for i in range(2000))
+        self.succeeds(cluster.cli("import", text="key,value\n" + rows))
+
+    def back_up(self, cluster: Cluster, *options: str) -> Any:
+        return json.loads(self.succeeds(cluster.cli("backup", str(self.folder), "--json", *options)))
+
+    def start_backup(self, cluster: Cluster, *options: str) -> subprocess.Popen[str]:
+        with open(cluster.folder / "backup.log", "w", encoding="utf-8") as log:
+            process = subprocess.Popen(cluster.command("backup", str(self.folder), *options), stdout=log, stderr=log, text=True)
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def assert_fails(self, result: subprocess.CompletedProcess[str], code: int, text: str) -> None:
+        self.assertIn(text, result.stdout + result.stderr)
+        self.assertEqual(result.returncode, code, result.stderr)
+
+    def test_runs_add_private_files_and_change_none(self) -> None:
+        cluster = self.single_node(secure=True)
+        self.fill(cluster)
+        full = self.back_up(cluster)
+        self.assertFalse(full["incremental"])
+        self.assertGreaterEqual(full["records"], 2000)
+        self.assertLess(full["stored_bytes"], 0.7 * full["received_bytes"])
+        before = contents(self.folder)
+        self.succeeds(cluster.cli("set", "city", "Delhi"))
+        second = self.back_up(cluster)
+        self.assertTrue(second["incremental"])
+        self.assertLess(second["received_bytes"], full["received_bytes"] / 10)
+        self.assertLess(before.items(), contents(self.folder).items())
+        self.assertEqual({path.stat().st_mode & 0o077 for path in [self.folder, *self.folder.rglob("*")]}, {0})
+        self.assertIn(second["point"]["time"], self.succeeds(offline("list", self.folder)))
+        self.assertIn("2 of 2", self.succeeds(offline("verify", self.folder)))
+
+        reader = cluster.folder / "reader.json"
+        self.succeeds(cluster.cli("user", "add", "reader", "--read", "", "--out", str(reader)))
+        self.assert_fails(cluster.cli("backup", str(self.folder), credentials=reader), 2, "forbidden")
+
+        base = next((self.folder / "bases").iterdir())
+        base.write_bytes(base.read_bytes()[:-1])
+        self.assert_fails(offline("verify", self.folder), 1, f"{base} is truncated")
+        repeated = cluster.cli("backup", str(self.folder))
+        self.assertIn("(full)", self.succeeds(repeated))
+        self.assertIn(str(base), repeated.stderr)
+        self.assert_fails(offline("verify", self.folder), 1, "1 of 3")
+
+    def test_failed_runs_name_the_cause_and_leave_the_folder_intact(self) -> None:
+        cluster = self.single_node()
+        self.fill(cluster)
+        self.assert_fails(cluster.cli("backup"), 2, "DIR is required")
+        self.assert_fails(cluster.cli("backup", str(cluster.folder)), 2, "neither empty nor a backup")
+        self.assert_fails(cluster.cli("backup", str(cluster.topology_file)), 2, "is not a folder")
+        self.assert_fails(cluster.cli("backup", str(self.folder), "--keep", "7"), 2, "such as 12h or 7d")
+        self.assert_fails(offline("list", self.folder), 1, "does not exist")
+
+        for stop, code in ((signal.SIGINT, 3), (signal.SIGKILL, -signal.SIGKILL)):
+            slow = self.start_backup(cluster, "--max-rate", "2KiB")
+            eventually(lambda: list(self.folder.glob("unfinished/[0-9]*")), "the backup has begun")
+            self.assert_fails(cluster.cli("backup", str(self.folder)), 3, "another backup is writing")
+            slow.send_signal(stop)
+            self.assertEqual(slow.wait(PATIENCE_S), code)
+        self.assert_fails(offline("verify", self.folder), 1, "No restore points")
+
+        def limit_file_size() -> None:
+            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+            resource.setrlimit(resource.RLIMIT_FSIZE, (10_000, 10_000))
+        self.assert_fails(subprocess.run(cluster.command("backup", str(self.folder)), preexec_fn=limit_file_size, text=True,
+                                         capture_output=True, check=False), 3, f"cannot write to {self.folder}")
+        self.assertEqual(list(self.folder.glob("unfinished/*")), [])
+
+        self.back_up(cluster)
+        before = contents(self.folder)
+        cluster.kill("a")
+        self.assert_fails(cluster.cli("backup", str(self.folder), "--timeout", "0.1"), 3, "unavailable")
+        cluster.wipe("a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assert_fails(cluster.cli("backup", str(self.folder)), 2, "another cluster")
+        self.assertEqual(contents(self.folder), before)
+
+    def test_follow_outlasts_an_outage_and_bounds_the_folder(self) -> None:
+        cluster = self.cluster()
+        self.fill(cluster)
+        process = self.start_backup(cluster, "--follow", "--keep", "1s")
+        eventually(lambda: points(self.folder), "there is a point")
+        first_files = [*self.folder.glob("bases/*"), *self.folder.glob("points/*/*")]
+
+        def write_until(condition: Callable[[], bool], what: str) -> None:
+            rows = "key,value\n" + "".join(f"key{i},new\n" for i in range(30))
+            eventually(lambda: cluster.cli("import", text=rows) and condition(), what)
+
+        cluster.kill("a")
+        reached = points(self.folder)[-1]
+        write_until(lambda: points(self.folder)[-1] > reached + 1, "points follow the failover")
+        write_until(lambda: not any(path.exists() for path in first_files), "the first files have expired")
+        self.succeeds(offline("verify", self.folder))
+
+        cluster.kill("b")
+        eventually(lambda: "retrying" in (cluster.folder / "backup.log").read_text(encoding="utf-8"), "it reports the outage")
+        cluster.start("a", "b")
+        eventually(lambda: "current again" in (cluster.folder / "backup.log").read_text(encoding="utf-8"), "it has recovered")
+        process.terminate()
+        self.assertEqual(process.wait(PATIENCE_S), 0)
+        self.succeeds(offline("verify", self.folder))
