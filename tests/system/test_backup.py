@@ -74,7 +74,7 @@ class Backup(SystemTest):
         self.assertIn("2 of 2", self.succeeds(offline("verify", self.folder)))
 
         reader = cluster.folder / "reader.json"
-        self.succeeds(cluster.cli("user", "add", "reader", "--read", "", "--out", str(reader)))
+        self.succeeds(cluster.cli("user", "add", "reader", "--read-all", "--out", str(reader)))
         self.assert_fails(cluster.cli("backup", str(self.folder), credentials=reader), 2, "forbidden")
 
         base = next((self.folder / "bases").iterdir())
