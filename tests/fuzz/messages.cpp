@@ -1,6 +1,7 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
+#include "messages/backup.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/frame.hpp"
@@ -140,10 +141,26 @@ void outcome(std::string_view bytes) {
   require(again.has_value() && encode(*again) == encoded, "an outcome is the same once more");
 }
 
+void backup_message(std::string_view bytes) {
+  const auto round_trip = [&](const auto& decode) {
+    const auto message = decode(bytes);
+    if (!message) return;
+    const std::string encoded = backup::encode(*message);
+    const Exact exact(encoded);
+    const auto again = decode(exact);
+    require(again.has_value() && backup::encode(*again) == encoded, "a backup message survives a round trip");
+  };
+  round_trip(backup::decode_query);
+  round_trip(backup::decode_chunk);
+  round_trip(backup::decode_frames);
+  round_trip(backup::decode_marked);
+}
+
 }  // namespace
 
 const std::vector<Target> kMessages = {
     {"rpc_request", rpc_request}, {"rpc_reply", rpc_reply}, {"frame", frame}, {"peer", peer_message},
-    {"records", records},         {"topology", topology},   {"words", words}, {"outcome", outcome}};
+    {"records", records},         {"topology", topology},   {"words", words}, {"outcome", outcome},
+    {"backup", backup_message}};
 
 }  // namespace dkv::fuzz

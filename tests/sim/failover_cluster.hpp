@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/backup/rules.hpp"
 #include "tests/linearizability/history.hpp"
 #include "tests/sim/kept_copies.hpp"
 #include "tests/sim/prefix_check.hpp"
@@ -60,6 +61,8 @@ struct FailoverResult {
   std::uint64_t replica_pages = 0;
   std::uint64_t scans = 0;            // to their end
   std::uint64_t scans_continued = 0;  // of them, at another primary
+  std::uint64_t restore_points = 0;
+  std::uint64_t chains_restarted = 0;  // by backups
   std::vector<std::string> violations;
 };
 
@@ -71,6 +74,11 @@ class FailoverCluster {
   Random& random() { return world_.random(); }
   const FailoverResult& result() const { return result_; }
   FailoverResult& result() { return result_; }
+  const linear::History& history() const { return history_; }
+  const PrefixCheck& logs() const { return prefixes_; }
+  /// Those of the backup command. The nodes' rules are in NodeOptions.
+  backup::Rules& backup_rules() { return backup_rules_; }
+  bool is_weak(ShardId shard) const;
   void violated(std::string what);
   void run_for(Duration time) { world_.run_until(world_.now() + time); }
   /// Until `what` holds, looking every millisecond; a violation when it does not within `most`.
@@ -176,7 +184,6 @@ class FailoverCluster {
   void judge_history();
   std::string say_status(NodeId node, Actor& member);
   const ShardInfo& shard_of(std::string_view key) const;
-  bool is_weak(ShardId shard) const;
   linear::Time time() const { return world_.now().time_since_epoch(); }
 
   SimWorld world_;
@@ -188,6 +195,7 @@ class FailoverCluster {
   std::unique_ptr<Repeaters> repeaters_;
   std::unique_ptr<Scanners> scanners_;
   FailoverResult result_;
+  backup::Rules backup_rules_;
   std::map<std::string, Position> told_;  // the version of each key that any client was told last
   std::map<std::size_t, Duration> ttls_;  // of puts, by their place in the history
   std::map<std::string, linear::Time>

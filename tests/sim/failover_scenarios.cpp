@@ -553,7 +553,8 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios()}) {
+  for (const auto* all :
+       {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &backup_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -561,7 +562,8 @@ const Scenario* find_scenario(const std::string& name) {
   return nullptr;
 }
 
-FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks) {
+FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks,
+                            const backup::Rules& backup_rules) {
   const std::size_t members = scenario.shards * scenario.members;
   const std::size_t first_keeper = scenario.first_keeper == 0 ? members + 1 : scenario.first_keeper;
   const std::size_t nodes = std::max(members, first_keeper + scenario.keepers - 1);
@@ -579,6 +581,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
   NodeOptions options = small_limits(1);
   if (breaks) breaks(options);
   FailoverCluster cluster(1, topology, options);
+  cluster.backup_rules() = backup_rules;
   scenario.script(cluster);
   cluster.finish();
   return cluster.result();

@@ -27,9 +27,11 @@ const std::vector<Scenario>& folder_scenarios();
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
+const std::vector<Scenario>& backup_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 
-FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks = {});
+FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks = {},
+                            const backup::Rules& backup_rules = {});
 
 }  // namespace dkv::sim

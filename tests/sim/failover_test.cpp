@@ -48,6 +48,8 @@ INSTANTIATE_TEST_SUITE_P(Commands, FailoverScenario, testing::ValuesIn(command_s
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 
 TEST(Failover, ALostWriteIsNoticedByWhatClientsAreTold) {
   const FailoverResult result =

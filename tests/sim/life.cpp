@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/keeper/keeper_actor.hpp"
+#include "tests/sim/backups.hpp"
 #include "tests/sim/small_limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/placement.hpp"
@@ -55,6 +56,9 @@ FailoverResult Life::go() {
   if (options_.repeats) cluster_.start_repeaters(kRepeaters, options_.seed, until);
   if (options_.scans) cluster_.start_scanners(kScanners, options_.seed, until);
   if (options_.watches) cluster_.start_watchers(kWatchers, options_.seed);
+  cluster_.backup_rules() = options_.backup_rules;
+  std::optional<Backups> backups;
+  if (options_.backups) backups.emplace(cluster_).follow(options_.seed, until);
   if (options_.causes_faults) world_.at(world_.now() + kCalmBefore, [this] { cause_troubles(); });
   if (options_.moves) world_.at(world_.now() + kCalmBefore, [this] { move_slots(); });
   if (options_.watches && options_.causes_faults) world_.at(world_.now() + 1s, [this] { pause_watcher(); });

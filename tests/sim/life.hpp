@@ -20,9 +20,11 @@ struct FailoverOptions {
   bool watches = false;                        // with clients who watch, too
   bool repeats = false;                        // with clients who send writes again, and read by sessions
   bool types = false;                          // values have types
+  bool backups = false;                        // with a continuous backup
   bool scans = true;                           // and with clients who scan
   bool moves = true;                           // slots go from shard to shard
   std::function<void(NodeOptions&)> breaks{};  // a rule, to see that it would be noticed
+  backup::Rules backup_rules{};
 };
 
 class Life {

@@ -24,6 +24,7 @@ struct Options {
   bool watches = false;
   bool repeats = false;
   bool types = false;
+  bool backups = false;
   bool folders = false;
   bool layout = false;
   bool mixed = false;
@@ -46,6 +47,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.watches = asked.watches;
   options.repeats = asked.repeats;
   options.types = asked.types;
+  options.backups = asked.backups;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
@@ -57,12 +59,12 @@ bool run_one(const Options& asked, std::uint64_t seed) {
       "seed %llu: trace %016llx, %llu writes, %llu reads, %llu replica reads, %llu pages, %llu replica "
       "pages, %llu scans, %llu continued, %llu faults, %llu take-overs, %llu hand-overs, %llu moves, %llu "
       "wiped, %llu "
-      "set back, %llu copies, %llu commands, %llu nodes and %llu shards removed, %.3f s%s\n",
+      "set back, %llu copies, %llu commands, %llu nodes and %llu shards removed, %llu restore points, %.3f s%s\n",
       ull{seed}, ull{result.trace_hash}, ull{result.acknowledged_writes}, ull{result.reads},
       ull{result.replica_reads}, ull{result.pages}, ull{result.replica_pages}, ull{result.scans},
       ull{result.scans_continued}, ull{result.faults}, ull{result.take_overs}, ull{result.hand_overs},
       ull{result.moves}, ull{result.wiped}, ull{result.set_back}, ull{result.copies}, ull{result.commands},
-      ull{result.removed}, ull{result.shards_removed}, seconds_since(began),
+      ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, seconds_since(began),
       result.violations.empty() ? "" : "  FAILED");
   return judge(result.violations);
 }
@@ -118,6 +120,7 @@ int main(int argc, char** argv) {
   app.add_flag("--watches", options.watches, "with clients who watch, too");
   app.add_flag("--repeats", options.repeats, "with clients who send writes again and read by sessions, too");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
+  app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");
   app.add_flag(
       "--folders", options.folders,
       "other lives: clusters of any shape, in which data folders are lost or replaced by older copies");
@@ -144,7 +147,8 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios()}) {
+    for (const auto* all :
+         {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &backup_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

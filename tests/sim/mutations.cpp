@@ -156,17 +156,65 @@ const std::vector<Mutation>& mutations() {
       {"M16 unseen-is-gap", "the same, in random runs",
        [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 10, nullptr, false,
        false, true, true},
+      {"B1 nothing-revealed", "a check passes after a commit above the mark",
+       [](NodeOptions& o) { o.primary.cuts.nothing_committed = SafetyRule::disabled(); }, 0,
+       "mark-arrives-late"},
+      {"B1 nothing-revealed", "a check passes after a local answer above the mark",
+       [](NodeOptions& o) { o.primary.cuts.nothing_answered = SafetyRule::disabled(); }, 0,
+       "mark-arrives-after-a-local-answer"},
+      {.rule = "B2 marks-first",
+       .what = "each shard is checked before the next is marked",
+       .scenario = "mark-arrives-late",
+       .backup_rule = &backup::Rules::marks_first},
+      {"B3 current-primary", "a check passes without a lease",
+       [](NodeOptions& o) { o.primary.cuts.leased = SafetyRule::disabled(); }, 0,
+       "backup-asks-a-deposed-primary"},
+      {"B3 current-primary", "a check passes under another topology",
+       [](NodeOptions& o) { o.primary.cuts.same_topology = SafetyRule::disabled(); }, 0,
+       "slots-move-between-cuts"},
+      {.rule = "B4 whole-replay",
+       .what = "the replay starts at the last chunk",
+       .seed = 1,
+       .backup_rule = &backup::Rules::from_first_chunk},
+      {.rule = "B4 whole-replay",
+       .what = "a mark may precede the last chunk",
+       .seed = 1,
+       .backup_rule = &backup::Rules::to_last_chunk},
+      {.rule = "B5 in-the-log",
+       .what = "the stored log need not contain the mark",
+       .seed = 1,
+       .backup_rule = &backup::Rules::log_has_mark},
+      {.rule = "B5 in-the-log",
+       .what = "the stored log need not contain a chunk's position",
+       .scenario = "promotion-loses-a-chunk",
+       .backup_rule = &backup::Rules::log_has_chunks},
+      {.rule = "B6 same-version",
+       .what = "a stub matches by its key alone",
+       .scenario = "promotion-loses-a-record-of-the-base",
+       .backup_rule = &backup::Rules::stub_version},
+      {.rule = "B7 owner-of-cut",
+       .what = "records of other shards' slots are restored",
+       .seed = 1,
+       .backup_rule = &backup::Rules::owner_of_cut},
   };
   return kAll;
 }
 
 namespace {
+backup::Rules backup_rules_of(const Mutation& mutation) {
+  backup::Rules rules;
+  if (mutation.backup_rule != nullptr) rules.*mutation.backup_rule = SafetyRule::disabled();
+  return rules;
+}
+
 std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
   FailoverOptions options;
   options.seed = seed;
   options.breaks = mutation.breaks;
   options.repeats = mutation.repeats;
   options.watches = mutation.watches;
+  options.backups = mutation.backup_rule != nullptr;
+  options.backup_rules = backup_rules_of(mutation);
   const FailoverResult result = mutation.folders  ? run_folders(options)
                                 : mutation.layout ? run_layout(options)
                                                   : run_failover(options);
@@ -181,7 +229,8 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
 
 std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t most_seeds) {
   if (mutation.scenario != nullptr) {
-    const FailoverResult result = run_scenario(*find_scenario(mutation.scenario), mutation.breaks);
+    const FailoverResult result =
+        run_scenario(*find_scenario(mutation.scenario), mutation.breaks, backup_rules_of(mutation));
     if (result.violations.empty()) return std::nullopt;
     return Noticed{mutation.scenario, result.violations[0]};
   }

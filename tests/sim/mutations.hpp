@@ -13,13 +13,14 @@ namespace dkv::sim {
 struct Mutation {
   const char* rule;
   const char* what;
-  void (*breaks)(NodeOptions& options);
+  void (*breaks)(NodeOptions& options) = nullptr;
   std::uint64_t seed = 0;  // of a random life that notices it, when it was last looked for; 0: too rare there
   const char* scenario = nullptr;  // then: that notices it
   bool repeats = false;            // with clients who send writes again
   bool folders = false;            // the lives are those in which folders are lost and set back
   bool watches = false;            // with clients who watch
   bool layout = false;             // the runs are those with layout commands
+  SafetyRule backup::Rules::*backup_rule = nullptr;  // that is off; the runs have a backup
 };
 
 const std::vector<Mutation>& mutations();

@@ -34,6 +34,17 @@ std::string PrefixCheck::appended(ShardId shard, const FrameBytes& bytes) {
   return problem;
 }
 
+PrefixCheck::Records PrefixCheck::records_at(ShardId shard, Position last) const {
+  Records records;
+  std::set<std::string_view> seen;
+  for (const Step* step = &*histories_.at(shard).find(last); step != nullptr; step = step->second.before) {
+    const Change& change = step->second;
+    if (seen.insert(change.key).second && change.type == EventType::put)
+      records[change.key] = {change.version(step->first), change.value};
+  }
+  return records;
+}
+
 Position PrefixCheck::event_at(ShardId shard, Position last, Seq seq) const {
   const auto history = histories_.find(shard);
   while (last.seq > seq) {

@@ -22,6 +22,15 @@ inline bool holds(const KeyRange& range, std::string_view key) {
 
 class PrefixCheck {
  public:
+  struct Record {
+    Position version;
+    std::string value;
+    bool operator==(const Record&) const = default;
+  };
+  using Records = std::map<std::string, Record>;
+
+  /// The shard after the event at `last`, reserved and foreign records included.
+  Records records_at(ShardId shard, Position last) const;
   /// A frame that a member appends. Empty, or how it differs from another one of the same positions.
   std::string appended(ShardId shard, const FrameBytes& bytes);
   /// Empty, or how the copy that `name` names differs from the history up to its last event.
@@ -64,12 +73,6 @@ class PrefixCheck {
     /// Of what it put there.
     Position version(Position position) const { return moved != Position{} ? moved : position; }
   };
-  struct Record {
-    Position version;
-    std::string value;
-    bool operator==(const Record&) const = default;
-  };
-  using Records = std::map<std::string, Record>;
   struct Follower {
     Position last;
     Records records;

@@ -518,7 +518,7 @@ void SimWorld::send_over_network(const Address& from, const Address& to, Message
         if constexpr (std::is_constructible_v<peer::Body, decltype(body)>) {
           sent.body = std::move(body);
         } else {
-          DKV_ASSERT(!"a message between nodes that has no encoding");
+          detail::assertion_failed("a message between nodes has an encoding", __FILE__, __LINE__);
         }
       },
       message);
