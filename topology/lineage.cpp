@@ -10,10 +10,13 @@ namespace {
 /// A register that has lost its folders restarts with new ones, a million versions after the newest that
 /// any node remembers. A client may remember a somewhat newer one.
 constexpr std::uint64_t kRegisterRestartGap = 500'000;
+/// No series of restarts skips this many. The version was raised (raise.hpp), which keeps the keepers.
+constexpr std::uint64_t kRaiseGap = 100'000'000;
 
 /// Whether `newer` claims that one of its keepers was already in office at the version of `older`.
 bool reaches_back_to(const Lineage& newer, const Lineage& older) {
-  return newer.version - older.version < kRegisterRestartGap &&
+  const std::uint64_t gap = newer.version - older.version;
+  return (gap < kRegisterRestartGap || gap >= kRaiseGap) &&
          std::any_of(newer.keepers.begin(), newer.keepers.end(),
                      [&](const Keeper& keeper) { return keeper.since <= older.version; });
 }

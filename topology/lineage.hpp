@@ -20,8 +20,8 @@ struct Lineage {
 
 Lineage lineage_of(const Topology& topology);
 
-/// Whether the register has ever restarted after it lost its keepers. Judged by the version, so for advice
-/// only.
+/// Whether the register may have restarted after it lost its keepers. Judged by the version, which a restore
+/// raises too, so for advice only.
 bool has_register_restarted(const Topology& topology);
 
 /// Ordered by how far a node can be trusted.

@@ -5,6 +5,7 @@
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
 #include "topology/plan_step.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv {
 
@@ -32,6 +33,8 @@ namespace {
 /// Ids of the file's nodes are below. Versions only rise, and each makes one node at most: so no id is ever
 /// used twice.
 constexpr std::uint64_t kFirstAddedId = kMaxNodes + 1;
+/// A raised version does not fit into an id. There, each added node uses up a block of so many versions.
+constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
 
 Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
@@ -67,10 +70,13 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
       return refusal("node " + other.name + " has the address " + other.peer +
                      ": remove that node first, or use another address");
   }
-  const std::uint64_t id = kFirstAddedId + topology.version;
+  const bool takes_block = is_raised(topology.version);
+  const std::uint64_t id =
+      takes_block ? topology.version / kRaisedVersionsPerId + 1 : kFirstAddedId + topology.version;
   if (id > UINT32_MAX) return refusal("node ids are exhausted");
   node->id = NodeId{static_cast<std::uint32_t>(id)};
   TopologyChange change = layout_of(topology);
+  if (takes_block) change.least_version = id * kRaisedVersionsPerId;
   change.layout->nodes.push_back(std::move(*node));
   return checked(topology, std::move(change));
 }
@@ -379,7 +385,7 @@ bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Contro
 
 Result<void> check_quorum(const Topology& topology, const TopologyChange& change,
                           const KeeperFolders& folders) {
-  if (topology.keepers.size() == 1) return {};
+  if (topology.keepers.size() == 1 || !change.layout) return {};
   std::string displaced;
   std::string silent;
   std::size_t voters = 0;
@@ -413,6 +419,7 @@ Result<void> CommandProgress::observe(const Topology& topology, const rpc::Contr
 
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight) {
   if (change.placement) return describe(topology, *change.placement, weight);
+  if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
   std::string text;
   const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
@@ -446,6 +453,8 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
 
 Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
   switch (command.action) {
+    case rpc::ControlAction::raise_epochs:
+      return next_raise_step(topology, command.amount);
     case rpc::ControlAction::add_node:
       return add_node(topology, command);
     case rpc::ControlAction::move_node:

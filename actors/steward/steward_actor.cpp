@@ -137,6 +137,7 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
                   ? next_user_step(*topology_, command.wanted, *users_.first_admin)
                   : next_step(*topology_, command.wanted, command.survey.answers);
   if (!step) return step.error();
+  if (command.wanted.action == rpc::ControlAction::raise_epochs && !rules_.raise_epochs) step->change.reset();
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
   if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
   if (command.wanted.only_tells) return "nothing was changed; first step: " + step->awaits;
@@ -146,7 +147,7 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
 /// Proposes the change once the live state of the cluster allows it.
 StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange change, TimePoint now,
                                               Effects& out) {
-  if (!change.layout->seats.empty() && now >= command.survey.began + kSurveyLifetime) {
+  if (change.layout && !change.layout->seats.empty() && now >= command.survey.began + kSurveyLifetime) {
     command.survey = {++requests_, now};
     command.ask_at = command.wake_at = now;
     return std::nullopt;
@@ -183,6 +184,7 @@ bool StewardActor::may_ask(Command& command, TimePoint now) {
 
 /// True once all nodes that matter have answered, or have had time to.
 bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
+  if (command.wanted.action == rpc::ControlAction::raise_epochs) return true;
   // A revocation must not wait for a dead node.
   if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
   const Survey& survey = command.survey;
@@ -225,6 +227,7 @@ bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
 
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
+  if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
   std::vector<NodeId> unknown;
   if (needs_user_support(command.wanted)) {
     for (const NodeInfo& node : topology_->nodes) {

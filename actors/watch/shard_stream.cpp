@@ -30,6 +30,13 @@ void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, st
   }
 }
 
+void ShardStream::follow_after_gap(std::uint64_t watch, std::set<std::string> prefixes, Position from) {
+  follow(watch, std::move(prefixes), std::nullopt);
+  Follower& follower = followers_.at(watch);
+  follower.from = from;
+  follower.lost = WatchNews::Kind::diverged;
+}
+
 void ShardStream::leave(std::uint64_t watch) {
   const auto found = followers_.find(watch);
   if (found == followers_.end()) return;

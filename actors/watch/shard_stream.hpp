@@ -53,6 +53,8 @@ class ShardStream {
 
   /// `watch` wants what follows `from`; zero: all that ever happened; none: what follows the newest event.
   void follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from);
+  /// `from` is a position of another cluster. `watch` gets a gap, and then what follows the newest event.
+  void follow_after_gap(std::uint64_t watch, std::set<std::string> prefixes, Position from);
   void leave(std::uint64_t watch);
   void add_prefix(std::uint64_t watch, const std::string& prefix);
   void remove_prefix(std::uint64_t watch, const std::string& prefix);

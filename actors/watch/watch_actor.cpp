@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "topology/raise.hpp"
+
 namespace dkv {
 
 namespace {
@@ -27,6 +29,20 @@ std::optional<Position> beginning(const ShardPositions& from, const ShardInfo& s
   }
   if (!from.empty() && shard.since != 0) return Position{};
   return std::nullopt;
+}
+
+/// B9: whether a resume token is from the cluster that this one has replaced. Its positions prove nothing,
+/// because the log from before the raise may have the same ones, and its shards may not exist here.
+bool is_of_replaced_cluster(const ShardPositions& from, const Topology& topology) {
+  if (!is_raised(topology.version)) return false;
+  const ShardId last_shard = std::max(topology.last_shard, topology.shards.back().id);
+  Epoch newest;
+  for (const auto& [id, position] : from) {
+    // A shard that this node has not heard of yet has only later epochs.
+    if (id > last_shard && position.seq != Seq{} && position.epoch.value <= topology.version) return true;
+    newest = std::max(newest, position.epoch);
+  }
+  return newest != Epoch{} && !is_raised(newest.value);
 }
 
 std::vector<ShardId> shards_without_slots(const Topology& topology) {
@@ -114,6 +130,17 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
 
 void WatchActor::place(std::uint64_t number, Watch& watch) {
   watch.placed = true;
+  if (is_of_replaced_cluster(watch.from, *topology_)) {
+    for (auto& [shard, stream] : streams_) {
+      const auto from = beginning(watch.from, *topology_->find_shard(shard));
+      stream.follow_after_gap(number, {watch.prefix}, from.value_or(Position{}));
+    }
+    // The resume token keeps every shard that it names. A stale position would cause this gap again.
+    for (const auto& [shard, position] : watch.from) {
+      if (!streams_.contains(shard)) watch.removed[shard] = {};
+    }
+    return;
+  }
   for (auto& [shard, stream] : streams_) {
     const auto from = beginning(watch.from, *topology_->find_shard(shard));
     stream.follow(number, {watch.prefix}, from);

@@ -12,6 +12,9 @@ set(access_sources access/certificates.cpp access/credentials_commands.cpp acces
 dkv_program(distrikv
   SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
   USES dkv_client dkv_diagnosis dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
+set(restore_sources restore/new_epochs.cpp)
+target_sources(distrikv PRIVATE ${restore_sources})
+set_source_files_properties(${restore_sources} PROPERTIES UNITY_GROUP restore)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(group parser data cluster access)

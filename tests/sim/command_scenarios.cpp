@@ -3,6 +3,7 @@
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/life.hpp"
 #include "tests/sim/scenario_steps.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv::sim {
 
@@ -117,6 +118,22 @@ void failed_command_has_no_effect(FailoverCluster& cluster) {
   if (cluster.newest()->find_node("new") != nullptr) cluster.violated("a failed command took effect");
 }
 
+/// The second time, the primary dies before it has begun the new epoch.
+void raised_epochs_lose_nothing(FailoverCluster& cluster) {
+  settle(cluster);
+  for (const std::uint64_t version : {kFirstRaisedVersion, kLastRaisedVersion}) {
+    submit(cluster, kKeeper3, {rpc::ControlAction::raise_epochs, "", "", {}, version});
+    const bool kills_primary = version == kLastRaisedVersion;
+    if (!kills_primary) ask_both(cluster, 1s);
+    cluster.run_until("the epoch rises", 5s,
+                      [&] { return cluster.newest_of(kShard).epoch.value >= version; });
+    if (kills_primary) cluster.crash(kA);
+    wait_for_leader(cluster, kills_primary ? kB : kA);
+    cluster.put_new_key();
+    cluster.run_for(300ms);
+  }
+}
+
 }  // namespace
 
 const std::vector<Scenario>& command_scenarios() {
@@ -128,6 +145,8 @@ const std::vector<Scenario>& command_scenarios() {
       {"dead-keeper-is-replaced-first", dead_keeper_is_replaced_first},
       {"half-accepted-keeper-change", half_accepted_keeper_change},
       {"cut-off-node-finds-new-keeper", cut_off_node_finds_new_keeper, 2, StoreKind::lmdb, 1},
+      {"raised-epochs-lose-nothing", raised_epochs_lose_nothing},
+      {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
   };
   return kAll;

@@ -1,11 +1,13 @@
 """The base class of tests that use real nodes as an operator does."""
 
+import http.client
 import pathlib
 import sys
 import tempfile
 import unittest
+from collections.abc import Iterator
 
-from nodes import ROOT, Cluster
+from nodes import PATIENCE_S, ROOT, Cluster
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
 
@@ -30,6 +32,23 @@ class SystemTest(unittest.TestCase):
         """Returns the output of a command that must exit with 0."""
         self.assertEqual(result.returncode, 0, f"{result.args}\n{result.stdout}{result.stderr}")
         return result.stdout
+
+    def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
+        """Yields the fields of each event. Ends after several heartbeats in a row."""
+        connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
+        connection.request("GET", "/v1/watch", headers={"Last-Event-ID": after} if after else {})
+        fields: dict[str, str] = {}
+        heartbeats = 0
+        for line in self.enterContext(connection.getresponse()):
+            name, _, value = line.decode().strip().partition(": ")
+            heartbeats += name == ":"
+            if name:
+                fields[name] = value
+            elif "event" in fields:
+                yield fields
+                fields, heartbeats = {}, 0
+            elif heartbeats > 6:
+                return
 
     def release(self, commit):
         """The folder with the programs and the Python client of a release. Skips the test if it is missing."""

@@ -1,6 +1,5 @@
 """Records move between shards: what watches see, and what happens when a disk is too small."""
 
-import http.client
 import json
 import pathlib
 import shutil
@@ -15,23 +14,6 @@ SMALL_DISK = ["unshare", "--mount", "sh", "-c", 'mount -n -t tmpfs -o size=48m n
 
 
 class Moves(SystemTest):
-    def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
-        """Yields the fields of each event. Ends after several heartbeats in a row."""
-        connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
-        connection.request("GET", "/v1/watch", headers={"Last-Event-ID": after} if after else {})
-        fields: dict[str, str] = {}
-        heartbeats = 0
-        for line in self.enterContext(connection.getresponse()):
-            name, _, value = line.decode().strip().partition(": ")
-            heartbeats += name == ":"
-            if name:
-                fields[name] = value
-            elif "event" in fields:
-                yield fields
-                fields, heartbeats = {}, 0
-            elif heartbeats > 6:
-                return
-
     def put(self, cluster: Cluster, keys: list[str], value: str = "v") -> None:
         records = "".join(json.dumps({"key": key, "value": value}) + "\n" for key in keys)
         self.succeeds(cluster.cli("import", "-", text=records))
@@ -41,6 +23,7 @@ class Moves(SystemTest):
 
     def test_only_a_watch_that_missed_a_removed_shard_gets_a_gap(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, ["a"])
+        self.put(cluster, ["first"])  # raises the epochs, which would end older resume tokens
         current = self.watch(cluster)
         token = next(current)["id"]
         keys = [f"k{i}" for i in range(40)]
@@ -55,6 +38,7 @@ class Moves(SystemTest):
     def test_a_shard_without_slots_blocks_no_watch(self) -> None:
         cluster = self.cluster({"s1": ["a"]})
         self.succeeds(cluster.cli("shard", "add-copy", "s1", "b"))
+        self.put(cluster, ["first"])
         cluster.kill("c")
         adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", "c")))
         self.addCleanup(adding.kill)

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/actors/conversation.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv {
 namespace {
@@ -63,15 +64,34 @@ TEST_F(Plan, ACommandThatIsSentAgainChangesNothing) {
   EXPECT_EQ(*carry_out(node(ControlAction::remove_node, "pune")), 0);
 }
 
+TEST_F(Plan, RaisesEpochsOnceAndKeepsTheFormat) {
+  const auto raise = [&](std::uint64_t to) {
+    return carry_out({ControlAction::raise_epochs, "", "", {}, to});
+  };
+  now_.shards[0].epoch = Epoch{};
+  EXPECT_EQ(*raise(kFirstRaisedVersion), 0) << "a shard must begin its first epoch by itself";
+  EXPECT_NE(awaits_, "");
+  now_.shards[0].epoch = Epoch{1};
+  EXPECT_FALSE(raise(kFirstRaisedVersion - 1));
+  EXPECT_FALSE(raise(kLastRaisedVersion + 1));
+  EXPECT_EQ(*raise(kLastRaisedVersion), 1);
+  EXPECT_EQ(*raise(kLastRaisedVersion), 0);
+  EXPECT_EQ(now_.shards[0].epoch.value, kLastRaisedVersion);
+  EXPECT_FALSE(now_.is_changed());
+  EXPECT_TRUE(carry_out(node(ControlAction::add_node, "pune", "127.0.0.3")));
+}
+
 TEST_F(Plan, NoNodesIdIsUsedTwice) {
   std::vector<NodeId> ids;
-  for (int i = 0; i < 3; ++i) {
+  for (int i = 0; i < 4; ++i) {
+    if (i == 2) now_.version = kFirstRaisedVersion;
     ASSERT_TRUE(carry_out(node(ControlAction::add_node, "pune", "127.0.0.3")));
     ids.push_back(now_.find_node("pune")->id);
     ASSERT_TRUE(carry_out(node(ControlAction::remove_node, "pune")));
   }
   EXPECT_LT(ids[0], ids[1]);
   EXPECT_LT(ids[1], ids[2]);
+  EXPECT_LT(ids[2], ids[3]);
 }
 
 TEST_F(Plan, ANodeGoesOnceOthersHaveAllThatItHad) {

@@ -1,9 +1,13 @@
 // `distrikv import`: stores records while record_reader parses them.
+#include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -11,6 +15,8 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/progress.hpp"
 #include "gateway/cli/data/record_reader.hpp"
+#include "gateway/cli/restore/new_epochs.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv::cli {
 
@@ -19,7 +25,9 @@ namespace {
 /// Puts under way: at most so many, so that memory is bounded and answers are taken in.
 class Importer {
  public:
-  explicit Importer(Client& client) : client_(client), progress_("imported") {}
+  /// `prepare` is called before the first write.
+  Importer(Client& client, std::chrono::milliseconds timeout, std::function<Result<void>()> prepare)
+      : client_(client), timeout_(timeout), prepare_(std::move(prepare)), progress_("imported") {}
 
   Result<void> add(Record record) {
     bytes_ += record.key.size() + record.value.size();
@@ -29,9 +37,12 @@ class Importer {
   }
 
   Result<void> flush() {
+    if (prepare_ && !records_.empty()) {
+      if (auto prepared = std::exchange(prepare_, nullptr)(); !prepared) return prepared;
+    }
     std::vector<Operation> puts;
     for (const Record& record : records_) puts.push_back(record.put());
-    const auto results = client_.execute(puts);
+    const auto results = store(puts);
     std::optional<Error> failure;
     for (std::size_t i = 0; i < results.size(); ++i) {
       const OperationResult& result = results[i];
@@ -54,13 +65,46 @@ class Importer {
  private:
   static constexpr std::size_t kTogether = 1000;
   static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
+  static constexpr int kMostAttempts = 10;
+
+  /// Repeats writes that a new epoch has interrupted: a parallel import may be raising the epochs too.
+  std::vector<OperationResult> store(const std::vector<Operation>& puts) {
+    const auto is_unknown = [](const OperationResult& one) { return one.code == Errc::unknown_outcome; };
+    for (int attempt = 1;; ++attempt) {
+      const auto until = std::chrono::steady_clock::now() + timeout_;
+      auto results = client_.execute(puts);
+      if (attempt == kMostAttempts || std::chrono::steady_clock::now() >= until ||
+          std::none_of(results.begin(), results.end(), is_unknown))
+        return results;
+    }
+  }
 
   Client& client_;
+  std::chrono::milliseconds timeout_;
+  std::function<Result<void>()> prepare_;
   Progress progress_;
   std::vector<Record> records_;
   std::size_t bytes_ = 0;
   std::uint64_t done_ = 0;
 };
+
+/// B9: an empty cluster may replace one that was lost, and must not repeat its versions. Only `is_required`
+/// makes a failure an error, since an import needs neither an admin nor upgraded nodes.
+Result<void> start_new_versions(Client& client, const GlobalOptions& options, bool is_required) {
+  constexpr std::chrono::seconds kRaisePatience{15};
+  if (!is_required) {
+    const auto topology = client.topology();
+    if (!topology) return topology.error();
+    if (is_raised((*topology)->version)) return {};
+    if (const auto is_empty = has_no_keys(client); !is_empty || !*is_empty) return {};
+  }
+  const auto made = client_options(options);
+  auto raised = made ? raise_epochs(*made, 0, options.timeout.value_or(kRaisePatience)) : made.error();
+  if (raised || is_required) return raised;
+  warn("if this cluster replaces another one, it may repeat that one's ETags and resume tokens: " +
+       raised.error().message);
+  return {};
+}
 
 /// Of an import: what has become of the records, and how to go on.
 int report_stopped(Error error, std::uint64_t stored, bool json) {
@@ -84,7 +128,8 @@ class ImportCommand final : public Command {
                 "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
                 "binary data). CSV input needs a header with key and value. Both accept content_type, and "
                 "ttl or ttl_ms. The input may be compressed with gzip.\n\nAfter an error, fix the input and "
-                "import all of it again.",
+                "import all of it again.\n\nAn empty cluster first raises its epochs, so that it repeats "
+                "no ETag of a cluster that it replaces.",
             .examples =
                 "distrikv import all.jsonl\n"
                 "consul kv export | distrikv import\n"
@@ -106,6 +151,8 @@ class ImportCommand final : public Command {
                  "Input format (default: detected)");
     usage.option("--encoding", "NAME", source_.encoding,
                  "Text encoding, such as windows-1252 (default: UTF-8 or UTF-16)");
+    usage.flag("--new-versions", new_versions_,
+               "Raise the epochs even if the cluster has keys; each shard pauses briefly (needs an admin)");
     settings_.declare_ack(usage);
   }
 
@@ -118,7 +165,8 @@ class ImportCommand final : public Command {
       return report({Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)},
                     options.json);
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
-      Importer importer(client);
+      Importer importer(client, options.timeout.value_or(kDefaultTimeout),
+                        [&] { return start_new_versions(client, options, new_versions_); });
       const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
       const Result<void> done = read ? importer.flush() : read.error();
       if (!done) return report_stopped(done.error(), importer.done(), options.json);
@@ -134,6 +182,7 @@ class ImportCommand final : public Command {
  private:
   std::string path_;
   Source source_;
+  bool new_versions_ = false;
   CallSettings settings_;
 };
 

@@ -4,6 +4,8 @@ from typing import NamedTuple, Optional
 
 # A register that has lost its folders restarts with new ones, about a million versions later.
 _REGISTER_RESTART_GAP = 500_000
+# No series of restarts skips this many. A restore has raised the version, which keeps the keepers.
+_RAISE_GAP = 100_000_000
 
 
 class Lineage(NamedTuple):
@@ -20,7 +22,7 @@ def why_not_member(other: Lineage, known: Lineage) -> Optional[str]:
         if not known.folders or known.folders.keys() & other.folders.keys():
             return None
         older, newer = (known, other) if other.version > known.version else (other, known)
-        reaches_back = (newer.version - older.version < _REGISTER_RESTART_GAP
+        reaches_back = (not _REGISTER_RESTART_GAP <= newer.version - older.version < _RAISE_GAP
                         and any(since <= older.version for since in newer.folders.values()))
         if not other.folders or not reaches_back:
             return None if other.folders and newer is other else "has not joined this client's cluster"

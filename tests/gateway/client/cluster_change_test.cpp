@@ -90,6 +90,9 @@ TEST_F(ClusterChange, KeeperFoldersIdentifyTheCluster) {
   EXPECT_EQ(membership_of(kept_by(20, 8, 11), known), Membership::confirmed) << "the keeper was replaced";
   EXPECT_EQ(membership_of(kept_by(1'000'009, 8, 1), known), Membership::confirmed)
       << "the register restarted";
+  EXPECT_EQ(membership_of(kept_by(1'800'000'000'000'000, 7, 5), known), Membership::confirmed);
+  EXPECT_EQ(membership_of(kept_by(1'800'000'000'000'000, 8, 1), known), Membership::foreign)
+      << "it was rebuilt and restored";
   EXPECT_EQ(membership_of(kept_by(20, 8, 1), known), Membership::foreign);
   EXPECT_EQ(membership_of(kept_by(6, 8, 1), known), Membership::foreign);
   EXPECT_EQ(membership_of({2, 10, known.keepers}, known), Membership::foreign);

@@ -1,0 +1,110 @@
+#include "gateway/cli/restore/new_epochs.hpp"
+
+#include <string>
+#include <thread>
+#include <utility>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::chrono::milliseconds kRaisePause{25};
+/// Longer than a node works on a command before it answers.
+constexpr std::chrono::milliseconds kRaiseAnswerTime{6000};
+/// A dead node delays the command by this much.
+constexpr std::chrono::milliseconds kRaiseStatusTime{1000};
+/// Adding a node moves a raised version ahead by up to two seconds, so it may briefly lead a correct clock.
+constexpr std::chrono::microseconds kMostVersionLead = std::chrono::seconds(20);
+
+std::uint64_t unix_time_us() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(now).count());
+}
+
+/// The time, once it is above `old_version`.
+Result<std::uint64_t> version_above(std::uint64_t old_version) {
+  std::uint64_t now = unix_time_us();
+  if (old_version > now + static_cast<std::uint64_t>(kMostVersionLead.count())) {
+    return Error{Errc::bad_request, "this machine's clock is " +
+                                        std::to_string((old_version - now) / 1'000'000) +
+                                        " s behind the backup's topology version, so record versions could "
+                                        "repeat. Set the clock"};
+  }
+  for (; now <= old_version; now = unix_time_us()) std::this_thread::sleep_for(kRaisePause);
+  return now;
+}
+
+/// A primary that has not heard of the new epoch yet would still hand out old versions.
+Result<void> check_new_epochs(const ClusterView& view, std::uint64_t version) {
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (view.slots_of(shard.id) == 0) continue;  // it begins another epoch when it gets some
+    const NodeInfo* server = view.server_of(shard.id);
+    if (server == nullptr || view.member(server->id, shard.id)->epoch.value < version)
+      return Error{Errc::unavailable,
+                   "shard " + shard.name + " has no primary in a new epoch: see distrikv status"};
+  }
+  return {};
+}
+
+/// Asks the nodes that reach the keepers, until one has an answer.
+Result<void> send_raise(Client& client, const ClusterView& view, std::uint64_t version) {
+  Error failure{Errc::unavailable, "no node reaches a majority of the keepers"};
+  for (const Answer& answer : view.answers) {
+    if (!answer.status || answer.status->isolated) continue;
+    const auto done =
+        client.control(answer.node->rpc, {rpc::ControlAction::raise_epochs, "", "", {}, version});
+    if (done) return {};
+    failure = done.error();
+    if (failure.code == Errc::bad_request)
+      failure.message =
+          answer.node->name + " refuses to raise the epochs, and may need an upgrade: " + failure.message;
+    if (failure.code != Errc::unknown_outcome && failure.code != Errc::overloaded) break;
+    failure.code = Errc::unavailable;
+  }
+  return failure;
+}
+
+}  // namespace
+
+Result<bool> has_no_keys(Client& client) {
+  ScanOptions first;
+  first.keys_only = true;
+  first.limit = 1;
+  do {
+    auto page = client.scan(first);
+    if (!page) return page.error();
+    if (!page->items.empty()) return false;
+    first.cursor = std::move(page->cursor);
+  } while (!first.cursor.empty());
+  return true;
+}
+
+Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
+                          std::chrono::milliseconds patience) {
+  const auto version = version_above(old_version);
+  if (!version) return version.error();
+  options.deadline = kRaiseStatusTime;
+  Observer observer(options);
+  options.deadline = kRaiseAnswerTime;
+  Client commander(std::move(options));
+  const auto until = std::chrono::steady_clock::now() + patience;
+  bool is_chosen = false;
+  while (true) {
+    const auto view = look_at_cluster(observer);
+    Result<void> done = view ? Result<void>() : view.error();
+    if (done && !is_chosen) {
+      done = send_raise(commander, *view, *version);
+      is_chosen = done.has_value();
+    }
+    if (done) done = check_new_epochs(*view, *version);
+    if (done) return {};
+    if (done.error().code == Errc::forbidden)
+      return Error{Errc::forbidden, "raising the epochs needs the role admin"};
+    if (done.error().code != Errc::unavailable || std::chrono::steady_clock::now() >= until) return done;
+    std::this_thread::sleep_for(kRaisePause);
+  }
+}
+
+}  // namespace dkv::cli

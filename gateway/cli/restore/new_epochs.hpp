@@ -1,0 +1,22 @@
+// Keeps a rebuilt cluster from repeating the record versions of the one that it replaces
+// (topology/raise.hpp).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+
+#include "gateway/client/client.hpp"
+
+namespace dkv::cli {
+
+/// Whether the cluster has no keys. Errors: those of a scan.
+Result<bool> has_no_keys(Client& client);
+
+/// Raises the cluster's epochs to the current time, and waits until every shard serves in its new epoch. Each
+/// shard pauses briefly, and writes that are in flight may end with unknown_outcome.
+/// Errors: bad_request if the clock is behind `old_version`, or the nodes run an older release; forbidden
+/// unless the caller is an admin; unavailable after `patience`.
+Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
+                          std::chrono::milliseconds patience);
+
+}  // namespace dkv::cli
