@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
 #include "messages/reserved/values.hpp"
 
@@ -26,6 +27,21 @@ PrimaryState inherit_state(Address self, Inheritance& from, SafetyRule owner_che
     state.copy.apply(*frame);
   }
   return state;
+}
+
+/// The hash covers uncommitted events, so the reply waits for their commit.
+Response verify_range(PrimaryState& state, const rpc::Request& request) {
+  const auto query = verify::decode_query(request.maintenance->query);
+  if (!query) return {.reply = {request.request_id, query.error()}};
+  if (query->step != verify::Step::read)
+    return {.reply = {request.request_id, Error{Errc::unavailable, "this node is now the shard's primary"}}};
+  const auto answer = verify::hash_range(state.copy, *query);
+  if (!answer) return {.reply = {request.request_id, answer.error()}};
+  std::string encoded = verify::encode(*answer);
+  const std::size_t bytes = encoded.size();
+  return {.reply = {request.request_id, rpc::MaintenanceReply{std::move(encoded)}},
+          .depends_on = state.head.seq,
+          .bytes = bytes};
 }
 }  // namespace
 
@@ -195,8 +211,7 @@ void PrimaryActor::maintain(Asker&& asker, const rpc::Request& request, TimePoin
     return backups_.on_query(std::move(asker), request.request_id, request.maintenance->query,
                              commits_.visible(), now, out);
   }
-  send_reply(state_.self.node, std::move(asker), {request.request_id, Error{Errc::bad_request, "unknown service"}},
-             out);
+  commits_.enqueue({std::move(asker), verify_range(state_, request)});
 }
 
 void PrimaryActor::release_hold(TimePoint now, Effects& out) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "actors/log/epoch_history.hpp"
-#include "actors/store/scan_page.hpp"
 #include "messages/compat.hpp"
 #include "messages/limits.hpp"
 #include "topology/members.hpp"
@@ -37,10 +36,6 @@ constexpr std::uint64_t kCaughtUpLag = 100'000;
 // A log that takes longer for what it was given stands still, as far as a primary is concerned that waits for
 // it.
 constexpr Duration kLogPatience = 2s;
-// What a session has seen comes here with the next frame or heartbeat, if all is well.
-constexpr Duration kSessionPatience = 200ms;
-// Sessions' requests that wait at once: with more than that the primary is the better place.
-constexpr std::size_t kMaxParked = 1024;
 }  // namespace
 
 ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptions copy_options,
@@ -243,6 +238,7 @@ void ReplicaActor::apply_committed() {
     const auto frame = decode_frame(*unapplied_.front().bytes);
     DKV_ASSERT(frame.has_value());  // it was checked when it was taken
     copy_.apply(*frame);
+    open_ranges_.observe(*frame);
     unapplied_bytes_ -= unapplied_.front().bytes->size();
     unapplied_.pop_front();
   }
@@ -436,6 +432,7 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
     snapshot_.end_turn(primary_, now, out);
   if (!parked_.empty()) answer_parked(now, out);
+  open_ranges_.expire(now);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.
   const bool completes_copy = snapshot_.has_all_chunks() && copy_.last() >= snapshot_.until();
   // A checkpoint frees the log and the space of deleted records, which may end a pause.
@@ -481,6 +478,7 @@ void ReplicaActor::handle(peer::SnapshotReply message, const Address&, TimePoint
 void ReplicaActor::forget(Effects& out) {
   state_ = State::resetting;
   copy_.drop(out);
+  open_ranges_.clear();
   unapplied_.clear();
   unapplied_bytes_ = 0;
   pull_request_ = 0;
@@ -577,91 +575,6 @@ void ReplicaActor::handle(CheckpointFailed message, const Address&, TimePoint no
   if (copy_.store_has_failed()) return stop(copy_.problem(), out);
   if (!copy_.disk_is_full()) return;
   out.send({self_.node, Role::log, self_.shard}, TrimLog{copy_.store_applied().seq, true});
-}
-
-// ---- requests
-
-void ReplicaActor::handle(ClientRequest message, const Address&, TimePoint now, Effects& out) {
-  answer_or_park(std::move(message.origin), std::move(message.request), now, out);
-}
-
-void ReplicaActor::handle(PartRequest message, const Address&, TimePoint now, Effects& out) {
-  answer_or_park(message.token, std::move(message.request), now, out);
-}
-
-/// A session sees nothing older than it has seen: it waits briefly, and then it is for the primary.
-void ReplicaActor::answer_or_park(Asker asker, rpc::Request request, TimePoint now, Effects& out) {
-  const Seen seen =
-      request.session ? Seen{request.session->topology_version, request.session->of(self_.shard)} : Seen{};
-  if (!answers_reads() || (!is_ahead(seen) && knows_slots()))
-    return send_reply(self_.node, std::move(asker), answer(request, now), out);
-  if (parked_.size() >= kMaxParked)
-    return send_reply(self_.node, std::move(asker), send_to_primary(request), out);
-  parked_.push_back({std::move(asker), std::move(request), seen, now + kSessionPatience});
-}
-
-/// A session has seen what this copy, or this node's topology, has not come to.
-bool ReplicaActor::is_ahead(const Seen& seen) const {
-  if (!options_.rules.sessions_wait) return false;
-  return copy_.last() < seen.position || topology_->version < seen.topology_version;
-}
-
-/// M6: what its shard has gained is here, and no records have come or gone by a newer topology than this
-/// node's.
-bool ReplicaActor::knows_slots() const {
-  if (!options_.rules.owner_check) return true;
-  return copy_.last().epoch >= topology_->find_shard(self_.shard)->gained &&
-         copy_.moved_by() <= topology_->version;
-}
-
-void ReplicaActor::answer_parked(TimePoint now, Effects& out) {
-  for (Parked& parked : std::exchange(parked_, {})) {
-    if (!answers_reads() || (!is_ahead(parked.seen) && knows_slots())) {
-      send_reply(self_.node, std::move(parked.asker), answer(parked.request, now), out);
-    } else if (now >= parked.until) {
-      send_reply(self_.node, std::move(parked.asker), send_to_primary(parked.request), out);
-    } else {
-      parked_.push_back(std::move(parked));
-    }
-  }
-}
-
-rpc::Reply ReplicaActor::send_to_primary(const rpc::Request& request) const {
-  const ShardInfo& shard = *topology_->find_shard(self_.shard);
-  return moved_reply(request, std::make_shared<const Moved>(to_primary(*topology_, shard)));
-}
-
-rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
-  rpc::Reply reply{request.request_id, {}};
-  if (state_ == State::resetting || snapshot_.store_is_partial()) {
-    reply.body = Error{Errc::unavailable,
-                       "this replica is receiving a snapshot; retry later, or read from the primary"};
-    return reply;
-  }
-  if (!answers_reads()) {
-    reply.body = Error{Errc::unavailable, problem_.empty() ? "this replica is starting: try again in a moment"
-                                                           : "this replica is unavailable: " + problem_};
-    return reply;
-  }
-  if (request.session) {
-    reply.session =
-        std::make_shared<const Session>(Session{topology_->version, {{self_.shard, copy_.last()}}});
-  }
-  if (request.type == rpc::Type::scan) {
-    auto page = scan_page(copy_, *request.scan, now, nullptr, records_of(*topology_, self_.shard));
-    page ? reply.body = std::move(*page) : reply.body = page.error();
-    return reply;
-  }
-  copy_.prefetch(request.operations);
-  std::vector<OperationResult> results;
-  results.reserve(request.operations.size());
-  std::size_t room = kMaxReplyValueBytes;
-  for (const Operation& operation : request.operations) {
-    const bool is_here = !options_.rules.owner_check || topology_->owns(self_.shard, operation.key);
-    results.push_back(is_here ? copy_.read(operation, room, now) : moved_result(*topology_, operation.key));
-  }
-  reply.body = std::move(results);
-  return reply;
 }
 
 // ---- status

@@ -23,6 +23,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/inheritance.hpp"
+#include "actors/verify/open_ranges.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -130,12 +131,16 @@ class ReplicaActor : public Actor {
     Seen seen;
     TimePoint until;
   };
+  // In replica_requests.cpp.
   void answer_or_park(Asker asker, rpc::Request request, TimePoint now, Effects& out);
   bool is_ahead(const Seen& seen) const;
   bool knows_slots() const;
   void answer_parked(TimePoint now, Effects& out);
   rpc::Reply answer(const rpc::Request& request, TimePoint now);
   rpc::Reply send_to_primary(const rpc::Request& request) const;
+  std::optional<Error> refusal_to_read() const;
+  Result<verify::Answer> maintain(const rpc::Maintenance& request, TimePoint now, Effects& out);
+
   void take_live(FrameBytes bytes, const FrameView& frame, Effects& out);
   void append(FrameBytes bytes, const FrameView& frame, Effects& out);
   void append_pulled(std::string_view frames, Effects& out);
@@ -241,6 +246,7 @@ class ReplicaActor : public Actor {
   bool acknowledge_wanted_ = false;
   std::deque<Parked> parked_;  // the one that has waited longest first
   std::uint64_t gaps_repaired_ = 0;
+  verify::OpenRanges open_ranges_;
 };
 
 }  // namespace dkv

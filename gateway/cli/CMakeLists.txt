@@ -6,18 +6,19 @@ set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_comma
 set(cluster_sources cluster/check_command.cpp cluster/layout_change.cpp
   cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
   cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
+set(verify_sources cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp)
 set(access_sources access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp)
 dkv_program(distrikv
-  SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources}
+  SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources} ${verify_sources}
   USES dkv_client dkv_diagnosis dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
 set(restore_sources restore/new_epochs.cpp)
 target_sources(distrikv PRIVATE ${restore_sources})
 set_source_files_properties(${restore_sources} PROPERTIES UNITY_GROUP restore)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
-foreach(group parser data cluster access)
+foreach(group parser data cluster access verify)
   set_source_files_properties(${${group}_sources} PROPERTIES UNITY_GROUP ${group})
 endforeach()
 set(backup_sources backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp)

@@ -20,5 +20,6 @@ int main(int argc, char** argv) {
   add_user_commands(commands);
   add_credentials_commands(commands);
   add_check_command(commands);
+  add_verify_command(commands);
   return parse_and_run(commands, argc, argv);
 }

@@ -39,7 +39,9 @@ class Commands:
         output, code = process.communicate()[0], process.returncode
         interruption.cancel()
         self.journal.note(f"distrikv {line}: exit {code}: {''.join(output.splitlines()[-1:])}")
-        if code not in (0, 2, 3, -9):
+        if code == 1 and line.startswith("verify"):
+            self.journal.violation("verify", f"distrikv {line} found a difference: {output}")
+        elif code not in (0, 2, 3, -9):
             self.journal.violation("crash", f"distrikv {line} exited with {code}: {output}")
         topology = self.cluster.look()
         version = output.rpartition("done, in topology version ")[2].strip()
@@ -80,6 +82,7 @@ class Commands:
             (1, f"node add {node} --host {self.cluster.hosts[node]}", lambda after: node not in after["leaving"]),
             (2, f"failover {shard} --to {holder}", None),
             (1, f"promote {shard} --to {holder}", None),
+            (3, f"verify {choice.choice([shard, ''])} --timeout 1", None),
             (2, "rebalance", lambda after: not after["moves"]),
             (8 if topology["moves"] else 1, "rebalance --stop", lambda after: not after["moves"]),
             (1, "rebalance --pause", lambda after: after["move_rate"] == 0),

@@ -54,6 +54,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         recovery.heal(cluster, commands)
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
         users.check()
+        commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         recovery.check_failover(cluster, choice("failover"))
     finally:

@@ -1,0 +1,135 @@
+// How a replica answers reads, and the queries of `distrikv verify`.
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "actors/replica/replica_actor.hpp"
+#include "actors/store/scan_page.hpp"
+#include "messages/limits.hpp"
+#include "topology/members.hpp"
+
+namespace dkv {
+
+namespace {
+// What a session has seen normally arrives with the next frame or heartbeat.
+constexpr Duration kSessionPatience = 200ms;
+// Beyond this many waiting reads, sessions are sent to the primary.
+constexpr std::size_t kMaxParked = 1024;
+}  // namespace
+
+void ReplicaActor::handle(ClientRequest message, const Address&, TimePoint now, Effects& out) {
+  if (const auto& asked = message.request.maintenance) {
+    rpc::Reply reply{message.request.request_id, {}};
+    const auto done = maintain(*asked, now, out);
+    done ? reply.body = rpc::MaintenanceReply{verify::encode(*done)} : reply.body = done.error();
+    return send_reply(self_.node, std::move(message.origin), std::move(reply), out);
+  }
+  answer_or_park(std::move(message.origin), std::move(message.request), now, out);
+}
+
+void ReplicaActor::handle(PartRequest message, const Address&, TimePoint now, Effects& out) {
+  answer_or_park(message.token, std::move(message.request), now, out);
+}
+
+/// A session sees nothing older than it has seen: it waits briefly, and then it is for the primary.
+void ReplicaActor::answer_or_park(Asker asker, rpc::Request request, TimePoint now, Effects& out) {
+  const Seen seen =
+      request.session ? Seen{request.session->topology_version, request.session->of(self_.shard)} : Seen{};
+  if (!answers_reads() || (!is_ahead(seen) && knows_slots()))
+    return send_reply(self_.node, std::move(asker), answer(request, now), out);
+  if (parked_.size() >= kMaxParked)
+    return send_reply(self_.node, std::move(asker), send_to_primary(request), out);
+  parked_.push_back({std::move(asker), std::move(request), seen, now + kSessionPatience});
+}
+
+/// A session has seen what this copy, or this node's topology, has not come to.
+bool ReplicaActor::is_ahead(const Seen& seen) const {
+  if (!options_.rules.sessions_wait) return false;
+  return copy_.last() < seen.position || topology_->version < seen.topology_version;
+}
+
+/// M6: what its shard has gained is here, and no records have come or gone by a newer topology than this
+/// node's.
+bool ReplicaActor::knows_slots() const {
+  if (!options_.rules.owner_check) return true;
+  return copy_.last().epoch >= topology_->find_shard(self_.shard)->gained &&
+         copy_.moved_by() <= topology_->version;
+}
+
+void ReplicaActor::answer_parked(TimePoint now, Effects& out) {
+  for (Parked& parked : std::exchange(parked_, {})) {
+    if (!answers_reads() || (!is_ahead(parked.seen) && knows_slots())) {
+      send_reply(self_.node, std::move(parked.asker), answer(parked.request, now), out);
+    } else if (now >= parked.until) {
+      send_reply(self_.node, std::move(parked.asker), send_to_primary(parked.request), out);
+    } else {
+      parked_.push_back(std::move(parked));
+    }
+  }
+}
+
+rpc::Reply ReplicaActor::send_to_primary(const rpc::Request& request) const {
+  const ShardInfo& shard = *topology_->find_shard(self_.shard);
+  return moved_reply(request, std::make_shared<const Moved>(to_primary(*topology_, shard)));
+}
+
+std::optional<Error> ReplicaActor::refusal_to_read() const {
+  if (state_ == State::resetting || snapshot_.store_is_partial()) {
+    return Error{Errc::unavailable,
+                 "this replica is receiving a snapshot; retry later, or read from the primary"};
+  }
+  if (answers_reads()) return std::nullopt;
+  return Error{Errc::unavailable, problem_.empty() ? "this replica is starting: try again in a moment"
+                                                   : "this replica is unavailable: " + problem_};
+}
+
+rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
+  if (auto refusal = refusal_to_read()) return {request.request_id, std::move(*refusal)};
+  rpc::Reply reply{request.request_id, {}};
+  if (request.session) {
+    reply.session =
+        std::make_shared<const Session>(Session{topology_->version, {{self_.shard, copy_.last()}}});
+  }
+  if (request.type == rpc::Type::scan) {
+    auto page = scan_page(copy_, *request.scan, now, nullptr, records_of(*topology_, self_.shard));
+    page ? reply.body = std::move(*page) : reply.body = page.error();
+    return reply;
+  }
+  copy_.prefetch(request.operations);
+  std::vector<OperationResult> results;
+  results.reserve(request.operations.size());
+  std::size_t room = kMaxReplyValueBytes;
+  for (const Operation& operation : request.operations) {
+    const bool is_here = !options_.rules.owner_check || topology_->owns(self_.shard, operation.key);
+    results.push_back(is_here ? copy_.read(operation, room, now) : moved_result(*topology_, operation.key));
+  }
+  reply.body = std::move(results);
+  return reply;
+}
+
+Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, TimePoint now, Effects& out) {
+  if (request.service != rpc::Service::verify)
+    return Error{Errc::unavailable, "this node is not the shard's primary"};
+  auto query = verify::decode_query(request.query);
+  if (!query) return query.error();
+  if (auto refusal = refusal_to_read()) return std::move(*refusal);
+  if (snapshot_.active()) return Error{Errc::unavailable, "this replica is waiting for a snapshot"};
+  switch (query->step) {
+    case verify::Step::open:
+      return open_ranges_.open(copy_, std::move(*query), now);
+    case verify::Step::finish:
+      return open_ranges_.finish(*query, now);
+    case verify::Step::rebuild:
+      // The command has checked the data of that epoch's primary, and of no other.
+      if (query->at.epoch != highest_epoch_)
+        return Error{Errc::unavailable, "the shard has entered a new epoch; run the command again"};
+      pull_request_ = 0;
+      take_snapshot("an operator asked for a repair", now, out);
+      return verify::Answer{};
+    case verify::Step::read:
+      break;
+  }
+  return Error{Errc::unavailable, "this node is not the shard's primary"};
+}
+
+}  // namespace dkv
