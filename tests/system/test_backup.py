@@ -80,6 +80,7 @@ class Backup(SystemTest):
         base = next((self.folder / "bases").iterdir())
         base.write_bytes(base.read_bytes()[:-1])
         self.assert_fails(offline("verify", self.folder), 1, f"{base} is truncated")
+        self.assertIn("files are missing or damaged", offline("list", self.folder).stderr)
         repeated = cluster.cli("backup", str(self.folder))
         self.assertIn("(full)", self.succeeds(repeated))
         self.assertIn(str(base), repeated.stderr)

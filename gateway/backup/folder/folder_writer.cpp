@@ -33,8 +33,9 @@ Result<bool> prepare_backup_folder(const std::filesystem::path& folder) {
   if (format) return true;
   if (format.error().code != Errc::not_found) return format.error();
   std::error_code failure;
-  std::filesystem::create_directories((folder.has_filename() ? folder : folder.parent_path()).parent_path(),
-                                      failure);
+  const std::filesystem::path parent = (folder.has_filename() ? folder : folder.parent_path()).parent_path();
+  if (!parent.empty()) std::filesystem::create_directories(parent, failure);
+  if (failure) return system_error(failure.value(), "cannot create folder", parent);
   if (const auto made = make_durable_folder(folder); !made) return made.error();
   if (!std::filesystem::is_directory(folder, failure))
     return Error{Errc::bad_request, folder.string() + " is not a folder"};
@@ -200,18 +201,41 @@ Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t 
     if (!entry) return entry.error();
     manifest.shards.push_back(*entry);
   }
-  if (const auto expired = expire(manifest); !expired) return expired.error();
-  const std::unique_ptr<BlockWriter> file = log_ ? std::move(log_) : new_file();
-  if (const auto added = file->add(kPlainStream, encode_manifest(manifest)); !added) return added.error();
-  if (const auto published = publish(*file, point_file(info)); !published) return published.error();
-  newest_ = info;
-  last_ = std::move(manifest);
-  builds_on_last_ = true;
+  if (const auto expired = expire(manifest, info.time_ms); !expired) return expired.error();
+  if (const auto stored = store_point(std::move(manifest)); !stored) return stored.error();
   // A shard with a higher id was added after the cut.
   std::erase_if(chains_, [&](const auto& chain) {
     return chain.first <= topology_->last_shard && topology_->find_shard(chain.first) == nullptr;
   });
   return info;
+}
+
+Result<void> FolderWriter::store_point(Manifest manifest) {
+  const std::unique_ptr<BlockWriter> file = log_ ? std::move(log_) : new_file();
+  if (auto added = file->add(kPlainStream, encode_manifest(manifest)); !added) return added;
+  if (auto published = publish(*file, point_file(manifest.self)); !published) return published;
+  newest_ = manifest.self;
+  last_ = std::move(manifest);
+  builds_on_last_ = true;
+  return {};
+}
+
+Result<bool> FolderWriter::abandon_and_expire(std::uint64_t now_ms) {
+  chains_.clear();
+  log_.reset();
+  if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
+  if (!builds_on_last_) return false;
+  // Only a new manifest can let points expire, so the newest point is repeated.
+  Manifest repeated = last_;
+  repeated.previous = newest_;
+  repeated.self = {newest_.number + 1, newest_.time_ms + 1};
+  next_expiry_ms_ = 0;
+  if (const auto expired = expire(repeated, now_ms); !expired) return expired.error();
+  const bool has_expired = repeated.oldest != last_.oldest;
+  Result<void> done = has_expired ? store_point(std::move(repeated)) : Result<void>{};
+  if (done) done = prune(SIZE_MAX);
+  if (!done) return done.error();
+  return has_expired;
 }
 
 void FolderWriter::date_new_logs(PointInfo point) {
@@ -249,8 +273,7 @@ Result<ShardEntry> FolderWriter::store_base(const ShardCut& cut, PointInfo point
   return ShardEntry{cut, chain.id, chain.log_end, base.entry};
 }
 
-Result<void> FolderWriter::expire(Manifest& manifest) {
-  const std::uint64_t now_ms = manifest.self.time_ms;
+Result<void> FolderWriter::expire(Manifest& manifest, std::uint64_t now_ms) {
   if (keep_ms_ == 0 || now_ms <= keep_ms_ || now_ms < next_expiry_ms_) return {};
   next_expiry_ms_ = now_ms + std::min(keep_ms_ / 16, kMaxExpiryIntervalMs);
   const auto oldest = last_point_file(folder_, now_ms - keep_ms_);

@@ -16,8 +16,8 @@
 
 namespace dkv::backup {
 
-/// After an error of a ChainSink function or of commit(), it can only be destroyed. That deletes what it
-/// wrote since the last point.
+/// After an error of a ChainSink function or of commit(), only abandon_and_expire() may be called. The
+/// destructor deletes the files that are not complete.
 class FolderWriter final : public ChainSink {
  public:
   /// Points expire once a newer one is `keep_ms` old. 0: never.
@@ -47,6 +47,9 @@ class FolderWriter final : public ChainSink {
   Result<PointInfo> commit(const RestorePoint& point, std::uint64_t time_ms);
   /// Deletes up to about `max_files` files of expired points. An error leaves the writer usable.
   Result<void> prune(std::size_t max_files);
+  /// Makes room on a full disk: deletes what was written since the last point, and applies the retention
+  /// without a new cut. Returns whether points have expired. It must be the last call.
+  Result<bool> abandon_and_expire(std::uint64_t now_ms);
 
   /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
   bool wants_new_bases(std::uint64_t now_ms) const;
@@ -76,7 +79,8 @@ class FolderWriter final : public ChainSink {
   Result<void> store_topology(const TopologyPtr& topology, Manifest& manifest);
   Result<ShardEntry> store_base(const ShardCut& cut, PointInfo point);
   void date_new_logs(PointInfo point);
-  Result<void> expire(Manifest& manifest);
+  Result<void> expire(Manifest& manifest, std::uint64_t now_ms);
+  Result<void> store_point(Manifest manifest);
 
   std::filesystem::path folder_;
   std::uint64_t keep_ms_;

@@ -17,7 +17,8 @@ inline constexpr const char* kFormatFile = "FORMAT";
 inline constexpr std::string_view kFormatLine = "distri-kv backup format 1\n";
 inline constexpr const char* kPointsFolder = "points";
 inline constexpr const char* kBasesFolder = "bases";
-inline constexpr const char* kTopologiesFolder = "topologies";
+/// Like the bases, it sorts before the points, so rsync ships it first.
+inline constexpr const char* kTopologiesFolder = "cluster";
 
 /// "2026-12-25T21:48:31.123Z".
 std::string utc_text(std::uint64_t unix_ms);

@@ -114,14 +114,17 @@ Result<TopologyPtr> read_topology(const std::filesystem::path& folder, PointInfo
 }
 
 Result<Manifest> last_intact_manifest(const std::filesystem::path& folder) {
-  for (std::uint64_t time_ms = kMaxTimeMs;;) {
-    const auto point = last_point_file(folder, time_ms);
-    if (!point) return point.error();
-    if (point->time_ms == 0) return Manifest{};
-    auto manifest = read_manifest(folder, *point);
-    if (manifest || manifest.error().code != Errc::corrupt) return manifest;
-    time_ms = point->time_ms - 1;
+  const auto hours = names_in(folder / kPointsFolder);
+  if (!hours) return hours.error();
+  for (auto hour = hours->rbegin(); hour != hours->rend(); ++hour) {
+    const auto points = point_files_in(folder, *hour);
+    if (!points) return points.error();
+    for (auto point = points->rbegin(); point != points->rend(); ++point) {
+      auto manifest = read_manifest(folder, *point);
+      if (manifest || manifest.error().code != Errc::corrupt) return manifest;
+    }
   }
+  return Manifest{};
 }
 
 }  // namespace dkv::backup

@@ -1,9 +1,12 @@
 // `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
+#include <algorithm>
 #include <cstdio>
 #include <sys/resource.h>
 
+#include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
+#include "gateway/backup/folder/manifest.hpp"
 #include "gateway/cli/backup/backup_run.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -135,8 +138,8 @@ class BackupListCommand final : public Command {
             .name = "list",
             .summary = "List the restore points of a backup folder",
             .details =
-                "Times are in UTC. The points of a continuous backup are shown as ranges. It reads only file "
-                "names; run distrikv backup verify to check the contents.",
+                "Times are in UTC. The points of a continuous backup are shown as ranges. Run "
+                "distrikv backup verify to check their files.",
             .examples = "distrikv backup list /backups/shop\n",
             .exit_codes = "0 success, 1 not a backup folder, 2 usage error, 3 the folder cannot be read",
             .globals = Globals::json};
@@ -150,8 +153,8 @@ class BackupListCommand final : public Command {
   int run(const GlobalOptions& options) override {
     const auto points = backup::list_points(folder_);
     if (!points) return report(points.error(), options.json);
-    if (!points->empty() && points->back().number - points->front().number + 1 != points->size())
-      warn("point files are missing; run distrikv backup verify to see which points can be restored");
+    if (lacks_files(*points))
+      warn("files are missing or damaged; run distrikv backup verify to see which points can be restored");
     if (options.json) {
       print_json(*points);
     } else if (points->empty()) {
@@ -163,6 +166,17 @@ class BackupListCommand final : public Command {
   }
 
  private:
+  /// A quick look for the signs of a partial copy.
+  bool lacks_files(const std::vector<backup::PointInfo>& points) const {
+    if (points.empty()) return false;
+    const auto newest = backup::read_manifest(folder_, points.back());
+    if (!newest || points.back().number - points.front().number + 1 != points.size()) return true;
+    std::vector<std::string> needed = newest->shared_files();
+    needed.push_back(backup::point_file(newest->first_needed()));
+    return std::any_of(needed.begin(), needed.end(),
+                       [&](const std::string& name) { return !backup::BlockReader::open(folder_, name); });
+  }
+
   /// One point at a time, because there may be millions.
   static void print_json(const std::vector<backup::PointInfo>& points) {
     std::fputs("{\"points\": [", stdout);

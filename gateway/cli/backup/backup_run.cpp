@@ -63,7 +63,19 @@ Result<void> BackupRun::run() {
   last_progress_ = Steady::now();
   auto result = settings_.follow ? follow() : take_one_point();
   meter_.reset();
-  return result;
+  return !result && result.error().code == Errc::disk_full ? make_room(result.error()) : result;
+}
+
+/// Otherwise a full disk would stay full, because points expire only when one is added.
+Error BackupRun::make_room(Error full) {
+  const auto has_expired = writer_.abandon_and_expire(backup_time_ms());
+  if (has_expired && *has_expired) {
+    full.message += ". Expired restore points were deleted; run the backup again";
+  } else {
+    full.message +=
+        has_expired ? ". Free some space, or run again with a shorter --keep" : ". Free some space";
+  }
+  return full;
 }
 
 Result<void> BackupRun::connect() {

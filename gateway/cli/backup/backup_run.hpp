@@ -55,6 +55,7 @@ class BackupRun {
   Result<void> start_copier();
   Result<void> take_one_point();
   Result<void> follow();
+  Error make_room(Error full);
 
   Result<Step> step();
   Result<void> note_restarts(const std::vector<ShardId>& shards);

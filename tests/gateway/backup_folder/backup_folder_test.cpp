@@ -200,6 +200,19 @@ TEST_F(BackupFolder, AReaderPostponesDeletion) {
   EXPECT_EQ(open_point(folder_, first.time_ms).error().code, Errc::not_found);
 }
 
+TEST_F(BackupFolder, PointsCanExpireWithoutANewCut) {
+  start_run();
+  const PointInfo first = add_point();
+  add_base(kBusyShard);
+  const PointInfo second = add_point();
+  start_run(1000);
+  add_base(kBusyShard);
+  EXPECT_TRUE(*writer_->abandon_and_expire(now_ms_ + 1000));
+  EXPECT_FALSE(std::filesystem::exists(folder_ / base_file(first, kBusyShard)));
+  EXPECT_EQ(restore(std::nullopt), expected_[second.time_ms]);
+  EXPECT_EQ(problems(), "");
+}
+
 TEST_F(BackupFolder, ADamagedLastPointIsNotBuiltOn) {
   start_run();
   const PointInfo first = add_point();
