@@ -63,7 +63,7 @@ bool ChainReader::contains(Position position) const {
 // ---- queries
 
 bool ChainReader::wants_chunk() const {
-  if (!reading_) return false;
+  if (!reading_ || waits_to_merge()) return false;
   if (!reading_->chunks) return true;
   return !reading_->next_key.empty() && (has_passed(reading_->chunks->last_chunk) || !rules_.log_has_chunks);
 }

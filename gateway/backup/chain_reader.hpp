@@ -38,6 +38,11 @@ class ChainReader {
   /// The chain has a complete base, and the log up to its last chunk.
   bool has_base() const { return base_.has_value(); }
   bool is_reading_base() const { return reading_.has_value(); }
+  /// A base that is completed from an earlier one starts only after allow_merge(). Until then, next_query()
+  /// requires has_base().
+  bool waits_to_merge() const { return reading_ && reading_->stubs && !reading_->may_merge; }
+  bool is_merging() const { return reading_ && reading_->may_merge; }
+  void allow_merge() { reading_->may_merge = true; }
   /// The last answer was full, so the primary has more.
   bool is_behind() const { return is_behind_; }
   /// These require has_base().
@@ -58,6 +63,7 @@ class ChainReader {
     std::optional<Base> chunks{};  // nothing before the first chunk
     std::string next_key{};        // empty after the last chunk
     bool needs_values = false;     // the next chunk had a stub without a match
+    bool may_merge = false;
     std::unique_ptr<StubFiller> stubs{};
   };
 

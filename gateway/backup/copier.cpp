@@ -12,6 +12,8 @@ namespace {
 
 // Each answer may be as large as the largest value, so this bounds the memory.
 constexpr std::size_t kMaxShardsPerRound = 4;
+// Likewise, each shard that merges stubs holds a chunk of its earlier base.
+constexpr std::size_t kMaxMergingShards = 3;
 
 rpc::Maintenance call_of(ShardId shard, const Query& query) {
   return {shard, rpc::Service::backup, encode(query)};
@@ -95,12 +97,21 @@ std::vector<rpc::Maintenance> Copier::data_calls() {
   if (!wants_cut_ && failing_.empty() && !any(&ChainReader::is_reading_base)) return {};
   // A silent shard delays its whole round, so it waits while others have log to catch up on.
   const bool skips_failing = any(&ChainReader::is_behind);
+  auto merging =
+      static_cast<std::size_t>(std::count_if(chains_.begin(), chains_.end(), [&](const auto& entry) {
+        return !failing_.contains(entry.first) && entry.second->is_merging();
+      }));
   std::vector<rpc::Maintenance> calls;
   auto chain = chains_.upper_bound(last_served_);
   for (std::size_t i = 0; i < chains_.size() && calls.size() < kMaxShardsPerRound; ++i, ++chain) {
     if (chain == chains_.end()) chain = chains_.begin();
     last_served_ = chain->first;
     if (skips_failing && failing_.contains(chain->first)) continue;
+    if (chain->second->waits_to_merge() && merging < kMaxMergingShards) {
+      chain->second->allow_merge();
+      ++merging;
+    }
+    if (chain->second->waits_to_merge() && !chain->second->has_base()) continue;
     calls.push_back(
         call_of(chain->first, chain->second->next_query(options_.id, awaited_mark(chain->first))));
   }
