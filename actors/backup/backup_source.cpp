@@ -11,6 +11,7 @@ namespace dkv {
 namespace {
 // A backup that is silent for this long no longer retains the log.
 constexpr Duration kBackupPatience = 10s;
+constexpr std::size_t kRetainedCheckpoints = 4;
 constexpr std::size_t kMaxBackupRuns = 64;
 // A run has one query at a time. Each may hold an answer as large as the largest value.
 constexpr std::size_t kMaxBackupQueries = 8;
@@ -69,10 +70,15 @@ void BackupSource::on_changes(const peer::ChangesReply& reply, Effects& out) {
   answer(waiting.mapped(), backup::encode(backup::Frames{reach, reply.frames}), out);
 }
 
+void BackupSource::on_checkpoint(Seq applied) {
+  checkpoints_.push_back(applied);
+  if (checkpoints_.size() > kRetainedCheckpoints + 1) checkpoints_.pop_front();
+}
+
 Seq BackupSource::log_needed_after() const {
   Seq lowest{UINT64_MAX};
   for (const auto& [id, run] : runs_) lowest = std::min(lowest, run.log_needed_after);
-  return lowest;
+  return checkpoints_.size() > kRetainedCheckpoints ? std::max(lowest, checkpoints_.front()) : lowest;
 }
 
 // ---- cuts

@@ -43,7 +43,8 @@ class BackupSource {
   void tick(Seq commit, TimePoint now, Effects& out);
   TimePoint wake_at() const { return unread_.empty() ? pauses_.wake_at() : TimePoint{}; }
 
-  /// The log after this event is about to be read.
+  void on_checkpoint(Seq applied);
+  /// The log after this event is about to be read. A slow backup holds back only a few checkpoints' worth.
   Seq log_needed_after() const;
   /// Fails every pending query.
   void abandon(const std::string& reason, Effects& out);
@@ -74,6 +75,7 @@ class BackupSource {
   PrimaryState& state_;
   CutRules rules_;
   std::map<std::uint64_t, Run> runs_;
+  std::deque<Seq> checkpoints_;  // the latest ones
   CutPauses pauses_;
   std::vector<Call> marks_;
   std::vector<Call> checks_;

@@ -254,6 +254,7 @@ void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Eff
 
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {
   state_.copy.handle(message, out);
+  backups_.on_checkpoint(message.applied.seq);
   trim_log(state_.copy.disk_is_tight(), out);
 }
 

@@ -104,11 +104,35 @@ void slots_move_between_cuts(FailoverCluster& cluster) {
   backups.take_point();
 }
 
-/// Each record fills a chunk. Then B falls out of sync.
-void fill_and_drop_replica(FailoverCluster& cluster) {
+/// Both shards have key-0 at the cut.
+void cut_during_a_stalled_move(FailoverCluster& cluster) {
+  settle_two_shards(cluster);
+  cluster.world().delay(kA, kC, 80ms);
+  cluster.move_all(kShard, kSecondShard);
+  cluster.run_until("C has key-0", 10s, [&] {
+    return cluster.member(kC, kSecondShard)->primary()->copy().get("key-0")->has_value();
+  });
+  cluster.set_cut(kA, kC, true, true, true);
+  Backups(cluster).take_point();
+}
+
+void fill_four_chunks(FailoverCluster& cluster) {
   settle(cluster);
   for (int i = 0; i < 4; ++i) cluster.put(kA, "key-" + std::to_string(i), std::string(200, 'v'));
   cluster.run_for(300ms);
+}
+
+void last_chunk_changes_meanwhile(FailoverCluster& cluster) {
+  fill_four_chunks(cluster);
+  Backups backups(cluster);
+  for (int round = 0; round < 3; ++round) backups.step();
+  cluster.put(kA, "key-3", std::string(200, 'w'));
+  cluster.run_for(100ms);
+  backups.take_point();
+}
+
+void fill_and_drop_replica(FailoverCluster& cluster) {
+  fill_four_chunks(cluster);
   cluster.crash(kB);
   cluster.run_until("B is dropped", 3s, [&] { return !in_sync(cluster, kB); });
 }
@@ -155,6 +179,8 @@ const std::vector<Scenario>& backup_scenarios() {
       {.name = "pause-lets-the-check-pass", .script = pause_lets_the_check_pass, .shards = 2},
       {.name = "backup-asks-a-deposed-primary", .script = backup_asks_a_deposed_primary, .shards = 2},
       {.name = "slots-move-between-cuts", .script = slots_move_between_cuts, .shards = 2},
+      {.name = "cut-during-a-stalled-move", .script = cut_during_a_stalled_move, .shards = 2},
+      {.name = "last-chunk-changes-meanwhile", .script = last_chunk_changes_meanwhile},
       {.name = "promotion-loses-a-chunk", .script = promotion_loses_a_chunk},
       {.name = "promotion-loses-a-record-of-the-base", .script = promotion_loses_a_record_of_the_base},
   };

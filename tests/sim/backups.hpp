@@ -19,7 +19,7 @@ namespace dkv::sim {
 
 class Backups {
  public:
-  /// Must outlive the cluster's run.
+  /// Must not be destroyed during a round.
   explicit Backups(FailoverCluster& cluster);
 
   /// Takes cuts until then. Sometimes it renews its bases, or is killed and started again later.

@@ -181,7 +181,7 @@ const std::vector<Mutation>& mutations() {
        .backup_rule = &backup::Rules::from_first_chunk},
       {.rule = "B4 whole-replay",
        .what = "a mark may precede the last chunk",
-       .seed = 1,
+       .scenario = "last-chunk-changes-meanwhile",
        .backup_rule = &backup::Rules::to_last_chunk},
       {.rule = "B5 in-the-log",
        .what = "the stored log need not contain the mark",
@@ -197,7 +197,7 @@ const std::vector<Mutation>& mutations() {
        .backup_rule = &backup::Rules::stub_version},
       {.rule = "B7 owner-of-cut",
        .what = "records of other shards' slots are restored",
-       .seed = 1,
+       .scenario = "cut-during-a-stalled-move",
        .backup_rule = &backup::Rules::owner_of_cut},
   };
   return kAll;

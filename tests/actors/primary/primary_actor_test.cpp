@@ -402,7 +402,6 @@ class SmallShard : public Shard {
 
 TEST_F(SmallShard, CheckpointsOnlyWhatIsCommitted) {
   serve();
-  Position last;
   std::vector<Position> appended;
   for (int i = 0; i < 8; ++i) {
     ask(put("key-" + std::to_string(i), std::string(300, 'x')));
