@@ -4,6 +4,7 @@ import gzip
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -85,6 +86,37 @@ class Package(SystemTest):
         node.terminate()
         self.assertEqual(node.wait(PATIENCE_S), 0)
         self.assertTrue((state / "shard-main").is_dir())
+
+
+class Sandbox(SystemTest):
+    def system_calls(self, names: list[str]) -> set[str]:
+        """Expands systemd's @groups."""
+        calls = {name for name in names if not name.startswith("@")}
+        if groups := set(names) - calls:
+            calls |= self.system_calls(re.findall(r"(?m)^ +([@\w-]+)$", output("systemd-analyze", "syscall-filter", *groups)))
+        return calls
+
+    def test_the_unit_allows_the_system_calls_and_sockets_of_a_secure_node(self) -> None:
+        if not shutil.which("systemd-analyze") or subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
+            self.skipTest("needs systemd-analyze and the right to trace")
+        unit = (ROOT / "scripts/debian/distrikv.service").read_text()
+        allowed: set[str] = set()
+        for denies, names in re.findall(r"(?m)^SystemCallFilter=(~?)(.*)", unit):
+            (allowed.difference_update if denies else allowed.update)(self.system_calls(names.split()))
+
+        cluster = self.cluster({"s": ["a", "b"]}, ["a"], start=False, secure=True)
+        cluster.launcher = lambda node: ["strace", "-D", "-f", "-o", str(cluster.folder / "trace")] if node == "a" else []
+        cluster.start("a", "b")
+        cluster.wait_healthy()
+        eventually(lambda: cluster.http("a", "PUT", "/v1/kv/key", b"value").status < 300, "a key is stored")
+        self.assertEqual(cluster.http("a", "GET", "/metrics").status, 200)
+        self.assertEqual(cluster.stop("a"), 0)
+        trace = (cluster.folder / "trace").read_text(errors="replace")
+        used = set(re.findall(r"(?m)^\d+ +(\w+)\(", trace))
+        self.assertIn("fdatasync", used)
+        self.assertEqual(used - allowed, set())
+        [families] = re.findall(r"(?m)^RestrictAddressFamilies=(.*)", unit)
+        self.assertLessEqual(set(re.findall(r" socket\((AF_\w+)", trace)), set(families.split()))
 
 
 class AlertRules(SystemTest):
