@@ -1,0 +1,115 @@
+"""The Compose file and the growth of a one-node store, as gateway/docs/install.md describes them, in network namespaces."""
+
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import tempfile
+
+import yaml
+from manual import Page
+from named_machines import NETWORK, NamedMachines, isolate
+from nodes import PROGRAMS, ROOT, eventually
+from system_test import SystemTest
+
+DOCKER = ROOT / "scripts/docker"
+PATH = f"{PROGRAMS}:{os.environ['PATH']}"
+
+
+class Deployments(SystemTest):
+    def machines(self, *nodes: str, named: bool) -> NamedMachines:
+        isolate()
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cluster = NamedMachines(folder, {}, nodes, named=named)
+        self.addCleanup(self.print_logs, cluster)
+        self.addCleanup(cluster.close)
+        return cluster
+
+    def start(self, cluster: NamedMachines, node: str, command: list[str], **variables: str) -> None:
+        with open(cluster.folder / f"{node}.log", "ab") as log:
+            cluster.processes[node] = subprocess.Popen([*cluster.launcher(node), *command], cwd=cluster.folder,
+                                                       env={"PATH": PATH, **variables}, stdout=log, stderr=log)
+
+    def on(self, cluster: NamedMachines, node: str, *command: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([*cluster.launcher(node), *command], env={"PATH": PATH}, capture_output=True, text=True, check=False)
+
+    def start_container(self, cluster: NamedMachines, name: str, compose: dict) -> None:
+        """Runs the image's entry point with the service's command, environment, volume and configs."""
+        image = dict(line.split(" ", 1) for line in (DOCKER / "Dockerfile").read_text().splitlines() if line[:1].isupper())
+        service, root = compose["services"][name], cluster.folder / name
+        [volume] = service["volumes"]
+        self.assertEqual(volume, f"{name}:{image['VOLUME']}")
+        (root / image["VOLUME"].lstrip("/")).mkdir(parents=True, exist_ok=True)
+        for config in service["configs"]:
+            target = root / config["target"].lstrip("/")
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(DOCKER / compose["configs"][config["source"]]["file"], target)
+        shutil.copy(cluster.folder / "hosts", root / "etc")
+        mounts = f'mount -n --bind {name}/var/lib /var/lib; mount -n --bind {name}/etc /etc; exec "$@"'
+        self.start(cluster, name, ["unshare", "--mount", "sh", "-ec", mounts, "sh", *json.loads(image["ENTRYPOINT"]), *service["command"]],
+                   **dict(word.split("=") for word in shlex.split(image["ENV"])) | service["environment"])
+
+    def test_the_compose_nodes_serve_and_return_on_other_addresses(self) -> None:
+        compose = yaml.safe_load((DOCKER / "compose.yaml").read_text())
+        services = compose["services"]
+        cluster = self.machines(*services, named=False)
+
+        def up() -> None:
+            cluster.set_names({name: [cluster.addresses[name]] for name in services})
+            for name in services:
+                self.start_container(cluster, name, compose)
+            for name, service in services.items():
+                eventually(lambda: self.on(cluster, name, *service["healthcheck"]["test"][1:]).returncode == 0, f"{name} is healthy")
+            eventually(lambda: "All is well" in self.on(cluster, "kv-1", "distrikv", "status").stdout, "all is well")
+
+        up()
+        eventually(lambda: cluster.http("kv-1", "PUT", "/v1/kv/city", b"Delhi").status < 300, "the key is stored")
+        cluster.kill(*services)
+        cluster.plug({"kv-1": 3, "kv-2": 4, "kv-3": 2})
+        up()
+        for name in services:  # curl follows no redirect here
+            eventually(lambda: self.on(cluster, name, "curl", "-s", "http://127.0.0.1:8080/v1/kv/city").stdout == "Delhi",
+                       f"{name} serves the key")
+
+    def test_a_one_node_store_that_a_command_has_changed_moves_with_new_hosts(self) -> None:
+        cluster = self.machines("node-1", named=True)
+        self.start(cluster, "node-1", ["distrikvd", "--data", "data"])
+        eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
+        self.succeeds(self.on(cluster, "node-1", "distrikv", "shard", "add", "second", "node-1"))
+        for variables in ({"DISTRIKVD_NEW_HOSTS": "node-1=node-1.test"}, {}):
+            self.assertEqual(cluster.stop("node-1"), 0)
+            self.start(cluster, "node-1", ["distrikvd", "--data", "data"], **variables)
+            cluster.wait_healthy()
+            self.assertEqual(self.succeeds(cluster.cli("get", "city")), "Delhi")
+
+    def test_a_one_node_store_grows_by_the_steps_of_the_manual(self) -> None:
+        cluster = self.machines("node-1", "node-2", "node-3", named=False)
+        cluster.plug({"node-1": 11, "node-2": 12, "node-3": 13})
+        page = Page(ROOT / "gateway/docs/install.md")
+        first, second = (block.replace("10.0.0.", NETWORK + "1") for block in page.blocks("ini")[:2])
+        [commands] = (block.replace("10.0.0.", NETWORK + "1") for block in page.blocks("sh") if "add-copy" in block)
+
+        def start_with(node: str, options: str) -> None:
+            (cluster.folder / f"{node}.toml").write_text(f'data = "{node}"\n{options}')
+            self.start(cluster, node, ["distrikvd", "--config", f"{node}.toml"])
+
+        self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"])
+        eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
+        self.assertRaises(ConnectionRefusedError, cluster.http, "node-1", "GET", "/healthz")
+        self.assertEqual(cluster.stop("node-1"), 0)
+
+        start_with("node-1", first)
+        start_with("node-2", second)
+        start_with("node-3", second.replace("node-2", "node-3").replace(cluster.hosts["node-2"], cluster.hosts["node-3"]))
+        cluster.wait_ready(*cluster.hosts)
+        self.succeeds(self.on(cluster, "node-1", "sh", "-ec", commands))
+        cluster.wait_healthy()
+
+        cluster.kill("node-1")
+        eventually(lambda: cluster.http("node-3", "GET", "/v1/kv/city").body == b"Delhi", "the replica has taken over")
+        shutil.rmtree(cluster.folder / "node-1")
+        start_with("node-1", f'{first}node = "node-1"\njoin = ["{cluster.rpc("node-2")}"]')
+        cluster.wait_healthy()
+        eventually(lambda: cluster.http("node-1", "GET", "/v1/kv/city?read=replica").body == b"Delhi", "node-1 has the key again")
