@@ -76,7 +76,8 @@ void notify_systemd(const std::string& assignments, const std::string& status) {
 
 int end_as_removed() {
   // An exit before READY counts as a failure, and systemd would restart the node for ever.
-  notify_systemd("READY=1\nSTOPPING=1\n", "removed from the cluster");
+  // It ignores READY in a message that also says STOPPING.
+  for (const char* state : {"READY=1\n", "STOPPING=1\n"}) notify_systemd(state, "removed from the cluster");
   log_line(LogLevel::info,
            "the cluster has removed this node; exiting. To add it again, start it with an empty data folder, "
            "--join and --host");

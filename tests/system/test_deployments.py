@@ -35,6 +35,11 @@ class Deployments(SystemTest):
     def on(self, cluster: NamedMachines, node: str, *command: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*cluster.launcher(node), *command], env={"PATH": PATH}, capture_output=True, text=True, check=False)
 
+    def start_store(self, cluster: NamedMachines) -> None:
+        self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"])
+        eventually(lambda: "ready: http://127.0.0.1:8080" in cluster.log("node-1"), "the store listens")
+        eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
+
     def start_container(self, cluster: NamedMachines, name: str, compose: dict) -> None:
         """Runs the image's entry point with the service's command, environment, volume and configs."""
         image = dict(line.split(" ", 1) for line in (DOCKER / "Dockerfile").read_text().splitlines() if line[:1].isupper())
@@ -75,12 +80,11 @@ class Deployments(SystemTest):
 
     def test_a_one_node_store_that_a_command_has_changed_moves_with_new_hosts(self) -> None:
         cluster = self.machines("node-1", named=True)
-        self.start(cluster, "node-1", ["distrikvd", "--data", "data"])
-        eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
+        self.start_store(cluster)
         self.succeeds(self.on(cluster, "node-1", "distrikv", "shard", "add", "second", "node-1"))
         for variables in ({"DISTRIKVD_NEW_HOSTS": "node-1=node-1.test"}, {}):
             self.assertEqual(cluster.stop("node-1"), 0)
-            self.start(cluster, "node-1", ["distrikvd", "--data", "data"], **variables)
+            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"], **variables)
             cluster.wait_healthy()
             self.assertEqual(self.succeeds(cluster.cli("get", "city")), "Delhi")
 
@@ -95,8 +99,7 @@ class Deployments(SystemTest):
             (cluster.folder / f"{node}.toml").write_text(f'data = "{node}"\n{options}')
             self.start(cluster, node, ["distrikvd", "--config", f"{node}.toml"])
 
-        self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"])
-        eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
+        self.start_store(cluster)
         self.assertRaises(ConnectionRefusedError, cluster.http, "node-1", "GET", "/healthz")
         self.assertEqual(cluster.stop("node-1"), 0)
 

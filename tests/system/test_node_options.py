@@ -6,12 +6,12 @@ import pathlib
 import socket
 import subprocess
 import tempfile
-import unittest
 
 from nodes import PATIENCE_S, PROGRAMS, eventually, request, reserve_network
+from system_test import SystemTest
 
 
-class NodeOptions(unittest.TestCase):
+class NodeOptions(SystemTest):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.network, reservation = reserve_network()
@@ -77,10 +77,26 @@ class NodeOptions(unittest.TestCase):
         self.assertEqual((list(line), line["level"]), (["time", "level", "message"], "error"))
         self.assertIn(name + "\ufffd", line["message"])
 
-    def test_systemd_hears_when_the_node_is_ready_and_when_it_stops(self) -> None:
+    def listen_as_systemd(self) -> socket.socket:
         systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         systemd.bind(str(self.folder / "notify"))
         systemd.settimeout(PATIENCE_S)
+        return systemd
+
+    def test_systemd_hears_ready_alone_from_a_removed_node_and_so_does_not_restart_it(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        cluster.stop("b")
+        self.succeeds(cluster.cli("node", "remove", "b"))
+        systemd = self.listen_as_systemd()
+        node = self.start("--data", str(cluster.data("b")), "--join", cluster.rpc("a"), NOTIFY_SOCKET=str(self.folder / "notify"))
+        self.assertEqual(node.wait(PATIENCE_S), 0)
+        self.assertEqual(systemd.recv(4096), b"STATUS=starting")
+        self.assertEqual(systemd.recv(4096), b"READY=1\nSTATUS=removed from the cluster")
+
+    def test_systemd_hears_when_the_node_is_ready_and_when_it_stops(self) -> None:
+        systemd = self.listen_as_systemd()
         node = self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=str(self.folder / "notify"))
         self.assertEqual(systemd.recv(4096), b"STATUS=starting")
         self.assertRegex(systemd.recv(4096), rb"^READY=1\nSTATUS=.*node-1")
