@@ -55,7 +55,7 @@ class FolderChecker {
 
  private:
   std::string describe_gap(PointInfo last_missing, std::uint64_t first_missing) const {
-    const std::string text = (folder_ / point_file(last_missing)).string() + " is missing";
+    std::string text = (folder_ / point_file(last_missing)).string() + " is missing";
     if (first_missing >= last_missing.number) return text;
     return text + ", and so are the point files from number " + std::to_string(first_missing) + " up to it";
   }

@@ -268,7 +268,7 @@ void BackupRun::pace(const backup::Copier::Round& round, Steady::duration took) 
 
 /// Fails only if the run must end.
 Result<void> BackupRun::refresh_topology() {
-  const auto refreshed = link_.refresh(must_confirm_cluster_);
+  auto refreshed = link_.refresh(must_confirm_cluster_);
   if (refreshed) {
     must_confirm_cluster_ = false;
     copier_->set_topology(link_.topology());
