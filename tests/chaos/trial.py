@@ -19,17 +19,18 @@ from nodes import PROGRAMS, ROOT
 from users import Users, add_client_user
 
 
-def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal) -> Machines:
+def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal, named: bool) -> Machines:
     nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
     shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
-    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named=choice.random() < 0.3)
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named)
 
 
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float) -> None:
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
-    cluster = random_cluster(folder, choice("cluster"), journal)
+    named = seed % 3 == 0 and PROGRAMS == tools.resolve()  # other programs may be too old for host names
+    cluster = random_cluster(folder, choice("cluster"), journal, named)
     if secure:
         cluster.secure()
     cluster.start(*cluster.first_nodes)
