@@ -5,7 +5,7 @@
 # is started) and namespaces (see run-multi; empty: none).
 # shellcheck shell=bash disable=SC2034,SC2154
 
-declare -A started=() log_size=()
+declare -A started=()
 
 # start_missing: starts the nodes that do not run, and sets starting to them.
 start_missing() {
@@ -42,8 +42,6 @@ start_node() {
   if [[ -n $namespaces ]]; then within=(ip netns exec "$namespaces-$node"); fi
   if [[ -n $credentials ]]; then security=(--credentials "$credentials/nodes/$node"); fi
   mkdir -p -- "$folder/data" || fail "cannot create the folder $folder/data." "Check its permissions, or choose another folder with --run-dir."
-  : >>"$folder/log"  # has_opened may read it before the node has started
-  log_size[$node]=$(stat --format %s -- "$folder/log")
   what_it_joins "$node"
   (
     printf '%s\n' "$BASHPID" >"$folder/pid"
@@ -58,12 +56,16 @@ start_node() {
   started[$node]=$!
 }
 
-# What a node has said since it was started here.
-newest_log() { tail -c "+$((log_size[$1] + 1))" -- "$run_dir/$1/log"; }
-
-# has_opened NODE: it has said so itself; what answers on its address might be somebody else.
+# has_opened NODE: the process that was started here listens on the node's HTTP port. Until then, another program may
+# be answering there.
 has_opened() {
-  [[ -z ${started[$1]:-} ]] || newest_log "$1" | grep ' ready: ' >/dev/null
+  local pid=${started[$1]:-} port
+  [[ -n $pid ]] || return 0
+  printf -v port ':%04X$' "${http[$1]##*:}"
+  # In the kernel's tables, the columns 2, 4 and 10 are the local address, the state (0A: listening) and the inode.
+  { readlink "/proc/$pid"/fd/* || true; cat "/proc/$pid"/net/tcp{,6} || true; } 2>/dev/null |
+    awk -v port="$port" 'NF == 1 { own[$1] } $2 ~ port && $4 == "0A" && ("socket:[" $10 "]") in own { found = 1 }
+      END { exit !found }'
 }
 
 # The newest topology that a node here knows, as JSON, and that node's rpc endpoint.
@@ -84,9 +86,11 @@ read_newest() {
   for node in "${names[@]}"; do
     url=" $scheme://${http[$node]}/v1/topology"
     if [[ $newest == *"$url" ]]; then knower=${rpc[$node]}; fi
-    if [[ $answers == *"$url"* && $newest != *"\"name\":\"$node\",\"http\""* ]]; then take_removal "$node"; fi
+    if [[ $answers == *"$url"* ]] && ! is_in_newest "$node"; then take_removal "$node"; fi
   done
 }
+
+is_in_newest() { [[ $newest == *"\"name\":\"$1\",\"http\""* ]]; }
 
 # Of every node that the cluster has now, here or elsewhere: "primary:delhi,replica:mumbai" or "-", and where it is.
 declare -A roles_now=() http_now=()
@@ -108,13 +112,13 @@ take_removal() {
   forget_node "$run_dir" "$1"
 }
 
-# A node that ended while starting: say why, stop waiting, unless that is all right.
-take_death() {
+# may_be_removed NODE: its process has ended as that of a removed node does. That is with 0, or by failing to join with a
+# used data folder. Only the cluster can confirm it: a stop signal also gives 0.
+may_be_removed() { wait "${started[$1]}" || { ! knows_cluster "$1" && [[ -f $run_dir/$1/data/node.json ]]; }; }
+
+# report_death NODE: shows why it ended while starting, and ends the script.
+report_death() {
   local node=$1 folder=$run_dir/$1
-  if newest_log "$node" | grep -E ' the cluster(,.*,)? has (no node|removed this node)' >/dev/null; then
-    take_removal "$node"
-    return
-  fi
   rm -f -- "$folder/pid"
   printf '\n' >&2
   tail -n 15 -- "$folder/log" | sed 's/^/    /' >&2
@@ -130,17 +134,21 @@ show_progress() {
 }
 
 wait_until_ready() {
-  local deadline=$((SECONDS + timeout)) look=$((SECONDS + 5)) node waiting=("${names[@]}") still
+  local deadline=$((SECONDS + timeout)) look=$((SECONDS + 5)) node waiting=("${names[@]}") still ended=()
   last_progress=''
   while :; do
     still=()
     for node in "${waiting[@]}"; do
       if [[ -z ${http[$node]:-} ]]; then continue; fi  # forgotten
-      if [[ -n ${started[$node]:-} ]] && ! is_alive "${started[$node]}"; then take_death "$node" && continue; fi
-      if ! has_opened "$node" || ! is_ready "${http[$node]}"; then still+=("$node"); fi
+      if [[ -n ${started[$node]:-} ]] && ! is_alive "${started[$node]}"; then
+        may_be_removed "$node" || report_death "$node"
+        ended+=("$node")
+      elif ! has_opened "$node" || ! is_ready "${http[$node]}"; then
+        still+=("$node")
+      fi
     done
     waiting=("${still[@]}")
-    show_progress $((${#names[@]} - ${#waiting[@]}))
+    show_progress $((${#names[@]} - ${#waiting[@]} - ${#ended[@]}))
     ((${#waiting[@]})) || break
     if ((SECONDS >= deadline)); then
       printf '\n'
@@ -152,6 +160,9 @@ wait_until_ready() {
     sleep 0.2
   done
   [[ ! -t 1 ]] || printf '\n'
+  for node in "${ended[@]}"; do
+    if read_newest && ! is_in_newest "$node"; then take_removal "$node"; else report_death "$node"; fi
+  done
 }
 
 print_table() {

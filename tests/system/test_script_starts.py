@@ -1,0 +1,38 @@
+"""How the scripts tell that a node has started, or was removed. Neither depends on the text of its log."""
+
+import os
+import pathlib
+import subprocess
+import tempfile
+
+from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
+from system_test import SystemTest
+
+
+class ScriptStarts(SystemTest):
+    def test_a_folder_is_deleted_only_if_the_cluster_has_removed_its_node(self) -> None:
+        cluster: Cluster = self.cluster({"s": ["a"], "t": ["b"]}, ["a"], start=False)
+        run = cluster.folder / "run"
+        programs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (programs / "distrikv").symlink_to(PROGRAMS / "distrikv")
+
+        def script(name: str, *arguments: str, before_node: str = "") -> subprocess.CompletedProcess[str]:
+            node = programs / "distrikvd"
+            node.write_text(f"#!/bin/sh\n{before_node}\nexec '{PROGRAMS}/distrikvd' \"$@\" --log-level error\n", encoding="utf-8")
+            node.chmod(0o755)
+            return subprocess.run([ROOT / "scripts" / name, *arguments, "--run-dir", run], text=True, capture_output=True,
+                                  env={**os.environ, "DISTRIKV_BIN": str(programs)}, timeout=3 * PATIENCE_S, check=False)
+
+        self.addCleanup(script, "stop")
+        self.succeeds(script("run-multi", "--topology", str(cluster.topology_file)))
+        self.succeeds(script("stop"))
+        stopped = script("run-multi", before_node='case "$*" in *"--node b "*) exit 0; esac')  # as after SIGTERM
+        self.assertIn("b exited during startup", stopped.stderr)
+        self.assertTrue((run / "b/data/shard-t").is_dir())
+
+        self.succeeds(script("run-multi"))
+        self.succeeds(cluster.cli("shard", "remove", "t"))
+        self.succeeds(cluster.cli("node", "remove", "b"))
+        self.succeeds(script("stop"))
+        self.assertIn("Node b was removed from the cluster", self.succeeds(script("run-multi")))
+        self.assertFalse((run / "b").exists())
