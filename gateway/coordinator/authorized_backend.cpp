@@ -31,12 +31,13 @@ Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
   return audited(authorize_watch(caller_, prefix));
 }
 
-rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::milliseconds timeout) const {
+rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::milliseconds timeout,
+                                   Scope scope) const {
   DKV_ASSERT(request.type != rpc::Type::operations);
   if (const auto allowed = audited(authorize(caller_, request)); !allowed)
     return {request.request_id, allowed.error()};
   if (access_ != nullptr && request.control) access_->log_command(caller_, address_, *request.control);
-  rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout);
+  rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout, scope);
   if (auto* status = std::get_if<NodeStatus>(&reply.body))
     status->security = access_ != nullptr ? access_->status() : open_node_status();
   return reply;
@@ -66,6 +67,11 @@ Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
 Result<std::string> AuthorizedBackend::metrics() const {
   if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
   return backend_.metrics();
+}
+
+Result<std::string> AuthorizedBackend::cluster_report() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.cluster_report();
 }
 
 Result<std::vector<User>> AuthorizedBackend::users() const {

@@ -29,8 +29,8 @@ class AuthorizedBackend {
   /// For a watch that the server will open. It must be admitted again when the users change.
   Result<void> admit_watch(std::string_view prefix) const;
 
-  /// Sends a status, topology or control request to this node, and waits.
-  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) const;
+  /// Sends a status, topology or control request, and waits.
+  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope = Scope::node) const;
   /// See multi_key.hpp. One forbidden operation refuses the whole batch.
   Result<std::vector<OperationResult>> execute_batch(rpc::Request batch,
                                                      const std::shared_ptr<Session>& session,
@@ -40,6 +40,7 @@ class AuthorizedBackend {
                                    std::chrono::milliseconds timeout) const;
   Result<ScanResult> scan(const ScanOptions& options) const;
   Result<std::string> metrics() const;
+  Result<std::string> cluster_report() const;
   /// As far as this node knows them. Errors: also bad_request on an open node.
   Result<std::vector<User>> users() const;
   /// The only call that needs no rights. It reveals one bit.

@@ -16,7 +16,7 @@ namespace dkv {
 /// Who may execute a request.
 enum class Scope {
   node,     ///< This node. A key that it does not serve gets Errc::moved.
-  cluster,  ///< The owner of each key, on any node. For operations only.
+  cluster,  ///< The owner of each key, on any node. For operations, and for a handover with `wait`.
 };
 
 struct Delivery {
@@ -33,7 +33,7 @@ class Backend {
   /// Sends requests with the node's own rights. Those of HTTP callers pass AuthorizedBackend first.
   ///
   /// With `delivery.wait`, returns one reply per request. A timeout is unknown_outcome for a write and
-  /// unavailable otherwise. A reply from Scope::cluster always holds one result per operation.
+  /// unavailable otherwise. A reply from Scope::cluster to operations always holds one result for each.
   ///
   /// Without it, returns nothing at once. Replies go to HttpServer::take() and may be lost, so the caller
   /// keeps a deadline. The reply to a topology request precedes the replies to later requests.
@@ -46,6 +46,8 @@ class Backend {
   virtual Result<ScanResult> scan(const ScanOptions& options) = 0;
   /// The node's metrics in Prometheus' text format.
   virtual std::string metrics() = 0;
+  /// The whole cluster's state and diagnosis as JSON. Errors: unavailable, overloaded.
+  virtual Result<std::string> cluster_report() = 0;
   /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };

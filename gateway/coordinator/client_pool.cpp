@@ -43,6 +43,19 @@ Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
   return page ? std::move(*page) : none_is_free();
 }
 
+Result<std::string> ClientPool::ask_primary(const rpc::Control& command) {
+  auto done = with_client([&](Client& client) -> Result<std::string> {
+    const auto topology = client.topology_of(options_.seeds.front());
+    if (!topology) return topology.error();
+    const ShardInfo* shard = (*topology)->find_shard(command.shard);
+    if (shard == nullptr) return Error{Errc::bad_request, "there is no shard \"" + command.shard + '"'};
+    if (shard->replicas.empty())
+      return Error{Errc::bad_request, "shard " + shard->name + " has no replica to fail over to"};
+    return client.control((*topology)->find_node(shard->primary)->rpc, command);
+  });
+  return done ? std::move(*done) : none_is_free();
+}
+
 std::optional<Client> ClientPool::take() {
   std::unique_lock lock(mutex_);
   if (free_.empty() && made_ == most_) {

@@ -44,6 +44,8 @@ Coordinator::Coordinator(ZmqWorld& world, Options options)
         options_.on_replies(std::move(replies));
       }) {}
 
+ClientOptions Coordinator::node_client_options() const { return client_options(options_); }
+
 std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
   const bool is_local = delivery.scope == Scope::node;
   std::vector<rpc::Reply> replies;
@@ -78,6 +80,11 @@ rpc::Reply Coordinator::call_node(rpc::Request request, std::chrono::millisecond
 }
 
 rpc::Reply Coordinator::call_cluster(const rpc::Request& request) {
+  if (request.type == rpc::Type::control) {
+    auto done = clients_.ask_primary(*request.control);
+    if (!done) return {request.request_id, done.error()};
+    return {request.request_id, rpc::ControlReply{std::move(*done)}};
+  }
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   rpc::Reply reply{request.request_id, clients_.execute(request, session), session};
   blame_node_key(reply);

@@ -19,6 +19,7 @@ class Coordinator final : public Backend {
   struct Options {
     std::string own_rpc_endpoint;
     std::function<std::string()> metrics;
+    std::function<Result<std::string>()> cluster_report;
     std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
     Forwarder::TakeReplies on_replies;              // to forwarded requests
     /// The node's credentials folder. Empty on an open node.
@@ -32,7 +33,11 @@ class Coordinator final : public Backend {
   std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return options_.metrics(); }
+  Result<std::string> cluster_report() override { return options_.cluster_report(); }
   void tell_watcher(WatchCommand command) override;
+
+  /// For another client that reaches the cluster as this node does.
+  ClientOptions node_client_options() const;
 
   /// Refuses batches and scans that have not started. Call it before the HTTP server stops.
   void begin_stop() { clients_.stop(); }

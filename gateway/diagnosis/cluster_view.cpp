@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "messages/compat.hpp"
+#include "topology/inner.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
@@ -12,10 +13,11 @@ namespace {
 
 /// Replaces the status of each node that belongs to another cluster with the error in_use.
 void reject_foreign_nodes(const Observer& observer, const Topology& known,
+                          const std::vector<std::string>& endpoints,
                           std::vector<Result<NodeStatus>>& statuses) {
   for (std::size_t i = 0; i < statuses.size(); ++i) {
     if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
-    const std::string& endpoint = known.nodes[i].rpc;
+    const std::string& endpoint = endpoints[i];
     const auto other = observer.any_topology_of(endpoint);
     if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
       statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
@@ -49,6 +51,12 @@ Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
   options.seeds = {endpoint};
   options.deadline = std::chrono::seconds(1);
   return Client(std::move(options)).whole_topology_of(endpoint);
+}
+
+std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {
+  std::vector<NodeInfo> nodes = topology.nodes;
+  if (options_.is_among_nodes) std::transform(nodes.begin(), nodes.end(), nodes.begin(), inner_addresses);
+  return nodes;
 }
 
 std::string list(const std::vector<std::string>& names) {
@@ -175,17 +183,19 @@ Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses) {
   return admitted;
 }
 
-Result<ClusterView> look_at_cluster(Observer& client) {
+Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
   auto known = client.topology();
   if (!known) return known.error();
   while (true) {
     std::vector<std::string> endpoints;
-    for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
-    auto statuses = client.status(endpoints);
+    const std::vector<NodeInfo> nodes = client.nodes_of(**known);
+    for (const NodeInfo& node : nodes) endpoints.push_back(node.rpc);
+    auto statuses =
+        detail == StatusDetail::usage ? client.status_with_usage(endpoints) : client.status(endpoints);
     if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
-    reject_foreign_nodes(client, **known, statuses);
+    reject_foreign_nodes(client, **known, endpoints, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
-    const bool are_its_nodes = newest->nodes == (*known)->nodes;
+    const bool are_its_nodes = client.nodes_of(*newest) == nodes;
     known = std::move(newest);
     if (!are_its_nodes) continue;  // a command has changed them: who is new is to be asked, too
     ClusterView view{*known, {}};

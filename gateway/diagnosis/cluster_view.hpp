@@ -17,6 +17,8 @@ class Observer : public Client {
 
   /// The whole topology of whichever cluster answers at this rpc endpoint.
   Result<Topology> any_topology_of(const std::string& endpoint) const;
+  /// The nodes, with the addresses at which this client reaches them.
+  std::vector<NodeInfo> nodes_of(const Topology& topology) const;
 
  private:
   ClientOptions options_;
@@ -73,7 +75,9 @@ std::uint64_t lag_of(const MemberStatus& member);
 /// If no node has answered and one has refused the caller, returns that error: forbidden or unauthenticated.
 Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses);
 
+enum class StatusDetail : std::uint8_t { basic, usage };
+
 /// Asks every node, all at once. Errors: unavailable when none tells a topology; those of check_admitted().
-Result<ClusterView> look_at_cluster(Observer& client);
+Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail = StatusDetail::basic);
 
 }  // namespace dkv

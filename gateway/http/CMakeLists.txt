@@ -12,6 +12,6 @@ dkv_library(dkv_http
     server/answer.cpp server/chunked_body.cpp server/connection.cpp server/event_loop.cpp server/head.cpp
     server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/responder.cpp server/server.cpp
     server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/workers.cpp
-    ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp
+    ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_messages dkv_topology dkv_runtime
-  USES dkv_coordinator PkgConfig::httplib PkgConfig::openssl nlohmann_json::nlohmann_json)
+  USES dkv_coordinator dkv_ui PkgConfig::httplib PkgConfig::openssl nlohmann_json::nlohmann_json)

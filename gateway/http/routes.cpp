@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/http/access/watch_cookie.hpp"
+#include "gateway/http/admin/dashboard.hpp"
 #include "gateway/http/admin/handlers.hpp"
 #include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/users.hpp"
@@ -58,9 +59,14 @@ const std::vector<Route>& routes() {
       {"/readyz", {"GET", "HEAD"}, kAnyone, handle_readiness, ThreadKind::monitor},
       {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},
       {"/v1/status", {"GET", "HEAD"}, kMonitors, handle_status, ThreadKind::monitor},
+      {"/v1/cluster", {"GET", "HEAD"}, kMonitors, handle_cluster_report},
+      {"/v1/whoami", {"GET", "HEAD"}, kUsers, handle_whoami, ThreadKind::monitor},
       {"/v1/topology", {"GET", "HEAD"}, kUsers, handle_topology},
       {"/v1/openapi.json", {"GET", "HEAD"}, kUsers, handle_openapi},
       {"/", {"GET", "HEAD"}, kUsers, handle_index},
+      {"/ui", {"GET", "HEAD"}, kAnyone, handle_dashboard_redirect, ThreadKind::monitor},
+      {kDashboardPrefix, {"GET", "HEAD"}, kAnyone, handle_dashboard_file, ThreadKind::monitor},
+      {kFailoverPrefix, {"POST"}, kAdmins, handle_failover},
       {kNodesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kCopiesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kKeepersPath, {"PUT"}, kAdmins, handle_layout},

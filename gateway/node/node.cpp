@@ -12,6 +12,7 @@
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "gateway/coordinator/coordinator.hpp"
+#include "gateway/diagnosis/cluster_monitor.hpp"
 #include "gateway/http/server/server.hpp"
 #include "gateway/node/addresses.hpp"
 #include "gateway/node/clock_files.hpp"
@@ -98,10 +99,12 @@ class Node::Impl {
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
+                      .cluster_report = [this] { return monitor_.report(); },
                       .amend_status = [this](NodeStatus& status) { amend(status); },
                       .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                       .credentials = setup.security.folder(),
-                      .allow_open = setup.security.allows_open()}) {}
+                      .allow_open = setup.security.allows_open()}),
+        monitor_(coordinator_.node_client_options(), self_.name) {}
 
   Result<void> start() {
     if (setup_.starts_empty) {
@@ -235,6 +238,7 @@ class Node::Impl {
   void learn(const TopologyPtr& topology) {
     if (const auto& access = setup_.security.access()) access->set_users(topology->users, true);
     layout_.learn(topology);
+    monitor_.observe(topology);
     if (serves_http_) http_->announce(*topology);
   }
 
@@ -384,6 +388,7 @@ class Node::Impl {
   std::atomic<bool> serves_http_ = false;
   ZmqWorld world_;
   Coordinator coordinator_;
+  ClusterMonitor monitor_;
   std::optional<ForeignNodes> foreign_;
   std::optional<HttpServer> http_;
   const double began_ =

@@ -135,6 +135,7 @@ class Silent final : public Backend {
   }
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
   std::string metrics() override { return {}; }
+  Result<std::string> cluster_report() override { return Error{}; }
   void tell_watcher(WatchCommand) override {}
 };
 

@@ -4,6 +4,7 @@
     lint.py cpp BUILD     clang-tidy by .clang-tidy; BUILD is a configured build folder
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
+    lint.py javascript    tsc by gateway/ui/tsconfig.json: types, and unused or unreachable code
 
 With --advisory as the last argument, findings give exit code 77, which ctest reports as a skipped test.
 """
@@ -20,7 +21,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 OLDER = pathlib.Path(__file__).with_name("older-files.txt")
 SKIPPED = 77
-SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell"}
+SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell", ".js": "javascript"}
 
 
 def language(path: pathlib.Path) -> str | None:
@@ -105,6 +106,8 @@ def main() -> bool:
         return tidy(files, compile_flags(pathlib.Path(sys.argv[2])), expects_clashes=True)
     if sys.argv[1] == "shell":
         return passes("shellcheck", *files)
+    if sys.argv[1] == "javascript":
+        return passes("tsc", "--project", "gateway/ui")
     typed = [file for file in files if not file.startswith("tests/")]
     return all([
         passes("/usr/bin/python3", "-m", "flake8", "--isolated", "--select=F,E7,E9,W6", *files),

@@ -6,9 +6,8 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
-#include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
-#include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
 
@@ -104,56 +103,6 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
               view.answers.size(), topology.shards.size(), topology.shards.size());
 }
 
-Json move_json(const Move& move) {
-  const MemberStatus none;
-  const MemberStatus& taker = move.taker != nullptr ? *move.taker : none;
-  return {{"from", move.from->name},
-          {"to", move.to->name},
-          {"slot_count", move.slots},
-          {"copied_records", taker.copied_records},
-          {"copied_bytes", taker.copied_bytes},
-          {"records_to_come", compat::records_to_migrate(taker)},
-          {"waits_until", move.awaits}};
-}
-
-void print_json(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
-  const Topology& topology = *view.topology;
-  Json json{{"cluster", topology.name},        {"topology_version", topology.version},
-            {"shards", Json::array()},         {"keepers", Json::array()},
-            {"nodes", Json::array()},          {"moves", Json::array()},
-            {"move_rate", topology.move_rate}, {"leaving", Json::array()}};
-  for (const ShardInfo& shard : topology.shards) {
-    Json in_sync = Json::array();
-    for (const NodeId node : shard.in_sync) in_sync.push_back(view.name_of(node));
-    json["shards"].push_back({{"name", shard.name},
-                              {"served", view.server_of(shard.id) != nullptr},
-                              {"primary", view.name_of(shard.primary)},
-                              {"epoch", shard.epoch.value},
-                              {"in_sync", std::move(in_sync)},
-                              {"weight", shard.weight},
-                              {"slot_count", view.slots_of(shard.id)}});
-  }
-  for (const Keeper& keeper : topology.keepers) {
-    const std::string& name = view.name_of(keeper.node);
-    json["keepers"].push_back({{"node", name}, {"reached_by", view.reached_by(name)}});
-  }
-  for (const Answer& answer : view.answers) {
-    Json node{
-        {"name", answer.node->name}, {"rpc", answer.node->rpc}, {"reachable", answer.status.has_value()}};
-    if (answer.status) {
-      node["status"] = Json::parse(http::status_json(*answer.status));
-    } else {
-      node["error"] = answer.status.error().message;
-    }
-    json["nodes"].push_back(std::move(node));
-  }
-  for (const Move& move : moves_of(view)) json["moves"].push_back(move_json(move));
-  for (const NodeId node : topology.leaving) json["leaving"].push_back(view.name_of(node));
-  json["problems"] = diagnosis.problems;
-  json["warnings"] = security.warnings;
-  print(json);
-}
-
 class StatusCommand final : public Command {
  public:
   Help help() const override {
@@ -183,7 +132,7 @@ class StatusCommand final : public Command {
         inspect_security(*view, credentials ? credentials->ca_pem : "", std::time(nullptr));
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     if (options.json) {
-      print_json(*view, diagnosis, security);
+      print(report_json(*view, diagnosis, security));
     } else {
       print_table(*view);
       print_diagnosis(*view, diagnosis, security);

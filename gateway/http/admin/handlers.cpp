@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::string_view kIndex = R"(distri-kv: a sharded, replicated key-value store
 
+Dashboard: open HOST/ui/ in a browser.
+
 Keys (percent-encoded). -L follows the redirect to the owner; or add ?forward=true.
   curl -L -X PUT --data-binary 'Ada' HOST/v1/kv/name     store a value
   curl -L HOST/v1/kv/name                                read it
@@ -39,6 +41,8 @@ Many keys
   curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
 
 Cluster
+  curl HOST/v1/cluster                                   health of all nodes, and how to fix problems
+  curl -X POST HOST/v1/failover/delhi                    make a replica the primary
   curl HOST/v1/topology                                  nodes, shards, slots
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it

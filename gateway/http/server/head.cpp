@@ -112,6 +112,7 @@ std::optional<Refusal> HeadParser::version(std::string_view text) {
   if (text == "HTTP/1.1") return std::nullopt;
   if (text == "HTTP/1.0") {
     head_.http_1_0 = true;
+    head_.fields.is_proxied = true;
     return std::nullopt;
   }
   if (text.starts_with("HTTP/")) {
@@ -180,6 +181,10 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     return once(name, value, head_.fields.session);
   } else if (same_name(name, "Idempotency-Key")) {
     return once(name, value, head_.fields.idempotency_key);
+  } else if (same_name(name, "X-Same-Origin")) {
+    head_.fields.claims_same_origin = true;
+  } else if (same_name(name, "Via")) {
+    head_.fields.is_proxied = true;
   } else {
     access_header(name, value);
   }

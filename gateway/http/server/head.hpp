@@ -44,6 +44,8 @@ struct Fields {
   std::optional<std::string_view> fetch_site;  // Sec-Fetch-Site
   std::optional<std::string_view> user_agent;
   bool is_preflight = false;  // it has Access-Control-Request-Method
+  bool claims_same_origin = false;  // it has X-Same-Origin
+  bool is_proxied = false;          // it is HTTP/1.0 or has Via. Browsers send neither, and scripts cannot
   // For a secure node:
   bool has_body = false;
   bool repeats_authorization = false;

@@ -26,6 +26,20 @@ std::string_view name_in(std::string_view host) {
   return host.substr(0, host.find(':'));
 }
 
+/// Behind a proxy, Host and Origin may differ, or name a host that this node does not know. A page of another
+/// origin is then recognized by the browser's word, or because it would need a preflight, which fails.
+bool is_same_origin_behind_proxy(const Request& request, std::string_view origin) {
+  const Fields& fields = request.fields;
+  if (origin == "null") return false;
+  // Browsers send this only over HTTPS and to loopback, where a foreign name cannot be made to point.
+  if (fields.fetch_site) return *fields.fetch_site == "same-origin";
+  // Without a proxy, this is what DNS rebinding looks like.
+  if (same_name(without_scheme(origin), fields.host.value_or(""))) return fields.is_proxied;
+  const bool needs_preflight = request.method == "PUT" || request.method == "DELETE" ||
+                               request.content_type.starts_with("application/json");
+  return fields.claims_same_origin || (fields.is_proxied && needs_preflight);
+}
+
 Answer another_site() {
   return error_answer(403, "cross_site",
                       "cross-site write refused; to allow this origin, start the node with --allow-origin");
@@ -56,6 +70,7 @@ std::optional<Answer> Pages::refusal(const Request& request, const Target& targe
   if (is_read && !writes_by_get) return std::nullopt;
   if (fields.origin) {
     if (is_allowed(*fields.origin) || is_ours(*fields.origin, fields.host.value_or(""))) return std::nullopt;
+    if (is_same_origin_behind_proxy(request, *fields.origin)) return std::nullopt;
     return another_site();
   }
   if (!writes_by_get) return std::nullopt;  // browsers name the origin of all others

@@ -44,13 +44,15 @@ class HttpAccess : public SecureServerTest {
     if (path == "/get" || path == "/delete") return {on_keys(path != "/get", path + "?key=" + key)};
     if (path == "/set") return {on_keys(true, "/set?value=1&key=" + key)};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
-    if (path == "/healthz" || path == "/readyz") return {{path}};
-    if (path == "/metrics" || path == "/v1/status") return {{path, "monitor", "owner"}};
-    for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie"}) {
+    if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
+    if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster")
+      return {{path, "monitor", "owner"}};
+    for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami"}) {
       if (path == shared) return {{path, "nobody"}};
     }
-    for (const std::string target : {"/v1/nodes/pune", "/v1/copies/delhi/pune", "/v1/keepers",
-                                     "/v1/shards/pune", "/v1/rebalance", "/v1/users", "/v1/users/nobody"}) {
+    for (const std::string target :
+         {"/v1/nodes/pune", "/v1/copies/delhi/pune", "/v1/keepers", "/v1/shards/pune", "/v1/rebalance",
+          "/v1/failover/delhi", "/v1/users", "/v1/users/nobody"}) {
       if (route.is_prefix() ? target.starts_with(path) : target == path)
         return {{target, "admin", "operator"}};
     }
@@ -87,7 +89,7 @@ class HttpAccess : public SecureServerTest {
     };
     for (const std::string& headers : {std::string(), bearer("wrong"), bearer("revoked")}) {
       const Response response = send(headers);
-      EXPECT_EQ(response.status, one.right.empty() ? 200 : 401) << headers;
+      EXPECT_EQ(response.status, !one.right.empty() ? 401 : one.target == "/ui" ? 307 : 200) << headers;
       EXPECT_EQ(response.header("www-authenticate").starts_with("Bearer"), !one.right.empty());
     }
     if (!one.too_weak.empty()) {

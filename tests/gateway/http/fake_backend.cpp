@@ -90,7 +90,7 @@ std::vector<rpc::Reply> FakeBackend::send(std::vector<rpc::Request> requests, co
   }
   std::vector<rpc::Reply> replies;
   for (const rpc::Request& request : requests)
-    replies.push_back(delivery.scope == Scope::node ? call(request) : execute(request));
+    replies.push_back(delivery.scope == Scope::node || request.control ? call(request) : execute(request));
   if (delivery.wait) return replies;
   if (on_replies) on_replies(std::move(replies));
   return {};
@@ -119,6 +119,11 @@ rpc::Reply FakeBackend::execute(const rpc::Request& request) {
     results.push_back(answers_all ? *answers_all : perform_here(operation));
   }
   return {request.request_id, std::move(results), session};
+}
+
+Result<std::string> FakeBackend::cluster_report() {
+  if (refuses_all) return *refuses_all;
+  return std::string(R"({"cluster":"test","problems":[]})");
 }
 
 Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {

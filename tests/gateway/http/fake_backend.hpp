@@ -24,6 +24,7 @@ class FakeBackend : public Backend {
   std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return "up 1\n"; }
+  Result<std::string> cluster_report() override;
   void tell_watcher(WatchCommand command) override;
 
   // Set before requests come.

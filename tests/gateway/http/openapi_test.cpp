@@ -66,8 +66,11 @@ class OpenApi : public SecureServerTest {
   /// The operation's example: with the key, and with a value for each parameter that it must have.
   Question question(const std::string& path, const std::string& method, const std::string& of_key) {
     Question asked{upper(method), path, "", ""};
-    const std::pair<std::string, std::string> names[] = {
-        {"{key}", of_key}, {"{shard}", "delhi"}, {"{node}", "pune"}, {"{user}", "admin"}};
+    const std::pair<std::string, std::string> names[] = {{"{key}", of_key},
+                                                         {"{shard}", "delhi"},
+                                                         {"{node}", "pune"},
+                                                         {"{user}", "admin"},
+                                                         {"{file}", "index.html"}};
     for (const auto& [place, name] : names) {
       const auto at = asked.target.find(place);
       if (at != std::string::npos) asked.target.replace(at, place.size(), name);
@@ -121,7 +124,8 @@ class OpenApi : public SecureServerTest {
     return name == "value" || name == "nodes" || name == "prefix" || name == "role";
   }
   static bool is_of_the_node(const std::string& path) {
-    return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology";
+    return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology" ||
+           path == "/v1/cluster" || path.starts_with("/v1/failover/");
   }
   static std::string separator(const std::string& target) {
     return target.find('?') == std::string::npos ? "?" : "&";

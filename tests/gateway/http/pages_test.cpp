@@ -48,6 +48,21 @@ TEST_F(Pages, OfOthersChangeNothing) {
   EXPECT_EQ(backend.operations(), 0U);
 }
 
+TEST_F(Pages, BehindAProxyWriteOnlyToTheirOwnOrigin) {
+  const auto is_refused = [&](const std::string& host, const std::string& method, const std::string& fields) {
+    const std::string target = method == "PUT" ? "/v1/kv/" + key : "/set?key=" + key;
+    return ask_at(host, method, target, "Origin: http://proxy.example\r\n" + fields).status == 403;
+  };
+  const std::string via = "Via: 1.1 proxy\r\n";
+  EXPECT_FALSE(is_refused("upstream", "PUT", via));
+  EXPECT_FALSE(is_refused("upstream", "POST", "Sec-Fetch-Site: same-origin\r\n"));
+  EXPECT_FALSE(is_refused("upstream", "POST", "X-Same-Origin: 1\r\n"));
+  EXPECT_FALSE(is_refused("proxy.example", "POST", via));
+  EXPECT_TRUE(is_refused("upstream", "POST", via + "Content-Type: text/plain\r\n")) << "any form can send it";
+  EXPECT_TRUE(is_refused("upstream", "PUT", via + "Sec-Fetch-Site: same-site\r\n"));
+  EXPECT_TRUE(is_refused("proxy.example", "PUT", "X-Same-Origin: 1\r\n")) << "DNS rebinding";
+}
+
 // An image sends no Origin, and over plain HTTP no Sec-Fetch-Site.
 TEST_F(Pages, GetAButtonInPlaceOfAWriteByGet) {
   const auto shown = ask_at("10.0.0.2:8080", "GET", "/set?value=1&key=" + key, "");

@@ -1,0 +1,92 @@
+#include "gateway/diagnosis/cluster_monitor.hpp"
+
+#include <ctime>
+#include <utility>
+
+#include "gateway/diagnosis/report.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// A little less than the dashboard's polling interval, so that each of its polls gets a new report.
+constexpr std::chrono::milliseconds kReportFreshFor{900};
+/// Used only while a refresh is running.
+constexpr std::chrono::seconds kReportUsableFor{5};
+/// A node that takes longer counts as unreachable.
+constexpr std::chrono::seconds kReportNodeTimeout{1};
+/// Each waiting caller holds an HTTP worker.
+constexpr std::size_t kMaxReportWaiters = 8;
+
+std::uint64_t report_clock_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+}  // namespace
+
+ClusterMonitor::ClusterMonitor(ClientOptions client, std::string node)
+    : options_(std::move(client)), node_(std::move(node)) {
+  options_.deadline = kReportNodeTimeout;
+}
+
+ClusterMonitor::~ClusterMonitor() = default;
+
+void ClusterMonitor::observe(const TopologyPtr& topology) { failovers_.observe(topology, report_clock_ms()); }
+
+Result<std::string> ClusterMonitor::report() {
+  std::unique_lock lock(mutex_);
+  const auto age = std::chrono::steady_clock::now() - reported_at_;
+  if (reports_ > 0 && (age < kReportFreshFor || (is_refreshing_ && age < kReportUsableFor))) return report_;
+  if (!is_refreshing_) {
+    is_refreshing_ = true;
+    lock.unlock();
+    try {
+      publish(query());
+    } catch (const std::exception&) {  // out of memory or descriptors
+      publish(Error{Errc::unavailable, "cannot query the cluster; retry later"});
+    }
+    lock.lock();
+    return report_;
+  }
+  if (waiting_ >= kMaxReportWaiters)
+    return Error{Errc::overloaded, "the cluster report is being prepared; retry in a second"};
+  ++waiting_;
+  published_.wait(lock, [this, seen = reports_] { return reports_ != seen; });
+  --waiting_;
+  return report_;
+}
+
+void ClusterMonitor::publish(Result<std::string> report) {
+  const std::lock_guard lock(mutex_);
+  report_ = std::move(report);
+  reported_at_ = std::chrono::steady_clock::now();
+  ++reports_;
+  is_refreshing_ = false;
+  published_.notify_all();
+}
+
+Result<std::string> ClusterMonitor::query() {
+  if (!client_) client_ = std::make_unique<Observer>(options_);
+  // Nothing else updates this client's topology. If the node is slow, the one it has will do.
+  static_cast<void>(client_->topology_of(options_.seeds.front()));
+  const auto view = look_at_cluster(*client_, StatusDetail::usage);
+  if (!view) return Error{Errc::unavailable, "cannot query the cluster: " + view.error().message};
+  Diagnosis diagnosis = diagnose(*view);
+  const SecurityFindings security = inspect_security(*view, "", std::time(nullptr));
+  diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
+  auto json = report_json(*view, diagnosis, security);
+  json["seen_by"] = node_;
+  json["time_ms"] = report_clock_ms();
+  auto& failovers = json["failovers"] = nlohmann::ordered_json::array();
+  for (const FailoverLog::Entry& entry : failovers_.entries()) {
+    failovers.push_back({{"time_ms", entry.time_ms},
+                         {"shard", entry.shard},
+                         {"from", entry.from},
+                         {"to", entry.to},
+                         {"epoch", entry.epoch}});
+  }
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace dkv

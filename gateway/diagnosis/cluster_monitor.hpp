@@ -1,0 +1,54 @@
+// A node's answer to GET /v1/cluster. However many callers there are, it queries the cluster about once a
+// second at most, and never while nobody asks.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "gateway/client/options.hpp"
+#include "gateway/diagnosis/failover_log.hpp"
+#include "messages/result.hpp"
+
+namespace dkv {
+
+class Observer;
+
+/// Thread-safe.
+class ClusterMonitor {
+ public:
+  /// The only seed of `client` is the node itself, whose name is `node`.
+  ClusterMonitor(ClientOptions client, std::string node);
+  ~ClusterMonitor();
+  ClusterMonitor(const ClusterMonitor&) = delete;
+  ClusterMonitor& operator=(const ClusterMonitor&) = delete;
+
+  /// See FailoverLog::observe().
+  void observe(const TopologyPtr& topology);
+
+  /// The report as JSON text. One caller refreshes it, which takes a second or more if a node is down.
+  /// Meanwhile, others get the previous report if it is recent. Otherwise a few wait, and the rest get
+  /// `overloaded`. Other errors: unavailable.
+  Result<std::string> report();
+
+ private:
+  Result<std::string> query();
+  void publish(Result<std::string> report);
+
+  ClientOptions options_;
+  const std::string node_;
+  FailoverLog failovers_;
+  std::unique_ptr<Observer> client_;  // used only by the caller that refreshes
+
+  std::mutex mutex_;
+  std::condition_variable published_;
+  Result<std::string> report_ = Error{};
+  std::chrono::steady_clock::time_point reported_at_;
+  std::uint64_t reports_ = 0;
+  bool is_refreshing_ = false;
+  std::size_t waiting_ = 0;
+};
+
+}  // namespace dkv

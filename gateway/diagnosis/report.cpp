@@ -1,0 +1,117 @@
+#include "gateway/diagnosis/report.hpp"
+
+#include <algorithm>
+
+#include "actors/runtime/measures.hpp"
+#include "gateway/diagnosis/moves.hpp"
+#include "gateway/http/json.hpp"
+#include "messages/compat.hpp"
+
+namespace dkv {
+
+namespace {
+
+using Report = nlohmann::ordered_json;
+
+Report report_move(const Move& move) {
+  const MemberStatus none;
+  const MemberStatus& taker = move.taker != nullptr ? *move.taker : none;
+  return {{"from", move.from->name},
+          {"to", move.to->name},
+          {"slot_count", move.slots},
+          {"copied_records", taker.copied_records},
+          {"copied_bytes", taker.copied_bytes},
+          {"records_to_come", compat::records_to_migrate(taker)},
+          {"waits_until", move.awaits}};
+}
+
+Report report_replica(const ClusterView& view, const ShardInfo& shard, NodeId node) {
+  const SyncState sync = view.sync_state(shard, node);
+  Report json{{"node", view.name_of(node)},
+              {"sync", sync == SyncState::in_sync   ? "in_sync"
+                       : sync == SyncState::joining ? "joining"
+                                                    : "behind"}};
+  if (const MemberStatus* member = view.member(node, shard.id)) json["lag_events"] = lag_of(*member);
+  return json;
+}
+
+/// The size is that of the most advanced copy, normally the primary's. Any copy may know the last backup.
+void report_shard_usage(const ClusterView& view, const ShardInfo& shard, Report& json) {
+  const MemberStatus* newest = nullptr;
+  std::uint64_t backed_up_ms = 0;
+  for (const Answer& answer : view.answers) {
+    const MemberStatus* member = view.member(answer.node->id, shard.id);
+    if (member == nullptr || !answer.status->usage) continue;
+    backed_up_ms = std::max(backed_up_ms, member->usage.backed_up_ms);
+    if (newest == nullptr || member->primary || (!newest->primary && member->head > newest->head))
+      newest = member;
+  }
+  if (newest == nullptr) return;
+  json["usage"] = {
+      {"keys", newest->usage.keys}, {"bytes", newest->usage.bytes}, {"backed_up_ms", backed_up_ms}};
+}
+
+Report report_shard(const ClusterView& view, const ShardInfo& shard) {
+  Report json{{"name", shard.name},
+              {"served", view.server_of(shard.id) != nullptr},
+              {"writable", view.takes_writes(shard.id)},
+              {"primary", view.name_of(shard.primary)},
+              {"epoch", shard.epoch.value},
+              {"in_sync", Report::array()},
+              {"replicas", Report::array()},
+              {"weight", shard.weight},
+              {"slot_count", view.slots_of(shard.id)}};
+  for (const NodeId node : shard.in_sync) json["in_sync"].push_back(view.name_of(node));
+  for (const NodeId node : shard.replicas) json["replicas"].push_back(report_replica(view, shard, node));
+  report_shard_usage(view, shard, json);
+  return json;
+}
+
+Report report_node_usage(const NodeUsage& usage) {
+  Report bounds = Report::array();
+  for (const Duration bound : Times::kBounds)
+    bounds.push_back(std::chrono::duration_cast<std::chrono::microseconds>(bound).count());
+  return {{"uptime_ms", usage.uptime_ms},    {"reads", usage.reads},
+          {"writes", usage.writes},          {"errors", usage.errors},
+          {"latency_counts", usage.latency}, {"latency_bounds_us", std::move(bounds)}};
+}
+
+Report report_node(const Answer& answer) {
+  Report json{{"name", answer.node->name},
+              {"zone", answer.node->zone},
+              {"http", answer.node->http},
+              {"rpc", answer.node->rpc},
+              {"reachable", answer.status.has_value()}};
+  if (!answer.status) {
+    json["error"] = answer.status.error().message;
+    return json;
+  }
+  json["status"] = Report::parse(http::status_json(*answer.status));
+  if (const auto& usage = answer.status->usage) json["usage"] = report_node_usage(*usage);
+  return json;
+}
+
+}  // namespace
+
+Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
+  const Topology& topology = *view.topology;
+  Report json{{"cluster", topology.name},        {"topology_version", topology.version},
+              {"shards", Report::array()},       {"keepers", Report::array()},
+              {"nodes", Report::array()},        {"moves", Report::array()},
+              {"move_rate", topology.move_rate}, {"leaving", Report::array()}};
+  for (const ShardInfo& shard : topology.shards) json["shards"].push_back(report_shard(view, shard));
+  for (const Keeper& keeper : topology.keepers) {
+    const std::string& name = view.name_of(keeper.node);
+    json["keepers"].push_back({{"node", name}, {"reached_by", view.reached_by(name)}});
+  }
+  for (const Answer& answer : view.answers) json["nodes"].push_back(report_node(answer));
+  for (const Move& move : moves_of(view)) json["moves"].push_back(report_move(move));
+  for (const NodeId node : topology.leaving) json["leaving"].push_back(view.name_of(node));
+  json["writable"] = diagnosis.is_writable;
+  json["problems"] = diagnosis.problems;
+  json["warnings"] = security.warnings;
+  json["notices"] = diagnosis.notices;
+  return json;
+}
+
+}  // namespace dkv

@@ -1,0 +1,18 @@
+find_file(DKV_CHART_JS NAMES chart.umd.min.js chart.min.js chart.umd.js
+  PATHS /usr/share/javascript/chart.js /usr/share/nodejs/chart.js/dist NO_DEFAULT_PATH
+  DOC "The browser bundle of Chart.js 3 or 4")
+if(NOT DKV_CHART_JS)
+  message(FATAL_ERROR "Chart.js is missing. Install libjs-chart.js, or pass -DDKV_CHART_JS=/path/to/chart.min.js")
+endif()
+
+set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js login.js main.js route.js theme.js
+  cluster/activity.js cluster/charts.js cluster/commands.js cluster/rates.js cluster/ring.js cluster/summary.js
+  cluster/tables.js cluster/view.js
+  keys/delete_prefix.js keys/editor.js keys/formats.js keys/list.js keys/live.js keys/store.js keys/value_field.js keys/view.js)
+list(TRANSFORM names PREPEND page/ OUTPUT_VARIABLE paths)
+add_custom_command(OUTPUT files.cpp
+  COMMAND ${CMAKE_COMMAND} -DOUTPUT=files.cpp -DPAGE=${CMAKE_CURRENT_SOURCE_DIR}/page "-DNAMES=${names}"
+    -DCHART_JS=${DKV_CHART_JS} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+  DEPENDS embed.cmake ${paths} ${DKV_CHART_JS}
+  COMMENT "Embedding the dashboard" VERBATIM)
+dkv_library(dkv_ui SOURCES ${CMAKE_CURRENT_BINARY_DIR}/files.cpp)

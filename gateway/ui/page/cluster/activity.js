@@ -1,0 +1,42 @@
+// Slot migrations and recent failovers.
+
+import { badge, button, card, h, placeholder } from "../dom.js";
+import { counted, duration, number, size } from "../format.js";
+import { pauseRebalance, resumeRebalance } from "./commands.js";
+
+const UNLIMITED_RATE = 2 ** 32 - 1;
+const SHOWN_FAILOVERS = 10;
+
+/** @param {MoveReport} move @param {boolean} isPaused */
+function moveItem(move, isPaused) {
+  const total = move.copied_records + move.records_to_come;
+  const progress = total === 0 ? (isPaused ? "Paused" : "Queued")
+    : `${number(move.copied_records)} of about ${counted(total, "record")} copied (${size(move.copied_bytes)})`;
+  const route = `${move.from} → ${move.to}`;
+  return h("li", { class: "move" },
+    h("b", {}, route),
+    h("span", { class: "muted" }, `${counted(move.slot_count, "slot")} left`),
+    h("progress", { max: Math.max(total, 1), value: move.copied_records, "aria-label": route }),
+    h("span", { class: "muted" }, move.waits_until ? `Waiting until ${move.waits_until}` : progress));
+}
+
+/** @param {ClusterReport} report @param {boolean} isAdmin */
+export function movesCard({ moves, move_rate: rate }, isAdmin) {
+  const isPaused = rate === 0;
+  const controls = h("span", { class: "chips" },
+    isPaused ? badge("warning", "Paused") : rate !== UNLIMITED_RATE && badge("info", `Limit ${size(rate * 1024)}/s`),
+    isAdmin && isPaused && button("Resume", resumeRebalance, { class: "small" }),
+    isAdmin && !isPaused && moves.length > 0 && button("Pause", pauseRebalance, { class: "small" }));
+  return card("Rebalance", controls,
+    moves.length === 0 ? placeholder("No slots are moving.") : h("ul", { class: "rows" }, ...moves.map((move) => moveItem(move, isPaused))));
+}
+
+/** @param {ClusterReport} report */
+export function failoversCard({ failovers, time_ms: now, seen_by: node }) {
+  const items = failovers.slice(0, SHOWN_FAILOVERS).map(({ time_ms: time, shard, from, to, epoch }) =>
+    h("li", {},
+      h("span", {}, h("b", {}, shard), `: ${from} → ${to} `, h("span", { class: "tag" }, `epoch ${epoch}`)),
+      h("time", { class: "muted", title: new Date(time).toLocaleString() }, `${duration(now - time)} ago`)));
+  return card("Recent failovers", null,
+    items.length === 0 ? placeholder(`None since ${node} started.`) : h("ul", { class: "rows" }, ...items));
+}

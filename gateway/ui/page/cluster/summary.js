@@ -1,0 +1,87 @@
+// The top of the cluster view: health, totals and the diagnosis.
+
+import { badge, banner, h } from "../dom.js";
+import { compact, counted, duration, number, size } from "../format.js";
+
+/** @param {ClusterReport} report */
+export function heading(report) {
+  const health = !report.writable ? badge("bad", "Unavailable")
+    : report.problems.length > 0 ? badge("warning", "Degraded")
+    : badge("good", "Healthy");
+  return [
+    h("h1", {}, report.cluster),
+    h("span", { id: "health", role: "status" }, health),
+    h("span", { class: "muted aside" }, `Seen from ${report.seen_by} · topology version ${report.topology_version}`),
+  ];
+}
+
+/** @param {string} label @param {string} value @param {string} note @param {import("../dom.js").Tone} tone */
+function tile(label, value, note, tone = "plain") {
+  return h("div", { class: "card tile" }, h("dt", {}, label), h("dd", { class: tone }, value), h("dd", { class: "muted" }, note));
+}
+
+/** @param {string} label @param {string} note @param {boolean[]} states @param {import("../dom.js").Tone} otherwise */
+function fraction(label, note, states, otherwise) {
+  if (states.length === 0) return tile(label, "None", "one copy of each shard");
+  const good = states.filter(Boolean).length;
+  return tile(label, `${good} / ${states.length}`, note, good === states.length ? "plain" : otherwise);
+}
+
+/**
+ * A cluster's backup is as old as that of its oldest shard.
+ * @param {ClusterReport} report
+ */
+function backupTile(report) {
+  const times = report.shards.filter((shard) => shard.slot_count > 0).flatMap((shard) => shard.usage?.backed_up_ms ?? []);
+  const known = times.filter((time) => time > 0);
+  if (known.length === 0) return tile("Last backup", "None", "known to the nodes");
+  const age = `${duration(report.time_ms - Math.min(...known))} ago`;
+  if (known.length === times.length) return tile("Last backup", age, new Date(Math.min(...known)).toLocaleString());
+  return tile("Last backup", age, `none for ${counted(times.length - known.length, "shard")}`, "warning");
+}
+
+/** @param {ClusterReport} report */
+export function tiles(report) {
+  const usages = report.shards.flatMap((shard) => shard.usage ?? []);
+  const total = (/** @type {"keys" | "bytes"} */ field) => usages.reduce((sum, usage) => sum + usage[field], 0);
+  const note = usages.length === report.shards.length ? "estimated" : `in ${usages.length} of ${report.shards.length} shards`;
+  const replicas = report.shards.flatMap((shard) => shard.replicas);
+  return [
+    fraction("Nodes", "reachable", report.nodes.map((node) => node.reachable), "warning"),
+    fraction("Shards", "available", report.shards.map((shard) => shard.served), "bad"),
+    fraction("Replicas", "in sync", replicas.map((replica) => replica.sync === "in_sync"), "warning"),
+    tile("Keys", total("keys") < 1e6 ? number(total("keys")) : compact(total("keys")), note),
+    tile("Data", size(total("bytes")), note),
+    backupTile(report),
+  ];
+}
+
+/**
+ * Sets a command apart, so that it can be copied.
+ * @param {string} finding
+ */
+function withCommands(finding) {
+  return finding.split(/(?<=run: )(distrikv .*?)(?=\. |\.?$)/).map((part, index) => (index % 2 ? h("code", {}, part) : part));
+}
+
+/**
+ * The lines of `distrikv status`.
+ * @param {ClusterReport} report
+ */
+export function diagnosis(report) {
+  /** @param {import("../dom.js").Tone} tone @param {string} title @param {string[]} findings */
+  const group = (tone, title, findings) =>
+    findings.length > 0 &&
+    h("div", { class: `banner ${tone}`, "data-id": tone }, h("b", {}, title),
+      h("ul", {}, ...findings.map((finding) => h("li", {}, ...withCommands(finding)))));
+  return [
+    group("bad", counted(report.problems.length, "problem"), report.problems),
+    group("warning", counted(report.warnings.length, "warning"), report.warnings),
+    group("info", counted(report.notices.length, "notice"), report.notices),
+  ];
+}
+
+/** @param {string} message @param {boolean} hasOldReport */
+export function outage(message, hasOldReport) {
+  return banner("bad", h("b", {}, "No current data. "), message, hasOldReport && " The figures below are out of date.", " Retrying…");
+}

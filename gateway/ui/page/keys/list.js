@@ -1,0 +1,161 @@
+// One page of the keys with a prefix. Only that page is in memory, however many keys there are.
+
+import { messageOf } from "../api.js";
+import { showKey } from "../bytes.js";
+import { banner, button, h, icon, patch, placeholder } from "../dom.js";
+import { counted, duration, number } from "../format.js";
+import { keysLink } from "../route.js";
+import { listKeys, sweepPrefix } from "./store.js";
+
+/** @typedef {import("./store.js").Entry} Entry */
+
+const PAGE_SIZE = 100;
+
+/**
+ * Links to each level of the prefix.
+ * @param {Key} prefix
+ */
+function breadcrumbs(prefix) {
+  let path = "";
+  const links = (prefix.match(/[^/]*\/|[^/]+$/g) ?? []).map((part) => h("a", { class: "mono", href: keysLink((path += part)) }, showKey(part)));
+  return [h("a", { href: keysLink("") }, "All keys"), ...links];
+}
+
+/** @param {KeyboardEvent} event */
+function moveFocus(event) {
+  const item = document.activeElement?.closest("li");
+  const next = { ArrowDown: item?.nextElementSibling, ArrowUp: item?.previousElementSibling }[event.key];
+  if (!next) return;
+  event.preventDefault();
+  next.querySelector("a")?.focus();
+}
+
+export class KeyList {
+  #crumbs = h("nav", { class: "crumbs", "aria-label": "Prefix" });
+  #body = h("div", { class: "entries" });
+  #footer = h("footer", { class: "bar" });
+  #byFolder = h("input", { type: "checkbox", name: "folders", checked: true, onchange: () => this.#restart() });
+  element = h("section", { class: "card list", "aria-label": "Keys", tabindex: -1 },
+    h("header", {}, this.#crumbs, h("label", { class: "check" }, this.#byFolder, "Folders")), this.#body, this.#footer);
+
+  #readable;
+  /** @type {Key} */
+  #prefix = "";
+  /** @type {Key | undefined} */
+  #selected;
+  /**
+   * The cursors of the pages up to the current one.
+   * @type {(string | undefined)[]}
+   */
+  #cursors = [];
+  /** @type {{entries: Entry[], cursor?: string}} */
+  #page = { entries: [] };
+  #total = "";
+  #loading = new AbortController();
+  #counting = new AbortController();
+
+  /** @param {Key[]} readable The prefixes that the user may read. */
+  constructor(readable) {
+    this.#readable = readable;
+    this.#body.onkeydown = moveFocus;
+  }
+
+  /** @param {Key} prefix @param {Key | undefined} selected */
+  show(prefix, selected) {
+    this.#selected = selected;
+    if (prefix === this.#prefix && this.#cursors.length > 0) return this.#draw();
+    this.#prefix = prefix;
+    patch(this.#crumbs, ...breadcrumbs(prefix));
+    this.#restart();
+  }
+
+  hide() {
+    this.#counting.abort();
+    this.#cursors = [];
+  }
+
+  focus() {
+    /** @type {HTMLElement} */ (this.#body.querySelector("a[aria-current=true]") ?? this.element).focus();
+  }
+
+  /** Loads the current page again. */
+  reload() {
+    if (!this.#total.endsWith("…")) this.#total = "";
+    return this.#turnTo(this.#cursors);
+  }
+
+  #restart() {
+    this.#counting.abort();
+    this.#total = "";
+    this.#cursors = [undefined];
+    this.#page = { entries: [] };
+    if (this.#body.contains(document.activeElement)) this.element.focus({ preventScroll: true });
+    patch(this.#body, placeholder("Loading…"));
+    patch(this.#footer);
+    this.#turnTo(this.#cursors);
+  }
+
+  #isReadable() {
+    return this.#readable.some((granted) => this.#prefix.startsWith(granted));
+  }
+
+  /** @param {(string | undefined)[]} cursors */
+  async #turnTo(cursors) {
+    this.#loading.abort();
+    const { signal } = (this.#loading = new AbortController());
+    const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, cursor: cursors.at(-1) };
+    try {
+      const grants = this.#readable.filter((key) => key.startsWith(this.#prefix)).map((key) => ({ key, isFolder: true }));
+      this.#page = this.#isReadable() ? await listKeys(wanted, signal) : { entries: grants };
+      if (cursors !== this.#cursors) this.#body.scrollTop = 0;
+      this.#cursors = cursors;
+      this.#draw();
+    } catch (error) {
+      if (!signal.aborted) patch(this.#body, banner("bad", `${messageOf(error)} `, button("Retry", () => this.#turnTo(cursors), { class: "small" })));
+    }
+  }
+
+  async #count() {
+    const { signal } = (this.#counting = new AbortController());
+    const show = (/** @type {string} */ total) => ((this.#total = total), this.#drawFooter());
+    show("Counting…");
+    try {
+      show(`${counted(await sweepPrefix("count", this.#prefix, signal, (soFar) => show(`${number(soFar)}…`)), "key")} in all`);
+    } catch (error) {
+      if (!signal.aborted) show(messageOf(error));
+    }
+  }
+
+  /** @param {Entry} entry */
+  #item({ key, isFolder, ttlMs }) {
+    const name = key.slice(this.#prefix.lastIndexOf("/") + 1) || key;
+    const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
+    return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
+      !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`)));
+  }
+
+  #draw() {
+    const { entries } = this.#page;
+    const none = !this.#isReadable() ? "You have no grant for these keys."
+      : this.#cursors.length > 1 ? "No more keys."
+      : this.#prefix ? "No key has this prefix." : "There are no keys yet.";
+    patch(this.#body, entries.length === 0 ? placeholder(none) : h("ul", {}, ...entries.map((entry) => this.#item(entry))));
+    this.#drawFooter();
+  }
+
+  #drawFooter() {
+    const { entries, cursor } = this.#page;
+    const skipped = (this.#cursors.length - 1) * PAGE_SIZE;
+    const pager = (/** @type {string} */ label, /** @type {(string | undefined)[]} */ cursors, /** @type {boolean} */ disabled) =>
+      button(label, () => this.#turnTo(cursors), { class: "small", disabled });
+    patch(this.#footer,
+      h("span", { class: "chips muted" },
+        entries.length > 0 && h("span", {}, `${number(skipped + 1)}–${number(skipped + entries.length)}`),
+        this.#total ? h("span", { role: "status" }, `· ${this.#total}`)
+          : this.#isReadable() && button("Count all", () => this.#count(), { class: "small" })),
+      h("span", { class: "chips" },
+        pager("First", [undefined], skipped === 0),
+        pager("Previous", this.#cursors.slice(0, -1), skipped === 0),
+        pager("Next", [...this.#cursors, cursor], !cursor)));
+  }
+}

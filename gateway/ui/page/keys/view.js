@@ -1,0 +1,116 @@
+// The keys view: a list, an editor and a live feed, all under one prefix.
+
+import { parseKey, showKey } from "../bytes.js";
+import { button, h, input, placeholder } from "../dom.js";
+import { keysLink } from "../route.js";
+import { deletePrefix } from "./delete_prefix.js";
+import { Editor } from "./editor.js";
+import { KeyList } from "./list.js";
+import { LiveFeed } from "./live.js";
+import { grantedPrefixes } from "./store.js";
+
+/** @typedef {import("../route.js").Route} Route */
+
+/** @implements {View} */
+export class KeysView {
+  #search = input({ name: "prefix", class: "mono", placeholder: "Prefix, such as app/", "aria-label": "Prefix" });
+  #watch = button("Watch live", () => this.#setWatching(!this.#feed), { "aria-pressed": "false" });
+  #deleteAll = button("Delete prefix", () => this.#deletePrefix(), { class: "danger quiet" });
+  #create = button("New key", () => (location.hash = keysLink(this.#prefix, "")), { class: "primary" });
+  #hint = h("section", { class: "card hint" }, placeholder("Select a key to see its value."));
+  #detail = h("div", { class: "detail" });
+  #side = h("div", { class: "stack" }, this.#detail);
+  #list;
+  #writable;
+  /** @type {Key} */
+  #prefix = "";
+  /** @type {Editor | undefined} */
+  #editor;
+  /** @type {LiveFeed | undefined} */
+  #feed;
+
+  /** @param {Account} account */
+  constructor(account) {
+    this.#writable = grantedPrefixes(account, "write");
+    this.#list = new KeyList(grantedPrefixes(account, "read"));
+    const onsubmit = (/** @type {Event} */ event) => (event.preventDefault(), this.#browse(parseKey(this.#search.value)));
+    this.element = h("div", { class: "stack keys" },
+      h("div", { class: "heading" }, h("h1", {}, "Keys"),
+        h("form", { class: "search", role: "search", onsubmit }, this.#search, h("button", {}, "Browse")),
+        h("span", { class: "chips aside" }, this.#watch, this.#deleteAll, this.#create)),
+      h("div", { class: "browser" }, this.#list.element, this.#side));
+  }
+
+  /** @param {Route} route */
+  show({ prefix, key }) {
+    document.title = "Keys · distri-kv";
+    const closesEditor = this.#editor && key === undefined && prefix === this.#prefix;
+    this.#prefix = prefix;
+    this.#search.value = showKey(prefix);
+    this.#create.hidden = !this.#mayWrite(prefix);
+    this.#deleteAll.hidden = !prefix || !this.#mayWrite(prefix);
+    this.#open(key);
+    if (closesEditor) this.#list.focus(); // while it still marks the key that was open
+    this.#list.show(prefix, key);
+    if (this.#feed && this.#feed.prefix !== prefix) this.#setWatching(true);
+    if (this.#feed) this.#feed.openKey = key;
+  }
+
+  hide() {
+    this.#setWatching(false);
+    this.#list.hide();
+    this.#editor = undefined;
+  }
+
+  /** @param {Route} [route] */
+  wouldDiscard(route) {
+    const stays = route?.section === "keys" && route.prefix === this.#prefix && route.key === this.#editor?.key;
+    return !stays && !!this.#editor?.isEdited();
+  }
+
+  /** @param {Key} key */
+  #mayWrite(key) {
+    return this.#writable.some((granted) => key.startsWith(granted));
+  }
+
+  /**
+   * Asking for the current prefix reloads the list.
+   * @param {Key} prefix
+   */
+  #browse(prefix) {
+    if (prefix === this.#prefix) this.#list.reload();
+    else location.hash = keysLink(prefix);
+  }
+
+  /** @param {Key | undefined} key */
+  #open(key) {
+    if (this.#editor && this.#editor.key === key && this.#editor.prefix === this.#prefix) return;
+    const isWritable = this.#mayWrite(key || this.#prefix);
+    this.#editor = key === undefined ? undefined : new Editor(key, this.#prefix, isWritable, () => this.#list.reload());
+    this.#detail.replaceChildren(this.#editor?.element ?? this.#hint);
+    this.element.classList.toggle("editing", this.#editor !== undefined);
+    this.#editor?.focus();
+  }
+
+  /** @param {boolean} isWatching */
+  #setWatching(isWatching) {
+    this.#feed?.stop();
+    this.#feed = undefined;
+    this.#watch.setAttribute("aria-pressed", String(isWatching));
+    this.element.classList.toggle("watching", isWatching);
+    if (!isWatching) return;
+    this.#feed = new LiveFeed(this.#prefix, (hasOpenKeyChanged) => this.#refresh(hasOpenKeyChanged));
+    this.#feed.openKey = this.#editor?.key;
+    this.#side.append(this.#feed.element);
+  }
+
+  /** @param {boolean} withEditor */
+  #refresh(withEditor) {
+    return Promise.all([this.#list.reload(), withEditor && this.#editor?.key && this.#editor.refresh()]);
+  }
+
+  async #deletePrefix() {
+    await deletePrefix(this.#prefix);
+    await this.#refresh(true);
+  }
+}

@@ -1,0 +1,74 @@
+// Starts the dashboard, and shows the view that the URL names.
+
+import { session, setToken } from "./api.js";
+import { ClusterView } from "./cluster/view.js";
+import { confirmAction } from "./dialog.js";
+import { find, h } from "./dom.js";
+import { KeysView } from "./keys/view.js";
+import { logIn } from "./login.js";
+import { parseRoute } from "./route.js";
+import { startTheme } from "./theme.js";
+
+/** Reloading drops everything that the user was allowed to see. */
+function signOut() {
+  setToken(null);
+  location.reload();
+}
+
+/** @param {Account} account */
+function showAccount(account) {
+  find("nav").hidden = false;
+  find("#to-cluster").hidden = account.role === "user";
+  if (!account.name) return;
+  find("#account").textContent = account.name === account.role ? account.name : `${account.name} (${account.role})`;
+  find("#sign-out").hidden = false;
+  find("#sign-out").onclick = signOut;
+}
+
+function confirmDiscard() {
+  const body = [h("p", {}, "The value that you edited has not been saved.")];
+  return confirmAction({ title: "Discard your changes?", body, verb: "Discard", isDestructive: true });
+}
+
+/**
+ * The first view is the default.
+ * @param {HTMLElement} main
+ * @param {Map<string, View>} views
+ */
+function followUrl(main, views) {
+  /** @type {View | undefined} */
+  let shown;
+  let shownHash = "";
+  async function navigate() {
+    const route = parseRoute(location.hash);
+    if (shown?.wouldDiscard(route) && !(await confirmDiscard())) return history.replaceState(null, "", shownHash);
+    shownHash = location.hash || "#/";
+    const section = views.has(route.section) ? route.section : [...views.keys()][0];
+    for (const name of views.keys()) find(`#to-${name}`).setAttribute("aria-current", name === section ? "page" : "false");
+    const view = /** @type {View} */ (views.get(section));
+    if (view !== shown) {
+      shown?.hide();
+      main.replaceChildren(view.element);
+    }
+    shown = view;
+    view.show(route);
+  }
+  addEventListener("hashchange", navigate);
+  addEventListener("beforeunload", (event) => shown?.wouldDiscard() && event.preventDefault());
+  navigate();
+}
+
+async function start() {
+  startTheme();
+  const main = find("main");
+  const account = await logIn(main);
+  session.addEventListener("unauthenticated", signOut, { once: true });
+  showAccount(account);
+  /** @type {Map<string, View>} */
+  const views = new Map();
+  if (account.role !== "user") views.set("cluster", new ClusterView(account));
+  views.set("keys", new KeysView(account));
+  followUrl(main, views);
+}
+
+start();
