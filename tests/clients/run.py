@@ -28,7 +28,8 @@ sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench")]
 import nodes  # noqa: E402
 from browser import COOKIE, EVENTS, FETCH, IMAGE, NEW_LINES, Browser  # noqa: E402
 from cluster import NAMES, RING, Cluster  # noqa: E402
-from servers import Server  # noqa: E402
+from dashboard import Dashboard  # noqa: E402
+from proxy import Proxy  # noqa: E402
 
 LAN = "10.117.0"  # browsers trust it less than 127.0.0.1
 PAGE = "127.0.0.1:8000"  # which may write
@@ -116,27 +117,6 @@ class Client:
                 yield name, json.loads(line[6:])
                 since = time.monotonic()
         raise AssertionError(f"no event for {SILENCE_SECONDS} s")
-
-
-class Proxy(Server):
-    """In front of the forwarding cluster."""
-
-    def __init__(self, folder: Path, address: str, *command: str):
-        super().__init__(folder)
-        self.name, self.address, self.words = command[0], address, command
-
-    def command(self) -> list[str]:
-        return list(self.words)
-
-    def is_ready(self) -> bool:
-        asked = http.client.HTTPConnection(self.address, timeout=2)
-        try:
-            asked.request("GET", "/readyz")
-            return asked.getresponse().status == 200
-        except OSError:
-            return False
-        finally:
-            asked.close()
 
 
 class Page(http.server.BaseHTTPRequestHandler):
@@ -353,7 +333,6 @@ class Secure(unittest.TestCase):
         running = contextlib.ExitStack()
         cls.addClassCleanup(running.close)
         folder = Path(running.enter_context(tempfile.TemporaryDirectory()))
-        nodes.PROGRAMS = PROGRAMS
         cls.cluster = running.enter_context(contextlib.closing(nodes.Cluster(folder, RING, NAMES, secure=True)))
         cls.cluster.options = ["--allow-origin", "*"]
         cls.cluster.start(*NAMES)
@@ -413,7 +392,7 @@ class Secure(unittest.TestCase):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure)))
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard)))
 
 
 def enter_own_network() -> None:
@@ -430,7 +409,7 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     if sys.argv[1] != "--inside":
         enter_own_network()
-    PROGRAMS = Path(sys.argv[2]).resolve()
+    PROGRAMS = nodes.PROGRAMS = Path(sys.argv[2]).resolve()
     with tempfile.TemporaryDirectory() as folder:
         FOLDER = Path(folder)
         subprocess.run(["go", "build", "-o", FOLDER / "client", "client.go"], cwd=HERE, check=True,

@@ -47,7 +47,8 @@ export function sampleOf(before, after) {
   /** @param {"reads" | "writes" | "errors"} counter */
   const rate = (counter) =>
     nodes.length === 0 ? null : sum((old, now) => (1000 * (now[counter] - old[counter])) / (now.uptime_ms - old.uptime_ms));
-  const { latency_counts: buckets = [], latency_bounds_us: bounds = [] } = nodes[0]?.now ?? {};
+  const buckets = nodes[0]?.now.latency_counts ?? [];
+  const bounds = nodes[0]?.now.latency_bounds_us ?? [];
   const counts = buckets.map((_, index) => sum((old, now) => now.latency_counts[index] - old.latency_counts[index]));
   const lags = after.shards.flatMap((shard) => shard.replicas.flatMap((replica) => replica.lag_events ?? []));
   return {

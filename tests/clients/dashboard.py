@@ -1,0 +1,210 @@
+"""The dashboard in Chromium. It reaches the open cluster only through a default nginx, under a path prefix, over plain HTTP."""
+
+import contextlib
+import json
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+import nodes
+from dashboard_page import DOWN, ENTER, ESCAPE, TAB, DashboardPage, patiently
+from proxy import Proxy
+
+NETWORK, PROXY = "127.1.2.", "10.117.0.9:8004/kv"  # as in nginx.conf
+KEYS = ".entries .mono"
+SAME_ORIGIN_PUT = """
+const done = arguments[0];
+fetch("../v1/kv/by-fetch?forward=true", {method: "PUT", body: "v"}).then(response => done(response.status));
+"""
+
+
+class Dashboard(unittest.TestCase):
+    cluster: nodes.Cluster
+    page: DashboardPage
+    folder: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.cluster = cls.enterClassContext(contextlib.closing(
+            nodes.Cluster(cls.folder, {"s1": ["a", "b"], "s2": ["b", "c"]}, "abc", network=NETWORK)))
+        cls.cluster.start(*"abc")
+        cls.page = cls.enterClassContext(DashboardPage())
+        cls.addClassCleanup(cls.page.open, "about:blank")
+        cls.cluster.wait_healthy()
+        configuration = str(Path(__file__).resolve().with_name("nginx.conf"))
+        cls.enterClassContext(Proxy(cls.folder / "nginx", PROXY, "nginx", "-p", ".", "-c", configuration))
+        cls.page.open(f"http://{PROXY}/ui")
+
+    def tearDown(self) -> None:
+        self.assertEqual(self.page.script_errors(), [])
+
+    def visit(self, route: str) -> None:
+        self.page.open(f"http://{PROXY}/ui/#/{route}")
+
+    def ask(self, method: str, key: bytes, body: bytes | None = None, query: str = "", **headers: str) -> nodes.Response:
+        def attempt() -> nodes.Response:
+            response = self.cluster.http("a", method, f"/v1/kv/{quote(key)}?forward=true&{query}", body,
+                                         {name.replace("_", "-"): value for name, value in headers.items()})
+            self.assertIn(response.status, (200, 201, 204, 404), response.body)
+            return response
+        return patiently(attempt)
+
+    def put_many(self, records: dict[str, str]) -> None:
+        batch = json.dumps({"operations": [{"op": "put", "key": key, "value": value} for key, value in records.items()]})
+        nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/batch", batch.encode()).json().get("done"), "they are stored")
+
+    def shard(self, name: str) -> Any:
+        return next(shard for shard in self.cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
+
+    def save(self, key: bytes, expected: bytes, button: str = "Save") -> None:
+        self.page.press(button)
+        patiently(lambda: self.assertEqual(self.ask("GET", key).body, expected))
+        self.page.see(self.ask("GET", key).headers["ETag"].strip('"'), ".facts")
+
+    def test_an_edit_conflict_loses_nothing_and_a_save_keeps_ttl_and_type(self) -> None:
+        self.ask("PUT", b"doc", b'{"id":12345678901234567890}', "ttl=1h", Content_Type="application/json")
+        self.visit("keys?key=doc")
+        self.page.see_exactly(['{\n  "id": 12345678901234567890\n}'], "textarea")
+        self.page.fill("value", '{"by": "me"}')
+        self.ask("PUT", b"doc", b'{"by":"them"}', "ttl=keep", Content_Type="application/json")
+        self.page.press("Save")
+        self.page.see("Someone else changed this key")
+        self.page.see('"by": "them"', ".banner pre")
+        self.assertEqual(self.ask("GET", b"doc").body, b'{"by":"them"}')
+        self.page.press("Close")
+        self.page.press("Cancel", within="//dialog")  # keeps the edit
+        self.save(b"doc", b'{"by": "me"}', "Overwrite")
+        self.page.fill("value", "[1]")
+        self.save(b"doc", b"[1]")
+        stored = self.ask("GET", b"doc").headers
+        self.assertEqual(stored["Content-Type"], "application/json")
+        self.assertLess(int(stored["X-TTL-Ms"]), 3_600_000)
+
+    def test_odd_keys_stay_text_and_reach_the_right_record(self) -> None:
+        shown = {b"odd/#?a&b+c": "#?a&b+c", b"odd/%41%": "%41%", b"odd/..": "..", b"odd/<img src=x>": "<img src=x>",
+                 b"odd/\\x41": r"\x5cx41", b"odd/\xc3\xa9\xff\n": r"é\xff\x0a"}
+        for number, key in enumerate(shown):
+            self.ask("PUT", key, f"<b>{number}</b>\r\n".encode())
+        self.visit("keys?prefix=odd/")
+        self.page.see_exactly(list(shown.values()), KEYS)
+        for number, name in enumerate(shown.values()):
+            self.page.press(name)
+            self.page.see_exactly([f"<b>{number}</b>\n"], "textarea")
+        self.assertEqual(self.page.texts("main img, main b"), [])
+        self.page.fill("value", "two\nlines")
+        self.save(b"odd/\xc3\xa9\xff\n", b"two\r\nlines")
+
+        self.page.press("New key")
+        self.page.fill("key", r"odd/http://x/../\xfe")
+        self.page.press("Hex")
+        self.page.fill("value", "00 FF")
+        self.save(b"odd/http://x/../\xfe", b"\x00\xff", "Create")
+        self.page.see_exactly(["00 ff"], "textarea")
+        self.page.press("Delete")
+        self.page.confirm("Delete")
+        self.assertEqual(self.ask("GET", b"odd/http://x/../\xfe").status, 404)
+
+    def test_paging_and_deleting_a_prefix(self) -> None:
+        self.put_many({"apple": "kept", **{f"app/{number:03}": "v" for number in range(230)}})
+        self.visit("keys?prefix=app/")
+        for first in (0, 100):
+            self.page.see_exactly([f"{number:03}" for number in range(first, first + 100)], KEYS)
+            self.page.press("Next")
+        self.page.see("201–230", ".list footer")
+        self.page.press("Delete prefix")
+        self.page.see("230 keys will be deleted", "dialog")
+        self.page.type(ESCAPE)
+        self.page.see_exactly([], "dialog")
+        self.assertEqual(self.ask("GET", b"app/000").status, 200)
+        self.page.press("Delete prefix")
+        self.page.confirm("Delete keys")
+        self.assertEqual(self.cluster.http("a", "GET", "/v1/kv?prefix=app&keys_only").json()["items"][0]["key"], "apple")
+
+    def test_watching_and_the_keyboard(self) -> None:
+        self.visit("keys?prefix=live/")
+        self.page.press("Watch live")
+        self.page.see("Watching", ".live")
+        self.put_many({"live/1": "one", "live/2": "two"})
+        self.page.see("live/2", ".live")
+        self.page.see_exactly(["1", "2"], KEYS)
+        for _ in range(12):
+            if not self.page.texts(".entries a:focus"):
+                self.page.type(TAB)
+        self.page.type(DOWN + ENTER)
+        self.page.see_exactly(["two"], "textarea")
+        self.ask("PUT", b"live/2", b"changed")
+        self.page.see_exactly(["changed"], "textarea")
+        self.page.press("Watch live")
+
+    def test_any_page_behind_the_proxy_can_write_to_its_own_origin(self) -> None:
+        self.visit("keys")
+        patiently(lambda: self.assertIn(self.page.run(SAME_ORIGIN_PUT), (200, 201)))
+
+    def test_failovers(self) -> None:
+        self.visit("cluster")
+        self.page.see("Healthy", "#health")
+        old = self.shard("s2")["primary"]
+        new = {"b": "c", "c": "b"}[old]
+        self.page.press("Fail over s2")
+        self.page.confirm("Fail over")
+        self.page.see(f"s2: {old} → {new}", "[aria-label='Recent failovers']")
+        self.cluster.wait_healthy()
+
+        self.cluster.kill(new)
+        self.addCleanup(self.cluster.wait_healthy)
+        self.addCleanup(self.cluster.start, new)
+        self.page.see("Unreachable", f"[aria-label=Nodes] [data-id={new}]")
+        self.page.see(f"s2: {new} → {old}", "[aria-label='Recent failovers']")
+        patiently(lambda: self.assertEqual(self.page.texts("#diagnosis .bad li"),
+                                           json.loads(self.cluster.cli("status", "--json", "--timeout", "1").stdout)["problems"]))
+        self.page.see("Degraded", "#health")
+
+    def test_a_rebalance_can_be_paused(self) -> None:
+        """At 1 MiB/s, it would take half a minute."""
+        for part in range(4):
+            self.put_many({f"large/{part}/{number}": "x" * 80_000 for number in range(100)})
+        self.visit("cluster")
+        nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/rebalance?limit=1").status == 200, "moves are limited")
+
+        def is_moving() -> bool:
+            self.cluster.http("a", "PUT", "/v1/shards/s3?nodes=a&weight=30")
+            return bool(self.cluster.http("a", "GET", "/v1/topology").json()["moves"])
+        nodes.eventually(is_moving, "slots move")
+        self.page.press("Pause")
+        self.page.confirm("Pause")
+        self.page.see("Migration is paused", "#diagnosis")
+        self.page.see("→ s3", "[aria-label=Rebalance]")
+        self.assertEqual(self.cluster.http("a", "GET", "/v1/topology").json()["move_rate"], 0)
+        self.page.press("Resume")
+        self.page.confirm("Resume")
+        self.page.see("No slots are moving")
+        self.page.see("s3 94%", "[aria-label='Slot ring']")
+
+    def test_login_on_a_secure_cluster(self) -> None:
+        (self.folder / "secure").mkdir()
+        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "secure", {"s": ["a"]}, "a", secure=True)))
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.addCleanup(self.page.open, "about:blank")
+        token = nodes.eventually(lambda: (added := cluster.http("a", "POST", "/v1/users/shop?write=cart/")).status == 201
+                                 and added.json()["token"], "the user is added")
+        self.page.open(f"https://{cluster.hosts['a']}:8080/ui/")
+        self.page.fill("token", "wrong" + ENTER)
+        self.page.see("The token is wrong")
+        self.page.fill("token", (cluster.credentials_folder / "admin.token").read_text(encoding="utf-8").strip() + ENTER)
+        self.page.see("Healthy", "#health")
+        self.page.press("Sign out")
+
+        self.page.fill("token", f" {token} {ENTER}")
+        self.page.see_exactly(["cart/"], KEYS)
+        self.assertNotIn("Cluster", self.page.texts(".top")[0])
+        self.page.press("cart/")
+        self.page.press("Watch live")
+        self.page.see("Watching", ".live")
+        cluster.http("a", "PUT", "/v1/kv/cart/1", b"tea")
+        self.page.see("cart/1", ".live")
+        nodes.eventually(lambda: cluster.http("a", "DELETE", "/v1/users/shop").status in (200, 404), "the user is removed")
+        self.page.see("Sign in", "h1")

@@ -1,0 +1,74 @@
+"""The dashboard in Chromium, used as a person would: by labels, clicks and keys."""
+
+import json
+import time
+from typing import Any, Callable
+
+from browser import Browser
+from nodes import PATIENCE_S
+
+ENTER, TAB, ESCAPE, DOWN, SELECT_ALL = "\ue007", "\ue004", "\ue00c", "\ue015", "\ue009a\ue000"
+TEXTS = """
+const [selector, done] = arguments;
+done([...document.querySelectorAll(selector)].map(element => element.matches("input, textarea") ? element.value : element.innerText));
+"""
+
+
+def patiently(attempt: Callable[[], Any]) -> Any:
+    """Repeats until nothing fails: an element may be missing, disabled or replaced for a moment."""
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        try:
+            return attempt()
+        except (OSError, AssertionError):
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.05)
+
+
+class DashboardPage(Browser):
+    def texts(self, selector: str) -> list[Any]:
+        """The visible text, or the value, of each match."""
+        return self.run(TEXTS, selector)
+
+    def see(self, text: str, selector: str = "body") -> None:
+        def check() -> None:
+            found = self.texts(selector)
+            assert any(text in one for one in found), f"{selector} does not show {text!r}: {found}"
+        patiently(check)
+
+    def see_exactly(self, texts: list[str], selector: str) -> None:
+        def check() -> None:
+            found = self.texts(selector)
+            assert found == texts, f"{selector} shows {found}, not {texts}"
+        patiently(check)
+
+    def act(self, using: str, value: str, command: str, argument: dict[str, Any]) -> None:
+        def attempt() -> None:
+            element = self.tell("element", {"using": using, "value": value})
+            self.tell(f"element/{next(iter(element.values()))}/{command}", argument)
+        patiently(attempt)
+
+    def press(self, label: str, within: str = "") -> None:
+        """Clicks a button or link. `within` is an XPath."""
+        quoted = json.dumps(label, ensure_ascii=False).replace("\\\\", "\\")
+        named = f"@aria-label={quoted} or normalize-space()={quoted} or span[1]={quoted}"
+        self.act("xpath", f"{within}//*[self::button or self::a][not(@disabled)][{named}]", "click", {})
+
+    def confirm(self, verb: str) -> None:
+        """Returns once the dialog has done its work."""
+        self.press(verb, within="//dialog")
+        self.see_exactly([], "dialog")
+
+    def fill(self, name: str, text: str) -> None:
+        self.act("css selector", f"[name={name}]", "value", {"text": SELECT_ALL + text})
+
+    def type(self, keys: str) -> None:
+        """Into whatever has the focus."""
+        strokes = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]
+        self.tell("actions", {"actions": [{"type": "key", "id": "keyboard", "actions": strokes}]})
+
+    def script_errors(self) -> list[str]:
+        """Exceptions and CSP violations since the last call."""
+        entries = self.tell("se/log", {"type": "browser"})
+        return [entry["message"] for entry in entries if entry["level"] == "SEVERE" and entry.get("source") != "network"]
