@@ -13,6 +13,13 @@ constexpr std::chrono::milliseconds kStandstill{250};
 Error none_is_free() {
   return {Errc::overloaded, "too many requests to other nodes are in progress; retry later"};
 }
+
+bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
+  const auto status = client.status(endpoint);
+  return status &&
+         std::any_of(status->members.begin(), status->members.end(),
+                     [&](const MemberStatus& member) { return member.shard == shard && member.primary; });
+}
 }  // namespace
 
 template <class Call>
@@ -43,7 +50,7 @@ Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
   return page ? std::move(*page) : none_is_free();
 }
 
-Result<std::string> ClientPool::ask_primary(const rpc::Control& command) {
+Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
   auto done = with_client([&](Client& client) -> Result<std::string> {
     const auto topology = client.topology_of(options_.seeds.front());
     if (!topology) return topology.error();
@@ -51,7 +58,11 @@ Result<std::string> ClientPool::ask_primary(const rpc::Control& command) {
     if (shard == nullptr) return Error{Errc::bad_request, "there is no shard \"" + command.shard + '"'};
     if (shard->replicas.empty())
       return Error{Errc::bad_request, "shard " + shard->name + " has no replica to fail over to"};
-    return client.control((*topology)->find_node(shard->primary)->rpc, command);
+    const NodeInfo& primary = *(*topology)->find_node(shard->primary);
+    // Asked of the primary itself, because this node's topology may be behind.
+    if (primary.name == command.node && is_primary_at(client, primary.rpc, shard->id))
+      return primary.name + " is already the primary of shard " + shard->name;
+    return client.control(primary.rpc, command);
   });
   return done ? std::move(*done) : none_is_free();
 }

@@ -22,8 +22,8 @@ class ClientPool {
   /// soon where many wait for one already: nothing was done then. From any thread, many at once.
   std::vector<OperationResult> execute(const rpc::Request& request, std::shared_ptr<Session> session);
   Result<ScanResult> scan(const ScanOptions& options);
-  /// Sends a command to the primary of its shard. Errors: those of Client::control(); overloaded.
-  Result<std::string> ask_primary(const rpc::Control& command);
+  /// Sends a handover to the primary of its shard. Errors: those of Client::control(); overloaded.
+  Result<std::string> hand_over(const rpc::Control& command);
   /// Nobody waits for a client any more.
   void stop();
 

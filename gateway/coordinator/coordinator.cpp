@@ -81,7 +81,7 @@ rpc::Reply Coordinator::call_node(rpc::Request request, std::chrono::millisecond
 
 rpc::Reply Coordinator::call_cluster(const rpc::Request& request) {
   if (request.type == rpc::Type::control) {
-    auto done = clients_.ask_primary(*request.control);
+    auto done = clients_.hand_over(*request.control);
     if (!done) return {request.request_id, done.error()};
     return {request.request_id, rpc::ControlReply{std::move(*done)}};
   }

@@ -173,6 +173,7 @@ class Dashboard(unittest.TestCase):
             self.cluster.http("a", "PUT", "/v1/shards/s3?nodes=a&weight=30")
             return bool(self.cluster.http("a", "GET", "/v1/topology").json()["moves"])
         nodes.eventually(is_moving, "slots move")
+        self.page.see("records copied", "[aria-label=Rebalance]")
         self.page.press("Pause")
         self.page.confirm("Pause")
         self.page.see("Migration is paused", "#diagnosis")

@@ -56,9 +56,13 @@ class DashboardPage(Browser):
         self.act("xpath", f"{within}//*[self::button or self::a][not(@disabled)][{named}]", "click", {})
 
     def confirm(self, verb: str) -> None:
-        """Returns once the dialog has done its work."""
+        """Returns once the dialog has done its work. Tries again after an error, as during an unplanned failover."""
+        def check() -> None:
+            if problems := self.texts("dialog .banner"):
+                self.press(verb, within="//dialog")
+            assert not self.texts("dialog"), f"the dialog stays open: {problems}"
         self.press(verb, within="//dialog")
-        self.see_exactly([], "dialog")
+        patiently(check)
 
     def fill(self, name: str, text: str) -> None:
         self.act("css selector", f"[name={name}]", "value", {"text": SELECT_ALL + text})

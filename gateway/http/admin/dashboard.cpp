@@ -10,7 +10,7 @@ namespace dkv::http {
 namespace {
 
 /// Only the page's own files run, and no string can become markup. Stored values are served from the same
-/// origin, so the page never loads one as a script: see gateway/ui/README.md.
+/// origin, so the page must never load one as a script.
 constexpr const char* kDashboardPolicy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";

@@ -1,16 +1,17 @@
 // Numbers, sizes and times for people.
 
 const exact = new Intl.NumberFormat("en");
-const rounded = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+const abbreviated = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** @param {number} value */
 export const number = (value) => exact.format(value);
 
 /**
- * "1.23M".
+ * "4,560", "1.23M".
  * @param {number} value
  */
-export const compact = (value) => rounded.format(value);
+export const compact = (value) => (value < 10_000 ? rounded : abbreviated).format(value);
 
 /**
  * "1 key", "2,000 keys".

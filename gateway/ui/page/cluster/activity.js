@@ -7,10 +7,19 @@ import { pauseRebalance, resumeRebalance } from "./commands.js";
 const UNLIMITED_RATE = 2 ** 32 - 1;
 const SHOWN_FAILOVERS = 10;
 
-/** @param {MoveReport} move @param {boolean} isPaused */
-function moveItem(move, isPaused) {
-  const total = move.copied_records + move.records_to_come;
-  const progress = total === 0 ? (isPaused ? "Paused" : "Queued")
+/**
+ * The destination's own estimate omits what the source still has in memory. The source's key count includes it.
+ * @param {MoveReport} move @param {ShardReport | undefined} source
+ */
+function recordsToMove(move, source) {
+  const share = source?.usage && source.slot_count > 0 ? (source.usage.keys * move.slot_count) / source.slot_count : 0;
+  return Math.max(move.copied_records + move.records_to_come, Math.round(share));
+}
+
+/** @param {MoveReport} move @param {ShardReport[]} shards @param {boolean} isPaused */
+function moveItem(move, shards, isPaused) {
+  const total = recordsToMove(move, shards.find((shard) => shard.name === move.from));
+  const progress = move.copied_records === 0 ? (isPaused ? "Paused" : "Queued")
     : `${number(move.copied_records)} of about ${counted(total, "record")} copied (${size(move.copied_bytes)})`;
   const route = `${move.from} → ${move.to}`;
   return h("li", { class: "move" },
@@ -21,14 +30,15 @@ function moveItem(move, isPaused) {
 }
 
 /** @param {ClusterReport} report @param {boolean} isAdmin */
-export function movesCard({ moves, move_rate: rate }, isAdmin) {
+export function movesCard({ moves, shards, move_rate: rate }, isAdmin) {
   const isPaused = rate === 0;
   const controls = h("span", { class: "chips" },
     isPaused ? badge("warning", "Paused") : rate !== UNLIMITED_RATE && badge("info", `Limit ${size(rate * 1024)}/s`),
     isAdmin && isPaused && button("Resume", resumeRebalance, { class: "small" }),
     isAdmin && !isPaused && moves.length > 0 && button("Pause", pauseRebalance, { class: "small" }));
+  const items = moves.map((move) => moveItem(move, shards, isPaused));
   return card("Rebalance", controls,
-    moves.length === 0 ? placeholder("No slots are moving.") : h("ul", { class: "rows" }, ...moves.map((move) => moveItem(move, isPaused))));
+    items.length === 0 ? placeholder("No slots are moving.") : h("ul", { class: "rows" }, ...items));
 }
 
 /** @param {ClusterReport} report */

@@ -16,7 +16,8 @@ const themeColor = (name) => getComputedStyle(document.documentElement).getPrope
 
 /** @param {string} unit */
 function chartOptions(unit) {
-  const ticks = { color: () => themeColor("muted"), maxRotation: 0, maxTicksLimit: 5, font: { size: 11 } };
+  const font = { size: 11, family: getComputedStyle(document.body).fontFamily };
+  const ticks = { color: () => themeColor("muted"), maxRotation: 0, maxTicksLimit: 5, font };
   const frame = { border: { display: false } }; // Chart.js 4; version 3 has grid.drawBorder
   return {
     animation: false,

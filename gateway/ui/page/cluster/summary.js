@@ -5,7 +5,7 @@ import { compact, counted, duration, number, size } from "../format.js";
 
 /** @param {ClusterReport} report */
 export function heading(report) {
-  const health = !report.writable ? badge("bad", "Unavailable")
+  const health = !report.writable ? badge("bad", "Some writes fail")
     : report.problems.length > 0 ? badge("warning", "Degraded")
     : badge("good", "Healthy");
   return [

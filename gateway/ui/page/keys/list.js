@@ -48,6 +48,8 @@ export class KeyList {
    * @type {(string | undefined)[]}
    */
   #cursors = [];
+  /** Those of the page that is being loaded, if any; else the same. */
+  #wantedCursors = this.#cursors;
   /** @type {{entries: Entry[], cursor?: string}} */
   #page = { entries: [] };
   #total = "";
@@ -70,6 +72,7 @@ export class KeyList {
   }
 
   hide() {
+    this.#loading.abort();
     this.#counting.abort();
     this.#cursors = [];
   }
@@ -81,7 +84,7 @@ export class KeyList {
   /** Loads the current page again. */
   reload() {
     if (!this.#total.endsWith("…")) this.#total = "";
-    return this.#turnTo(this.#cursors);
+    return this.#turnTo(this.#wantedCursors);
   }
 
   #restart() {
@@ -102,6 +105,7 @@ export class KeyList {
   /** @param {(string | undefined)[]} cursors */
   async #turnTo(cursors) {
     this.#loading.abort();
+    this.#wantedCursors = cursors;
     const { signal } = (this.#loading = new AbortController());
     const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, cursor: cursors.at(-1) };
     try {

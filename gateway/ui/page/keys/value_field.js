@@ -11,7 +11,7 @@ import { MAX_VALUE_BYTES } from "./store.js";
 export class ValueField {
   #tabs = h("div", { class: "segments", role: "group", "aria-label": "Format" });
   #note = h("div");
-  #area = h("textarea", { name: "value", "aria-label": "Value", spellcheck: "false", autocapitalize: "off", rows: 14 });
+  #area = h("textarea", { name: "value", "aria-label": "Value", spellcheck: "false", autocapitalize: "off", rows: 12 });
   #bytes;
   #isWritable;
   /** @type {Format} */

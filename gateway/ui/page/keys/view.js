@@ -19,7 +19,7 @@ export class KeysView {
   #create = button("New key", () => (location.hash = keysLink(this.#prefix, "")), { class: "primary" });
   #hint = h("section", { class: "card hint" }, placeholder("Select a key to see its value."));
   #detail = h("div", { class: "detail" });
-  #side = h("div", { class: "stack" }, this.#detail);
+  #panes = h("div", { class: "browser" }, this.#detail);
   #list;
   #writable;
   /** @type {Key} */
@@ -38,7 +38,8 @@ export class KeysView {
       h("div", { class: "heading" }, h("h1", {}, "Keys"),
         h("form", { class: "search", role: "search", onsubmit }, this.#search, h("button", {}, "Browse")),
         h("span", { class: "chips aside" }, this.#watch, this.#deleteAll, this.#create)),
-      h("div", { class: "browser" }, this.#list.element, this.#side));
+      this.#panes);
+    this.#panes.prepend(this.#list.element);
   }
 
   /** @param {Route} route */
@@ -101,7 +102,7 @@ export class KeysView {
     if (!isWatching) return;
     this.#feed = new LiveFeed(this.#prefix, (hasOpenKeyChanged) => this.#refresh(hasOpenKeyChanged));
     this.#feed.openKey = this.#editor?.key;
-    this.#side.append(this.#feed.element);
+    this.#panes.append(this.#feed.element);
   }
 
   /** @param {boolean} withEditor */
