@@ -123,13 +123,15 @@ class AddressesTest(SystemTest):
         cluster.silence_dns()
         cluster.set_names({"c.test": [], "b.test": ["10.78.0.1", cluster.addresses["b"]]})  # nobody listens on the first
         cluster.start("a", "b", "c")
+        self.wait_for_line(cluster, "c", "cannot resolve c.test")
+        self.assertEqual(cluster.stop("c"), 0)
         cluster.wait_ready("a", "b")
         self.client(cluster, "c", "a").put_many(KEYS)
         self.assertEqual(self.succeeds(cluster.cli("get", "key-1", through=["c", "b"])), "value-1")
-        for node in "abc":
+        for node in "ab":
             self.wait_for_line(cluster, node, "cannot resolve c.test")
         # A lookup takes longer than stop() waits.
-        self.assertEqual([cluster.stop(node) for node in "cba"], [0, 0, 0])
+        self.assertEqual([cluster.stop(node) for node in "ba"], [0, 0])
         self.assertEqual(cluster.log("a").count("cannot resolve"), 1)
 
     def test_a_missing_name_is_reported_and_retried(self):

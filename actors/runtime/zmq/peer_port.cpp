@@ -286,7 +286,7 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
     refuse("the sender belongs to another cluster");
   } else if (message->from == shared_.options.self &&
              !std::holds_alternative<peer::RegisterChosen>(message->body)) {
-    refuse("it is from this node, which has another node's former address");
+    refuse("this node expects another node at this address, which is its own");
   } else if (!outgoing_.contains(message->from) &&
              !std::holds_alternative<peer::RegisterChosen>(message->body)) {
     refuse("its sender, node " + std::to_string(message->from.value) + ", is not in the topology");

@@ -324,6 +324,14 @@ TEST_F(PeerPortInput, IgnoresWhatIsMalformedOrOfAnotherClusterOrFromAStranger) {
   EXPECT_EQ(test_.lines->now().size(), 1U);  // one line, however many there were
 }
 
+TEST_F(PeerPortInput, IgnoresAConnectionThatWasMadeForAnotherNode) {
+  RawSocket misled(zmq::socket_type::dealer, test_.node().peer, 10,
+                   [](zmq::socket_t& socket) { socket.set(zmq::sockopt::routing_id, "dkv-to 3 12345678"); });
+  ASSERT_TRUE(misled.send({peer::encode({kTwo, test_.topology->id, some_ack()})}));
+  EXPECT_TRUE(eventually([&] { return test_.world.counters().peer_refused == 1; }));
+  EXPECT_TRUE(got_->now().empty());
+}
+
 TEST_F(PeerPortInput, CountsMessagesForShardsThatAreNotHere) {
   RawSocket other(zmq::socket_type::dealer, test_.node().peer);
   peer::ReplicaAck ack = some_ack();
