@@ -13,9 +13,12 @@ set(access_sources access/certificates.cpp access/credentials_commands.cpp acces
 dkv_program(distrikv
   SOURCES long_task.cpp ${parser_sources} ${data_sources} ${cluster_sources} ${access_sources} ${verify_sources}
   USES dkv_client dkv_diagnosis dkv_http dkv_node dkv_actors nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl)
-set(restore_sources restore/new_epochs.cpp)
+set(restore_sources restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
+  restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
+  restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp)
 target_sources(distrikv PRIVATE ${restore_sources})
 set_source_files_properties(${restore_sources} PROPERTIES UNITY_GROUP restore)
+target_link_libraries(distrikv PRIVATE dkv_backup dkv_backup_folder PkgConfig::lmdb)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(group parser data cluster access verify)

@@ -23,6 +23,9 @@ void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);
 void add_verify_command(Commands& commands);
 
+// restore/
+void add_restore_command(Commands& commands);
+
 // access/
 void add_user_commands(Commands& commands);
 void add_credentials_commands(Commands& commands);

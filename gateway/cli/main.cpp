@@ -19,6 +19,7 @@ int main(int argc, char** argv) {
   add_topology_commands(commands);
   add_user_commands(commands);
   add_credentials_commands(commands);
+  add_restore_command(commands);
   add_check_command(commands);
   add_verify_command(commands);
   return parse_and_run(commands, argc, argv);

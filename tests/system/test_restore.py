@@ -1,15 +1,22 @@
 """`distrikv restore`, and that a rebuilt cluster uses no version twice."""
 
+import datetime
 import json
+import os
 import pathlib
+import shutil
 import subprocess
 import sys
+import time
+import unittest.mock
+from typing import Any
 
 import distrikv
-from nodes import PATIENCE_S, Cluster
+from nodes import PATIENCE_S, Cluster, eventually
 from system_test import SystemTest
 
 ONE_NODE = {"s1": ["a"]}
+MARKER = ".distrikv-restore"
 FIRST_RAISED = 1_577_836_800_000_000
 
 
@@ -114,3 +121,181 @@ class Import(RebuildTest):
         self.assertGreater(int(self.succeeds(done)), FIRST_RAISED)
         cluster.programs = release
         self.assertEqual(self.succeeds(cluster.cli("get", "k")), "3")
+
+
+class Restore(RebuildTest):
+    def fill(self, cluster: Cluster, records: dict[str, str]) -> None:
+        self.client(cluster).put_many(records)
+
+    def contents(self, cluster: Cluster) -> dict[str, str]:
+        return {item.key.decode(): item.value.decode() for item in self.client(cluster).scan()}
+
+    def back_up(self, cluster: Cluster) -> str:
+        folder = str(cluster.folder / "backup")
+        self.succeeds(cluster.cli("backup", folder))
+        return folder
+
+    def restored(self, cluster: Cluster, *arguments: str, **options: Any) -> Any:
+        return json.loads(self.succeeds(cluster.cli("restore", "--json", *arguments, **options)))
+
+    def refused(self, cluster: Cluster, code: int, *arguments: str, **options: Any) -> str:
+        done = cluster.cli("restore", *arguments, **options)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stderr
+
+    def test_returns_to_the_second_before_everything_was_deleted(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
+        folder = str(cluster.folder / "backup")
+        records = {f"k{i}": "early" for i in range(200)}
+        self.fill(cluster, records)
+        follower = self.enterContext(subprocess.Popen(cluster.command("backup", folder, "--follow", "--json"), stdout=subprocess.PIPE))
+        self.addCleanup(follower.kill)
+
+        follower.stdout.readline()
+        records |= {f"k{i}": "late" for i in range(100, 300)}
+        self.fill(cluster, records)
+        del records["k0"]
+        client = self.client(cluster)
+        client.delete("k0")
+        written_ms = time.time() * 1000
+        # A point may be from slightly before its time, but not from before the previous point.
+        later_points = 0
+        while later_points < 2:
+            client.put("tick", "")  # an idle cluster gets few points
+            later_points += json.loads(follower.stdout.readline())["point"]["time_ms"] > written_ms
+        before = datetime.datetime.now().astimezone()
+        self.succeeds(cluster.cli("del-all", "--everything"))
+        follower.terminate()
+        self.assertEqual(follower.wait(), 0)
+
+        self.assertEqual(self.restored(cluster, folder)["restored"], 0, "the newest point has the mistake")
+        self.restored(cluster, folder, "--at", before.isoformat())
+        self.assertEqual(self.contents(cluster), records | {"tick": ""})
+
+    def test_fills_another_shape_and_repeats_no_version(self) -> None:
+        source = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
+        records = {f"k{i}": str(i) * (i % 50) for i in range(1500)} | {"large": "x" * 300_000}
+        self.fill(source, records)
+        self.succeeds(source.cli("set", "page", "<p>", "--ttl", "1h", "--content-type", "text/html"))
+        self.back_up(source)
+        self.succeeds(source.cli("set", "style", "p{}", "--content-type", "text/css"))
+        folder = self.back_up(source)
+        token = next(self.watch(source))["id"]
+        etag = source.http("a", "GET", "/v1/kv/k1").headers["ETag"]
+        last_fence = self.client(source).put("after", "the backup")
+        source.kill("a")
+
+        target = self.cluster()
+        damaged = shutil.copytree(folder, source.folder / "damaged")
+        base = max((damaged / "bases").iterdir())
+        base.chmod(0o600)
+        os.truncate(base, base.stat().st_size - 1)
+        self.assertIn(base.name, self.refused(target, 1, str(damaged)))
+        self.assertIn("--scratch", self.refused(target, 2, folder, "--scratch", str(source.folder / "missing")))
+        self.assertEqual(self.contents(target), {})
+
+        self.assertEqual(self.restored(target, folder)["restored"], len(records) + 2)
+        self.assertEqual(self.contents(target), records | {"page": "<p>", "style": "p{}"})
+        page, style = map(self.client(target).get_record, ("page", "style"))
+        self.assertEqual((page.content_type, style.content_type), ("text/html", "text/css"))
+        self.assertTrue(3_000_000 < page[2] <= 3_600_000 and not style[2], (page, style))
+        self.assertEqual(target.http("a", "PUT", "/v1/kv/k1", b"stale", {"If-Match": etag}).status, 412)
+        self.assertGreater(min(item.version for item in self.client(target).scan()), last_fence)
+        self.assertEqual(self.first_news(target, token)["event"], "gap")
+        self.assertIn("not empty", self.refused(target, 2, folder))
+
+    def test_resumes_after_a_kill_and_survives_a_failover(self) -> None:
+        source = self.cluster(ONE_NODE, ["a"])
+        records = {f"k{i:04}": "v" * 1000 for i in range(2500)}
+        self.fill(source, records)
+        folder = self.back_up(source)
+        target = self.cluster()
+        target.wait_healthy()
+        client, scratch = self.client(target), target.folder / "scratch"
+        scratch.mkdir()
+
+        def start(rate: str) -> subprocess.Popen[bytes]:
+            command = target.command("restore", folder, "--json", "--scratch", str(scratch), "--max-rate", rate)
+            process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE))
+            self.addCleanup(process.kill)
+            return process
+
+        first = start("100KiB")
+        eventually(lambda: any(json.loads(client.get(MARKER) or '{"done": []}')["done"]), "some progress is saved")
+        first.kill()
+        first.wait()
+        self.assertEqual(list(scratch.iterdir()), [])
+        self.client(source).put("newer", "than the restore")
+        self.back_up(source)
+        newest = json.loads(self.succeeds(source.cli("backup", "list", folder, "--json")))["points"][-1]["time"]
+        self.assertIn("incomplete restore", self.refused(target, 2, folder, "--at", newest))
+        records["k2499"] = "a client's"
+        client.put("k2499", records["k2499"])
+
+        count = client.count()
+        second = start("1MiB")
+        eventually(lambda: client.count() > count, "the restore continues")
+        target.kill("c")
+        self.assertGreater(json.loads(second.stdout.read())["resumed_after"], 0)
+        self.assertEqual(second.wait(), 0)
+        self.assertEqual(self.contents(target), records)
+
+    def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
+        client = self.client(cluster)
+        records = {"u/missing": "1", "u/changed": "2", "u/equal": "3", "u/typed": "4", "other": "5"}
+        self.fill(cluster, records)
+        folder = self.back_up(cluster)
+        client.execute([distrikv.delete("u/missing"), distrikv.delete("other"), distrikv.put("u/changed", "new"),
+                        distrikv.put("u/typed", "4", content_type="a/b"), distrikv.put("u/extra", "6")])
+        damaged, untouched = self.contents(cluster), client.get_record("u/equal")
+
+        self.assertRegex(self.refused(cluster, 2, folder, "--prefix", "u/"), r"(?s)missing: 1,.*differing: 2,.*equal: 1.*not confirmed")
+        self.assertIn("needs --prefix", self.refused(cluster, 2, folder, "--overwrite"))
+        preview = self.restored(cluster, folder, "--prefix", "", "--overwrite", "--dry-run")
+        self.assertEqual([preview[field] for field in ("missing", "differing", "equal", "restored")], [2, 2, 1, 0])
+        self.assertEqual(self.contents(cluster), damaged)
+        self.assertEqual(self.restored(cluster, folder, "--prefix", "u/", text="test\n")["restored"], 1)
+        self.assertEqual(self.contents(cluster), damaged | {"u/missing": "1"})
+        self.assertEqual(self.restored(cluster, folder, "--prefix", "u/", "--overwrite", "--yes")["restored"], 2)
+        self.assertEqual(self.contents(cluster), damaged | {"u/missing": "1", "u/changed": "2"})
+        self.assertIsNone(client.get_record("u/typed").content_type)
+        self.assertEqual(client.get_record("u/equal"), untouched)
+        self.assertLess(client.put("other", "7")[0], FIRST_RAISED, "the backup's own cluster is not paused")
+        self.check_times(cluster, folder)
+
+    def check_times(self, cluster: Cluster, folder: str) -> None:
+        """A time before the first point is quoted in UTC. Local time is Berlin's, and needs no tzdata."""
+        self.enterContext(unittest.mock.patch.dict(os.environ, TZ="CET-1CEST,M3.5.0,M10.5.0/3"))
+        for text, expected in {
+            "2021-03-01T09:00:00Z": "09:00:00.000Z", "2021-03-01 14:30:00.25+05:30": "09:00:00.250Z",
+            " 2021-03-01 10:00 ": "09:00:00.000Z", "2021-07-01t10:00:00": "08:00:00.000Z", "2021-03-01 9:00:01 UTC": "09:00:01.000Z",
+            "2021-03-01 01:00:00 -0800": "09:00:00.000Z", "2021-03-02": "2021-03-01T23:00:00.000Z", "@1614589200": "09:00:00.000Z",
+            "1h30m ago": "at or before", "2 days ago": "at or before", "2021-02-29 10:00": "does not exist",
+            "2021-03-28 02:30": "does not exist", "2021-10-31 02:30": "occurs twice", "2199-01-01": "in the future",
+            "10m": "is not a time", "1 month ago": "is not a time", "01/03/2021": "is not a time",
+        }.items():
+            self.assertIn(expected, cluster.cli("restore", folder, "--at", text).stderr, text)
+
+    def test_adds_users_and_keeps_the_admin(self) -> None:
+        source = self.cluster(ONE_NODE, ["a"], secure=True)
+        login = source.folder / "app.json"
+        self.succeeds(source.cli("user", "add", "app", "--read", "app/", f"--out={login}"))
+        self.fill(source, {"app/k": "1", "secret": "2"})
+        folder = self.back_up(source)
+
+        target = self.cluster(ONE_NODE, ["a"], secure=True)
+        result = self.restored(target, folder)
+        self.assertEqual((result["users_restored"], result["users_kept"]), (1, ["admin"]))
+        token = {"Authorization": f"Bearer {json.loads(login.read_text())['token']}"}
+        self.assertEqual([target.http("a", "GET", f"/v1/kv/{key}", headers=token).status for key in ("app/k", "secret")], [200, 403])
+        self.assertEqual(self.contents(target), {"app/k": "1", "secret": "2"})
+
+        self.assertIn("needs the role admin", self.refused(source, 2, folder, credentials=login))
+        self.succeeds(source.cli("user", "remove", "app"))
+        self.succeeds(source.cli("del-all", "--everything"))
+        self.assertEqual(self.restored(source, folder)["users_restored"], 0, "a removed user stays removed")
+
+        unprotected = self.cluster(ONE_NODE, ["a"]).cli("restore", folder)
+        self.succeeds(unprotected)
+        self.assertIn("users are not restored", unprotected.stderr)

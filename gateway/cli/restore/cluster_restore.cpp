@@ -1,0 +1,247 @@
+// `distrikv restore` without --prefix.
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <numeric>
+#include <thread>
+#include <tuple>
+#include <utility>
+
+#include "gateway/cli/access/user_registry.hpp"
+#include "gateway/cli/restore/new_epochs.hpp"
+#include "gateway/cli/restore/record_writer.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// A resumed restore repeats the writes of about this long.
+constexpr std::chrono::seconds kMarkerInterval{1};
+
+bool makes_keys_volatile(const Topology& source, const Topology& target) {
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
+    if (source.find_shard(source.slots[slot])->store == StoreKind::lmdb &&
+        target.find_shard(target.slots[slot])->store == StoreKind::memory)
+      return true;
+  }
+  return false;
+}
+
+class ClusterRestore {
+ public:
+  explicit ClusterRestore(const RestoreJob& job) : job_(job), client_(job.client) {}
+
+  int run() {
+    if (auto prepared = prepare(); !prepared) return report_backup_error(prepared.error(), job_.options.json);
+    if (job_.settings.is_dry_run) return print_dry_run();
+    Result<void> done = is_resumed_ ? Result<void>() : begin();
+    if (done) done = write_keys();
+    if (done) done = add_users();
+    if (done) done = remove_marker();
+    if (done) return print_result();
+    Error stopped = done.error();
+    stopped.message += is_resumed_ || has_begun_
+                           ? ". The restore is incomplete: run the command again to resume it"
+                           : "; nothing was written";
+    return report_backup_error(stopped, job_.options.json);
+  }
+
+ private:
+  using Steady = std::chrono::steady_clock;
+
+  /// Repeats a call through a failover.
+  template <class Call>
+  auto patiently(const Call& call) const {
+    const auto until = Steady::now() + job_.patience;
+    auto result = call();
+    while (!result && passes_with_time(result.error().code) && Steady::now() < until) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+      result = call();
+    }
+    return result;
+  }
+
+  /// Everything that can fail before the first write.
+  Result<void> prepare() {
+    auto chosen = open_chosen_point(job_.settings);
+    if (!chosen) return chosen.error();
+    point_ = std::move(*chosen);
+    if (const auto reached = client_.topology(); !reached) return reached.error();
+    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    if (!found && found.error().code == Errc::forbidden)
+      return Error{Errc::forbidden, "a restore without --prefix needs the role admin"};
+    if (!found && found.error().code != Errc::not_found) return found.error();
+    if (auto usable = found ? adopt_marker(found->value) : check_empty(); !usable) return usable;
+    if (!marker_) marker_.emplace(*point_);
+    const auto target = client_.topology();
+    if (!target) return target.error();
+    if (makes_keys_volatile(*point_->point().topology, **target))
+      warn("some keys of durable shards go to volatile shards of this cluster");
+    choose_users(**target);
+    return verify_for_restore(job_.settings, *point_);
+  }
+
+  Result<void> check_empty() {
+    const auto is_empty = patiently([&] { return has_no_keys(client_); });
+    if (!is_empty) return is_empty.error();
+    if (*is_empty) return {};
+    return Error{
+        Errc::bad_request,
+        "the cluster is not empty, and nothing was written. To bring keys back into it, use --prefix "
+        "(--prefix '' for all keys)"};
+  }
+
+  /// The folder may have newer points by now, so only an absolute --at overrides the marker's.
+  Result<void> adopt_marker(const std::string& text) {
+    auto marker = RestoreMarker::decode(text);
+    if (!marker) return marker.error();
+    if (!job_.settings.at || job_.settings.at->is_relative) {
+      if (auto same = backup::open_point(job_.settings.folder, marker->point().time_ms))
+        point_ = std::move(*same);
+    }
+    if (!marker->is_of(*point_)) {
+      return Error{Errc::bad_request,
+                   "the cluster holds an incomplete restore of " + describe_point(marker->point()) +
+                       ". Resume it from the same backup without --at, or delete all keys first"};
+    }
+    marker_ = std::move(*marker);
+    is_resumed_ = true;
+    earlier_ = std::accumulate(marker_->done().begin(), marker_->done().end(), std::uint64_t{0});
+    std::fprintf(stderr, "Resuming %s\n", describe_point(point_->info()).c_str());
+    return {};
+  }
+
+  /// The backup's own cluster still has its users, and one that was removed since must not come back.
+  void choose_users(const Topology& target) {
+    const std::vector<User>& users = point_->point().topology->users;
+    if (users.empty() || job_.settings.skips_users || is_backup_source(target, *point_)) return;
+    if (credentials_path(job_.options).empty()) {
+      return warn(
+          "the backup's " + std::to_string(users.size()) +
+          " users are not restored, because this cluster is open: anyone can read and write its keys");
+    }
+    users_ = users;
+  }
+
+  Result<void> begin() {
+    if (auto raised = raise_epochs(job_.connection, point_->point().topology->version, job_.patience);
+        !raised)
+      return raised;
+    has_begun_ = true;
+    const auto put = patiently(
+        [&] { return client_.put(kRestoreMarkerKey, marker_->encode(), {Condition::Kind::missing}); });
+    if (put) return {};
+    if (put.error().code != Errc::condition_failed) return put.error();
+    // An earlier attempt has written it, or another restore has.
+    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    if (!found) return found.error();
+    if (found->value == marker_->encode()) return {};
+    return Error{Errc::bad_request, "another restore is running"};
+  }
+
+  Result<void> write_keys() {
+    ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
+    meter.set_total(point_->base_records() - std::min(earlier_, point_->base_records()));
+    auto save_at = Steady::now() + kMarkerInterval;
+    WriteHooks hooks;
+    hooks.after = [&](const RecordBatch& batch) {
+      meter.add(batch.count);
+      marker_->add_done(batch.chain, batch.first, batch.count);
+      if (Steady::now() < save_at) return;
+      // A failure only makes a resumed restore repeat more. The condition keeps a late put from reviving it.
+      std::ignore = client_.put(kRestoreMarkerKey, marker_->encode(), {Condition::Kind::exists});
+      save_at = Steady::now() + kMarkerInterval;
+    };
+    RecordStream stream(*point_, "", job_.settings.scratch_folder, marker_->done());
+    const auto counts = write_records(job_, stream, hooks);
+    if (!counts) return counts.error();
+    counts_ = *counts;
+    return {};
+  }
+
+  /// Last, so that applications cannot log in to half of their data. Existing users stay as they are, so the
+  /// caller keeps its access.
+  Result<void> add_users() {
+    if (users_.empty()) return {};
+    auto registry = UserRegistry::open(job_.options);
+    if (!registry && registry.error().code != Errc::bad_request) return registry.error();
+    if (!registry) {
+      warn("the backup's users are not restored: " + registry.error().message);
+      return {};
+    }
+    for (const User& user : users_) {
+      if (const auto existing = registry->find(user.name)) {
+        if (existing->token_hash != user.token_hash) users_kept_.push_back(user.name);
+        continue;
+      }
+      rpc::Control command{};
+      command.action = rpc::ControlAction::add_user;
+      command.user = user;
+      const auto added = patiently([&] { return registry->change(command); });
+      if (!added && added.error().code != Errc::bad_request) return added;
+      if (!added) warn("user " + user.name + " is not restored: " + added.error().message);
+      if (added) ++users_added_;
+    }
+    return {};
+  }
+
+  Result<void> remove_marker() {
+    const auto removed = patiently([&] { return client_.remove(kRestoreMarkerKey); });
+    if (removed || removed.error().code == Errc::not_found) return {};
+    return removed.error();
+  }
+
+  int print_dry_run() const {
+    if (!job_.options.json)
+      return print_message(describe_point(point_->info()) + " can be restored; nothing was written", false);
+    print(point_fields(point_->info()));
+    return kOk;
+  }
+
+  int print_result() const {
+    // After an interruption, the keys that exist already are the restore's own.
+    const std::uint64_t kept = is_resumed_ ? 0 : counts_.kept;
+    const std::uint64_t restored = earlier_ + counts_.written + counts_.kept - kept;
+    if (kept != 0)
+      warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
+    if (job_.options.json) {
+      Json result = point_fields(point_->info());
+      result.update({{"restored", restored},
+                     {"kept", kept},
+                     {"resumed_after", earlier_},
+                     {"users_restored", users_added_},
+                     {"users_kept", users_kept_}});
+      print(result);
+      return kOk;
+    }
+    std::string text = "Restored " + std::to_string(restored) + " keys";
+    if (users_added_ != 0) text += " and " + std::to_string(users_added_) + " users";
+    const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Steady::now() - started_);
+    text += " from " + describe_point(point_->info()) + " in " + format_duration(elapsed);
+    if (!users_kept_.empty())
+      text += "\nThese users exist already, and keep their tokens and rights: " + list(users_kept_);
+    return print_message(text, false);
+  }
+
+  const RestoreJob& job_;
+  Client& client_;
+  Steady::time_point started_ = Steady::now();
+  std::unique_ptr<backup::StoredPoint> point_;
+  std::optional<RestoreMarker> marker_;
+  std::vector<User> users_;  // to be added
+  bool is_resumed_ = false;
+  bool has_begun_ = false;
+  std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
+  WriteCounts counts_;
+  std::size_t users_added_ = 0;
+  std::vector<std::string> users_kept_;
+};
+
+}  // namespace
+
+int restore_cluster(const RestoreJob& job) { return ClusterRestore(job).run(); }
+
+}  // namespace dkv::cli

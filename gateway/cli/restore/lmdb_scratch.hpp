@@ -1,0 +1,19 @@
+// The scratch map of a replay, in a temporary LMDB file.
+#pragma once
+
+#include <filesystem>
+#include <memory>
+
+#include "gateway/backup/replay.hpp"
+
+namespace dkv::cli {
+
+/// The first of $TMPDIR, /var/tmp and /tmp that is writable and not in memory, or else the first writable
+/// one.
+std::filesystem::path default_scratch_folder();
+
+/// An empty map, which uses about 32 MiB of memory at most. Its file has no name, so it vanishes with the
+/// process. Errors, also of its functions: io_error, which names the folder.
+Result<std::unique_ptr<backup::Scratch>> make_lmdb_scratch(const std::filesystem::path& folder);
+
+}  // namespace dkv::cli

@@ -1,0 +1,212 @@
+// `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
+#include <cstdio>
+#include <iostream>
+#include <memory>
+#include <thread>
+#include <utility>
+
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/restore/new_epochs.hpp"
+#include "gateway/cli/restore/record_writer.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+#include "messages/limits.hpp"
+#include "topology/raise.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Keys of the backup that are in the same state in the cluster.
+struct KeyGroup {
+  static constexpr std::size_t kMostExamples = 3;
+  std::uint64_t count = 0;
+  std::string examples{};
+
+  void add(std::string_view key) {
+    if (++count <= kMostExamples) examples += (count == 1 ? ": " : ", ") + printable(key);
+    if (count == kMostExamples + 1) examples += ", ...";
+  }
+};
+
+struct KeyComparison {
+  KeyGroup missing;
+  KeyGroup differing;
+  std::uint64_t equal = 0;
+};
+
+/// TTLs run down, so only whether a key has one is compared.
+bool holds_record(const OperationResult& found, const Operation& put) {
+  const std::string_view type =
+      found.content_type ? std::string_view(*found.content_type) : std::string_view();
+  return found.value == put.value && type == put.content_type && (found.ttl_ms != 0) == (put.ttl.ms != 0);
+}
+
+/// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
+/// key has not changed since.
+Result<void> compare_batch(const RestoreJob& job, RecordBatch& batch, KeyComparison& comparison) {
+  CallOptions call;
+  call.most_value_bytes = kMaxValueBytes;  // the other keys are read in the next round
+  auto until = std::chrono::steady_clock::now() + job.patience;
+  for (std::vector<Operation> unread = std::exchange(batch.puts, {}); !unread.empty();) {
+    std::vector<Operation> gets(unread.size());
+    for (std::size_t i = 0; i < unread.size(); ++i) {
+      gets[i].key = unread[i].key;
+      gets[i].tells_type = true;
+    }
+    const auto results = job.client.execute(gets, call);
+    const auto now = std::chrono::steady_clock::now();
+    std::vector<Operation> again;
+    for (std::size_t i = 0; i < unread.size(); ++i) {
+      const OperationResult& found = results[i];
+      Operation& put = unread[i];
+      if (found.code == Errc::ok && holds_record(found, put)) {
+        ++comparison.equal;
+      } else if (is_answer(found.code)) {
+        (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
+        if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
+        batch.puts.push_back(put);
+      } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && now < until) {
+        again.push_back(put);
+      } else {
+        return Error{found.code, "cannot read " + printable(put.key) + ": " + found.message};
+      }
+    }
+    if (again.size() < unread.size()) until = now + job.patience;
+    if (again.size() == unread.size()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    unread = std::move(again);
+  }
+  return {};
+}
+
+class PrefixRestore {
+ public:
+  explicit PrefixRestore(const RestoreJob& job)
+      : job_(job), settings_(job.settings), prefix_(job.settings.prefix.value_or("")) {}
+
+  int run() {
+    if (auto compared = preview(); !compared) return report_backup_error(compared.error(), job_.options.json);
+    const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0);
+    print_preview(planned != 0);
+    if (planned == 0 || settings_.is_dry_run) return print_result();
+    if (!settings_.is_confirmed && !asks_and_confirms())
+      return report({Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"},
+                    job_.options.json);
+    if (auto written = write_keys(); !written) {
+      return report_backup_error(
+          {written.error().code,
+           written.error().message + ". Run the command again to restore the remaining keys"},
+          job_.options.json);
+    }
+    return print_result();
+  }
+
+ private:
+  std::uint64_t total() const { return found_.missing.count + found_.differing.count + found_.equal; }
+
+  /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.
+  bool needs_new_epochs() const {
+    const bool is_ahead = is_raised(target_->version) && target_->version > point_->point().topology->version;
+    return !is_backup_source(*target_, *point_) && !is_ahead;
+  }
+
+  Result<void> preview() {
+    auto chosen = open_chosen_point(settings_);
+    if (!chosen) return chosen.error();
+    point_ = std::move(*chosen);
+    const auto target = job_.client.topology();
+    if (!target) return target.error();
+    target_ = *target;
+    if (auto verified = verify_for_restore(settings_, *point_); !verified) return verified;
+    ProgressMeter meter("Comparing", ProgressMeter::Unit::records);
+    if (prefix_.empty()) meter.set_total(point_->base_records());
+    RateLimit rate = settings_.rate;
+    RecordStream stream(*point_, prefix_, settings_.scratch_folder);
+    while (!stream.is_finished()) {
+      const auto batch = stream.take(std::chrono::seconds(1));
+      if (!batch) return batch.error();
+      if (*batch == nullptr) continue;
+      if (auto compared = compare_batch(job_, **batch, found_); !compared) return compared;
+      meter.add((*batch)->count);
+      rate.wait((*batch)->bytes.size());
+    }
+    return {};
+  }
+
+  void print_preview(bool has_work) const {
+    const std::string which = prefix_.empty() ? "" : " that start with " + printable(prefix_);
+    std::string text =
+        "Found " + std::to_string(total()) + " keys" + which + " in " + describe_point(point_->info());
+    text +=
+        "\n  missing: " + std::to_string(found_.missing.count) + ", to be restored" + found_.missing.examples;
+    text += "\n  differing: " + std::to_string(found_.differing.count) +
+            (settings_.overwrites ? ", to be OVERWRITTEN" : ", kept without --overwrite") +
+            found_.differing.examples;
+    text += "\n  equal: " + std::to_string(found_.equal) + "\nKeys that the backup does not have are kept.\n";
+    if (has_work && needs_new_epochs())
+      text +=
+          "The backup is from another cluster, so the epochs will be raised. Each shard pauses briefly.\n";
+    std::fputs(text.c_str(), stderr);
+  }
+
+  bool asks_and_confirms() const {
+    std::fprintf(stderr, "Type the cluster name (%s) to confirm: ", target_->name.c_str());
+    std::string typed;
+    return std::getline(std::cin, typed) && typed == target_->name;
+  }
+
+  Result<void> write_keys() {
+    if (needs_new_epochs()) {
+      if (auto raised = raise_epochs(job_.connection, point_->point().topology->version, job_.patience);
+          !raised)
+        return raised;
+    }
+    ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
+    meter.set_total(total());
+    KeyComparison current;
+    WriteHooks hooks;
+    hooks.before = [&](RecordBatch& batch) {
+      auto compared = compare_batch(job_, batch, current);
+      if (!settings_.overwrites)
+        std::erase_if(batch.puts,
+                      [](const Operation& put) { return put.condition.kind != Condition::Kind::missing; });
+      return compared;
+    };
+    hooks.after = [&](const RecordBatch& batch) { meter.add(batch.count); };
+    RecordStream stream(*point_, prefix_, settings_.scratch_folder);
+    const auto counts = write_records(job_, stream, hooks);
+    if (!counts) return counts.error();
+    counts_ = *counts;
+    return {};
+  }
+
+  int print_result() const {
+    if (counts_.kept != 0)
+      warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept");
+    if (!job_.options.json)
+      return print_message(counts_.written == 0 ? "Nothing was written"
+                                                : "Restored " + std::to_string(counts_.written) + " keys",
+                           false);
+    Json result = point_fields(point_->info());
+    result.update({{"missing", found_.missing.count},
+                   {"differing", found_.differing.count},
+                   {"equal", found_.equal},
+                   {"restored", counts_.written},
+                   {"kept", counts_.kept}});
+    print(result);
+    return kOk;
+  }
+
+  const RestoreJob& job_;
+  const RestoreSettings& settings_;
+  std::string prefix_;
+  std::unique_ptr<backup::StoredPoint> point_;
+  TopologyPtr target_;
+  KeyComparison found_;
+  WriteCounts counts_;
+};
+
+}  // namespace
+
+int restore_prefix(const RestoreJob& job) { return PrefixRestore(job).run(); }
+
+}  // namespace dkv::cli

@@ -1,0 +1,135 @@
+#include "gateway/cli/restore/record_stream.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "gateway/cli/restore/gated_chain.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/cli/restore/restore_marker.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::size_t kMostChainReaders = 4;
+constexpr std::size_t kRestoreBatchRecords = 512;
+constexpr std::size_t kRestoreBatchBytes = std::size_t{128} << 10;
+/// Enough to hide the time of a commit. One more batch, of any size, may exceed it.
+constexpr std::size_t kRestoreWindowBytes = std::size_t{8} << 20;
+
+/// Requires room in `batch.bytes`, so that earlier views stay valid.
+void add_to_batch(RecordBatch& batch, const backup::RestoredRecord& record) {
+  const auto keep = [&](std::string_view bytes) {
+    const std::size_t at = batch.bytes.size();
+    return std::string_view(batch.bytes.append(bytes)).substr(at);
+  };
+  Operation& put = batch.puts.emplace_back();
+  put.code = OpCode::put;
+  put.key = keep(record.key);
+  put.value = keep(record.value);
+  put.content_type = keep(record.content_type);
+  put.condition.kind = Condition::Kind::missing;
+  if (record.ttl_ms != 0) put.ttl = {Ttl::Kind::limited, std::min(record.ttl_ms, kMaxTtlMs)};
+  ++batch.count;
+}
+
+}  // namespace
+
+RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
+                           std::filesystem::path scratch_folder, std::vector<std::uint64_t> skipped)
+    : point_(point),
+      prefix_(std::move(prefix)),
+      scratch_folder_(std::move(scratch_folder)),
+      skipped_(std::move(skipped)) {
+  skipped_.resize(point_.point().shards.size());
+  const std::size_t count = running_ = std::min(skipped_.size(), kMostChainReaders);
+  for (std::size_t i = 0; i < count; ++i) readers_.emplace_back([this] { read_chains(); });
+}
+
+RecordStream::~RecordStream() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_closing_ = true;
+  }
+  has_room_.notify_all();
+  for (std::thread& reader : readers_) reader.join();
+  ready_.clear();
+}
+
+Result<RecordStream::BatchPtr> RecordStream::take(std::chrono::milliseconds wait) {
+  std::unique_lock lock(mutex_);
+  const auto is_due = [&] { return failure_ || !ready_.empty() || running_ == 0; };
+  if (wait.count() > 0) has_news_.wait_for(lock, wait, is_due);
+  if (failure_) return *failure_;
+  if (ready_.empty()) return BatchPtr();
+  BatchPtr batch = std::move(ready_.front());
+  ready_.pop_front();
+  return batch;
+}
+
+bool RecordStream::is_finished() const {
+  const std::lock_guard lock(mutex_);
+  return running_ == 0 && ready_.empty() && !failure_;
+}
+
+void RecordStream::read_chains() {
+  Result<void> read;
+  for (std::size_t chain = next_chain_++; chain < skipped_.size(); chain = next_chain_++) {
+    read = read_chain(chain);
+    if (!read) break;
+  }
+  const std::lock_guard lock(mutex_);
+  if (!read && !failure_) failure_ = read.error();
+  --running_;
+  has_news_.notify_one();
+}
+
+Result<void> RecordStream::read_chain(std::size_t chain) {
+  const auto scratch = make_lmdb_scratch(scratch_folder_);
+  if (!scratch) return scratch.error();
+  const backup::ShardCut& cut = point_.point().shards[chain];
+  const auto source = gate_chain(point_.chain(cut.shard), block_gate_);
+  std::uint64_t seen = 0;
+  BatchPtr batch;
+  const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
+    if (is_closing_) return Error{Errc::aborted, {}};
+    if (record.key == kRestoreMarkerKey || ++seen <= skipped_[chain]) return {};
+    const std::size_t size = record.key.size() + record.value.size() + record.content_type.size();
+    if (batch && batch->bytes.size() + size > kRestoreBatchBytes) publish(std::exchange(batch, {}));
+    if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kRestoreBatchBytes));
+    if (!batch) return Error{Errc::aborted, {}};
+    add_to_batch(*batch, record);
+    // A large batch must not be held back, since it may fill the window.
+    if (batch->count == kRestoreBatchRecords || size >= kRestoreBatchBytes) publish(std::exchange(batch, {}));
+    return {};
+  };
+  auto replayed = backup::replay(*source, cut, *point_.point().topology, prefix_, **scratch, add);
+  if (replayed && batch) publish(std::move(batch));
+  return replayed;
+}
+
+RecordStream::BatchPtr RecordStream::new_batch(std::size_t chain, std::uint64_t first, std::size_t capacity) {
+  {
+    std::unique_lock lock(mutex_);
+    has_room_.wait(lock, [&] { return held_bytes_ < kRestoreWindowBytes || is_closing_; });
+    if (is_closing_) return nullptr;
+    held_bytes_ += capacity;
+  }
+  BatchPtr batch(new RecordBatch{chain, first}, [this, capacity](const RecordBatch* done) {
+    delete done;
+    const std::lock_guard lock(mutex_);
+    held_bytes_ -= capacity;
+    has_room_.notify_all();
+  });
+  batch->bytes.reserve(capacity);
+  batch->puts.reserve(kRestoreBatchRecords);
+  return batch;
+}
+
+void RecordStream::publish(BatchPtr batch) {
+  const std::lock_guard lock(mutex_);
+  ready_.push_back(std::move(batch));
+  has_news_.notify_one();
+}
+
+}  // namespace dkv::cli

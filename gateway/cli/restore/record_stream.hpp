@@ -1,0 +1,77 @@
+// The records of a restore point, as batches of puts.
+//
+// One chain may fill just one shard of the target. So several threads replay chains at once, which keeps
+// several shards busy.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <filesystem>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/backup/replay.hpp"
+#include "messages/operation.hpp"
+
+namespace dkv::cli {
+
+/// Consecutive records of one chain.
+struct RecordBatch {
+  std::size_t chain = 0;          // index into RestorePoint::shards
+  std::uint64_t first = 0;        // the number of the chain's records before this batch
+  std::uint64_t count = 0;        // stays as it is when puts are removed
+  std::vector<Operation> puts{};  // each requires that its key is missing
+  std::string bytes{};            // what they point into
+};
+
+class RecordStream {
+ public:
+  /// The stream reads ahead only while few batches exist. A batch must not outlive its stream.
+  using BatchPtr = std::shared_ptr<RecordBatch>;
+
+  /// `skipped`: for each chain, how many of its first records to leave out. May be empty.
+  RecordStream(backup::StoredPoint& point, std::string prefix, std::filesystem::path scratch_folder,
+               std::vector<std::uint64_t> skipped = {});
+  ~RecordStream();
+  RecordStream(const RecordStream&) = delete;
+  RecordStream& operator=(const RecordStream&) = delete;
+
+  /// nullptr if there is none within `wait`. Errors: those of the backup's files and of the scratch folder.
+  Result<BatchPtr> take(std::chrono::milliseconds wait);
+  /// Whether every batch has been taken, and there was no error.
+  bool is_finished() const;
+
+ private:
+  void read_chains();
+  Result<void> read_chain(std::size_t chain);
+  /// Waits for room. nullptr once the stream is closing.
+  BatchPtr new_batch(std::size_t chain, std::uint64_t first, std::size_t capacity);
+  void publish(BatchPtr batch);
+
+  backup::StoredPoint& point_;
+  const std::string prefix_;
+  const std::filesystem::path scratch_folder_;
+  std::vector<std::uint64_t> skipped_;
+  std::atomic<std::size_t> next_chain_ = 0;
+  std::atomic<bool> is_closing_ = false;
+  std::mutex block_gate_;
+  mutable std::mutex mutex_;  // guards the fields below
+  std::condition_variable has_room_;
+  std::condition_variable has_news_;
+  std::size_t held_bytes_ = 0;  // by all batches that exist
+  std::size_t running_ = 0;
+  std::optional<Error> failure_;
+  std::deque<BatchPtr> ready_;
+  std::vector<std::thread> readers_;
+};
+
+}  // namespace dkv::cli

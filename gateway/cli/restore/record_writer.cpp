@@ -1,0 +1,126 @@
+#include "gateway/cli/restore/record_writer.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <map>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "gateway/cli/data/printable.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Sending a whole window may take long on a slow link, and repeating it would only add to the queue.
+ClientOptions writer_options(const RestoreJob& job) {
+  ClientOptions options = job.connection;
+  options.deadline = std::max(options.deadline, job.patience / 2);
+  return options;
+}
+
+class RecordWriter {
+ public:
+  RecordWriter(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks)
+      : job_(job), client_(writer_options(job)), stream_(stream), hooks_(hooks), rate_(job.settings.rate) {}
+
+  Result<WriteCounts> run() {
+    while (!stream_.is_finished() || !in_flight_.empty() || !failed_.empty()) {
+      for (; !failed_.empty() && failed_.front().retry_at <= Steady::now(); failed_.pop_front())
+        submit(std::move(failed_.front()));
+      if (auto sent = submit_new_batches(); !sent) return sent.error();
+      if (auto answered = take_answers(); !answered) return answered.error();
+    }
+    return counts_;
+  }
+
+ private:
+  using Steady = std::chrono::steady_clock;
+  static constexpr std::chrono::milliseconds kPollTime{1};
+  static constexpr std::chrono::milliseconds kRetryTime{100};
+
+  struct Attempt {
+    RecordStream::BatchPtr batch;
+    Steady::time_point first_sent{};
+    Steady::time_point retry_at{};
+    bool may_be_written = false;  // an earlier attempt had an unknown outcome
+  };
+
+  /// The stream's window ends the loop.
+  Result<void> submit_new_batches() {
+    while (Steady::now() >= paused_until_) {
+      auto batch = stream_.take(std::chrono::milliseconds(0));
+      if (!batch) return batch.error();
+      if (*batch == nullptr) break;
+      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size());
+      if (hooks_.before) {
+        if (auto prepared = hooks_.before(**batch); !prepared) return prepared;
+      }
+      submit({std::move(*batch), Steady::now()});
+    }
+    return {};
+  }
+
+  /// Or finishes the batch, if no puts are left.
+  void submit(Attempt attempt) {
+    if (attempt.batch->puts.empty()) return hooks_.after(*attempt.batch);
+    const Ticket ticket = client_.submit(attempt.batch->puts);
+    in_flight_.emplace(ticket, std::move(attempt));
+  }
+
+  Result<void> take_answers() {
+    if (in_flight_.empty()) std::this_thread::sleep_for(kPollTime);
+    for (auto wait = kPollTime; !in_flight_.empty() && client_.wait_any(wait, answer_); wait = {}) {
+      if (auto settled = settle(std::move(in_flight_.extract(answer_.ticket).mapped())); !settled)
+        return settled;
+    }
+    return {};
+  }
+
+  /// Leaves in the batch only the puts that must be repeated.
+  Result<void> settle(Attempt attempt) {
+    std::vector<Operation>& puts = attempt.batch->puts;
+    const bool is_repeat = attempt.may_be_written;
+    std::size_t left = 0;
+    for (std::size_t i = 0; i < puts.size(); ++i) {
+      const OperationResult& result = answer_.results[i];
+      if (result.code == Errc::ok || result.code == Errc::condition_failed) {
+        ++(result.code == Errc::ok || is_repeat ? counts_.written : counts_.kept);
+      } else if (!passes_with_time(result.code) || Steady::now() - attempt.first_sent >= job_.patience) {
+        return Error{result.code, "cannot write " + printable(puts[i].key) + ": " + result.message};
+      } else {
+        attempt.may_be_written = attempt.may_be_written || result.code == Errc::unknown_outcome;
+        puts[left++] = puts[i];
+      }
+    }
+    puts.resize(left);
+    if (left == 0) {
+      hooks_.after(*attempt.batch);
+    } else {
+      attempt.retry_at = Steady::now() + kRetryTime;
+      failed_.push_back(std::move(attempt));
+    }
+    return {};
+  }
+
+  const RestoreJob& job_;
+  Client client_;
+  RecordStream& stream_;
+  const WriteHooks& hooks_;
+  RateLimit rate_;
+  Steady::time_point paused_until_{};
+  std::map<Ticket, Attempt> in_flight_;
+  std::deque<Attempt> failed_;
+  Completion answer_;
+  WriteCounts counts_;
+};
+
+}  // namespace
+
+Result<WriteCounts> write_records(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks) {
+  return RecordWriter(job, stream, hooks).run();
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,31 @@
+// Sends a stream's records to the cluster, with many batches in flight.
+//
+// Every put has a condition. So it is safe to repeat after an unknown outcome, and never replaces what a
+// client has written meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "gateway/cli/restore/record_stream.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+
+namespace dkv::cli {
+
+struct WriteCounts {
+  std::uint64_t written = 0;
+  std::uint64_t kept = 0;  // the condition failed
+};
+
+struct WriteHooks {
+  /// Optional. May remove puts, and change their conditions.
+  std::function<Result<void>(RecordBatch&)> before{};
+  /// Called once all puts of a batch have an answer.
+  std::function<void(const RecordBatch&)> after{};
+};
+
+/// Runs to the end of the stream. Errors: those of the stream and the hooks; unavailable if a batch has
+/// failed for longer than the job's patience; a put's refusal, with its key.
+Result<WriteCounts> write_records(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks);
+
+}  // namespace dkv::cli

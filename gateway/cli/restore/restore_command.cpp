@@ -1,0 +1,82 @@
+// `distrikv restore`: its help and options.
+#include <algorithm>
+#include <malloc.h>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Long enough for a failover, or for a node to restart.
+constexpr std::chrono::milliseconds kRestorePatience{60'000};
+
+class RestoreCommand final : public Command {
+ public:
+  Help help() const override {
+    return {
+        .name = "restore",
+        .summary = "Restore a backup into an empty cluster, or bring some keys back",
+        .details =
+            "Verifies the backup's files, then writes its keys with their TTLs and content types, and adds "
+            "its users. The cluster may have any shape. Run the command again to resume an interrupted "
+            "restore.\n\nWith --prefix the cluster may be serving. The command compares the keys, shows a "
+            "preview and asks for confirmation.\n\n--timeout limits how long a shard may be unavailable "
+            "(default: 60).",
+        .examples =
+            "distrikv restore /backups/kv\n"
+            "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
+            "distrikv restore /backups/kv --at '10m ago' --prefix users/\n",
+        .exit_codes =
+            "0 success, 1 no such restore point or damaged backup, 2 usage error, access denied, cluster not "
+            "empty or not confirmed, "
+            "3 cluster unavailable"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("DIR", settings_.folder, "The backup folder").not_empty();
+    usage.parsed("--at", "TIME", settings_.at, parse_restore_time,
+                 "Use the last restore point at or before this time, which is local unless it has a zone "
+                 "(default: the newest)");
+    usage.parsed(
+        "--prefix", "PREFIX", settings_.prefix,
+        [](const std::string& text) { return Result<std::string>(text); },
+        "Restore only the missing keys with this prefix; '' for all keys");
+    usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
+    usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
+    usage.flag("--dry-run", settings_.is_dry_run, "Verify and compare, but write nothing");
+    usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users");
+    usage
+        .option("--scratch", "DIR", settings_.scratch_folder,
+                "Folder for temporary files (default: $TMPDIR or /var/tmp)")
+        .not_empty();
+    settings_.rate.declare(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    if (settings_.overwrites && !settings_.prefix)
+      return report({Errc::bad_request, "--overwrite needs --prefix; use --prefix '' for all keys"},
+                    options.json);
+    if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
+    auto connection = client_options(options);
+    if (!connection) return report(connection.error(), options.json);
+    connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
+    // Otherwise each thread's heap would keep the blocks of large values.
+    ::mallopt(M_MMAP_THRESHOLD, 2 << 20);
+    ::mallopt(M_TRIM_THRESHOLD, 8 << 20);
+    Client client(*connection);
+    const RestoreJob job{settings_, options, *connection, client, options.timeout.value_or(kRestorePatience)};
+    return settings_.prefix ? restore_prefix(job) : restore_cluster(job);
+  }
+
+ private:
+  RestoreSettings settings_;
+};
+
+}  // namespace
+
+void add_restore_command(Commands& commands) { add<RestoreCommand>(commands); }
+
+}  // namespace dkv::cli

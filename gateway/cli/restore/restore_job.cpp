@@ -1,0 +1,57 @@
+#include "gateway/cli/restore/restore_job.hpp"
+
+#include <algorithm>
+
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+
+namespace dkv::cli {
+
+Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings) {
+  return backup::open_point(settings.folder,
+                            settings.at ? std::optional(settings.at->unix_ms) : std::nullopt);
+}
+
+Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredPoint& point) {
+  if (const auto scratch = make_lmdb_scratch(settings.scratch_folder); !scratch)
+    return Error{Errc::bad_request, scratch.error().message};
+  ProgressMeter meter("Verifying", ProgressMeter::Unit::bytes);
+  const auto verified = point.verify([&](std::uint64_t done, std::uint64_t total) {
+    meter.set_total(total);
+    meter.set_done(done);
+  });
+  if (verified) return {};
+  return Error{verified.error().code, verified.error().message + "; nothing was written"};
+}
+
+bool is_backup_source(const Topology& target, const backup::StoredPoint& point) {
+  const Topology& source = *point.point().topology;
+  const auto has_same_folder = [](const Keeper& a, const Keeper& b) {
+    return a.incarnation == b.incarnation;
+  };
+  return source.id == target.id &&
+         std::find_first_of(source.keepers.begin(), source.keepers.end(), target.keepers.begin(),
+                            target.keepers.end(), has_same_folder) != source.keepers.end();
+}
+
+bool passes_with_time(Errc code) {
+  return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::overloaded ||
+         code == Errc::moved;
+}
+
+std::string describe_point(const backup::PointInfo& point) {
+  return "restore point " + backup::utc_text(point.time_ms);
+}
+
+Json point_fields(const backup::PointInfo& point) {
+  return {
+      {"point",
+       {{"number", point.number}, {"time", backup::utc_text(point.time_ms)}, {"time_ms", point.time_ms}}}};
+}
+
+int report_backup_error(const Error& error, bool json) {
+  const int code = report(error, json);
+  return error.code == Errc::corrupt ? kProblems : code;
+}
+
+}  // namespace dkv::cli

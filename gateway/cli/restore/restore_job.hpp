@@ -1,0 +1,59 @@
+// What `distrikv restore` was asked to do, and its two modes.
+#pragma once
+
+#include <chrono>
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/global_options.hpp"
+#include "gateway/cli/long_task.hpp"
+#include "gateway/cli/restore/restore_time.hpp"
+#include "gateway/client/client.hpp"
+
+namespace dkv::cli {
+
+struct RestoreSettings {
+  std::string folder;
+  std::optional<RestoreTime> at;
+  std::optional<std::string> prefix;
+  std::string scratch_folder;
+  bool overwrites = false;
+  bool is_confirmed = false;
+  bool is_dry_run = false;
+  bool skips_users = false;
+  RateLimit rate;
+};
+
+struct RestoreJob {
+  const RestoreSettings& settings;
+  const GlobalOptions& options;
+  const ClientOptions& connection;
+  Client& client;
+  std::chrono::milliseconds patience;  // how long a shard may be unavailable
+};
+
+/// Fills an empty cluster, or resumes doing so. Returns the exit code.
+int restore_cluster(const RestoreJob& job);
+/// Brings keys back into a serving cluster. Returns the exit code.
+int restore_prefix(const RestoreJob& job);
+
+/// The point that --at selects. Errors: those of open_point().
+Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings);
+/// Checks the scratch folder, and reads all files of the point.
+Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredPoint& point);
+/// Whether the backup was taken from this very cluster, and not from one with the same topology file.
+bool is_backup_source(const Topology& target, const backup::StoredPoint& point);
+/// Whether the same request may succeed later.
+bool passes_with_time(Errc code);
+
+/// "restore point 2026-03-01T09:00:00.250Z".
+std::string describe_point(const backup::PointInfo& point);
+/// The first fields of the JSON result.
+Json point_fields(const backup::PointInfo& point);
+/// Like report(), but a damaged backup has the exit code of `backup verify`.
+int report_backup_error(const Error& error, bool json);
+
+}  // namespace dkv::cli

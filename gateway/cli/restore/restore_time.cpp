@@ -1,0 +1,192 @@
+#include "gateway/cli/restore/restore_time.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <charconv>
+#include <chrono>
+#include <ctime>
+#include <optional>
+#include <set>
+#include <string_view>
+
+namespace dkv::cli {
+
+namespace {
+
+/// Reads lowercase text from left to right.
+class TimeScanner {
+ public:
+  explicit TimeScanner(std::string_view text) : rest_(text) {}
+
+  bool at_end() const { return rest_.empty(); }
+  bool skip(std::string_view word) {
+    if (!rest_.starts_with(word)) return false;
+    rest_.remove_prefix(word.size());
+    return true;
+  }
+  void skip_spaces() { take(" \t"); }
+  /// The longest run of these characters, up to `most`.
+  std::string_view take(std::string_view allowed, std::size_t most = std::string_view::npos) {
+    const std::string_view run = rest_.substr(0, std::min(most, rest_.find_first_not_of(allowed)));
+    rest_.remove_prefix(run.size());
+    return run;
+  }
+  template <class Number>
+  bool number(Number& target, std::size_t least_digits, std::size_t most_digits) {
+    const std::string_view digits = take(kDigits, most_digits);
+    return digits.size() >= least_digits &&
+           std::from_chars(digits.data(), digits.data() + digits.size(), target).ec == std::errc{};
+  }
+  /// An optional decimal fraction, in thousandths and rounded down.
+  std::int64_t thousandths() {
+    if (!skip(".") && !skip(",")) return 0;
+    return std::stoi((std::string(take(kDigits)) + "000").substr(0, 3));
+  }
+
+ private:
+  static constexpr std::string_view kDigits = "0123456789";
+  std::string_view rest_;
+};
+
+/// 0 for an unknown unit.
+std::int64_t seconds_per_unit(std::string_view unit) {
+  struct Unit {
+    std::string_view name;
+    std::int64_t seconds;
+  };
+  constexpr std::array<Unit, 6> kTimeUnits{
+      {{"second", 1}, {"minute", 60}, {"hour", 3600}, {"hr", 3600}, {"day", 86'400}, {"week", 604'800}}};
+  if (unit.size() > 2 && unit.ends_with('s')) unit.remove_suffix(1);
+  for (const Unit& known : kTimeUnits) {
+    if (!unit.empty() && known.name.starts_with(unit)) return known.seconds;
+  }
+  return 0;
+}
+
+/// "1h30m ago", in milliseconds.
+std::optional<std::int64_t> read_age(TimeScanner in) {
+  constexpr int kMostTerms = 8;  // so that the sum cannot overflow
+  std::int64_t age = 0;
+  for (int term = 0; term < kMostTerms; ++term) {
+    std::int64_t count = 0;
+    if (!in.number(count, 1, 9)) break;
+    const std::int64_t thousandths = count * 1000 + in.thousandths();
+    in.skip_spaces();
+    const std::int64_t unit = seconds_per_unit(in.take("abcdefghijklmnopqrstuvwxyz"));
+    if (unit == 0) break;
+    age += thousandths * unit;
+    in.skip_spaces();
+    if (in.skip("ago") && in.at_end()) return age;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::int64_t> read_unix_time(TimeScanner in) {
+  std::int64_t seconds = 0;
+  if (!in.skip("@") || !in.number(seconds, 1, 12)) return std::nullopt;
+  const std::int64_t time_ms = seconds * 1000 + in.thousandths();
+  return in.at_end() ? std::optional(time_ms) : std::nullopt;
+}
+
+struct CivilTime {
+  bool has_date = false;
+  std::tm fields{};
+  std::int64_t milliseconds = 0;
+  std::optional<int> utc_offset_s{};  // none: local time
+};
+
+bool read_time_zone(TimeScanner& in, CivilTime& time) {
+  in.skip_spaces();
+  if (in.skip("z") || in.skip("utc") || in.skip("gmt")) time.utc_offset_s = 0;
+  const int sign = in.skip("+") ? 1 : in.skip("-") ? -1 : 0;
+  if (sign == 0) return in.at_end();
+  int hours = 0;
+  int minutes = 0;
+  if (!in.number(hours, 1, 2)) return false;
+  if ((in.skip(":") || !in.at_end()) && !in.number(minutes, 2, 2)) return false;
+  time.utc_offset_s = sign * (hours * 60 + minutes) * 60;
+  return in.at_end() && hours < 24 && minutes < 60;
+}
+
+std::optional<CivilTime> read_civil_time(TimeScanner in) {
+  CivilTime time;
+  std::tm& fields = time.fields;
+  if (TimeScanner date = in; date.number(fields.tm_year, 4, 4)) {
+    if (!date.skip("-") || !date.number(fields.tm_mon, 1, 2) || !date.skip("-") ||
+        !date.number(fields.tm_mday, 1, 2))
+      return std::nullopt;
+    fields.tm_year -= 1900;
+    fields.tm_mon -= 1;
+    time.has_date = true;
+    in = date;
+    if (!in.skip("t")) in.skip_spaces();
+  }
+  if (in.number(fields.tm_hour, 1, 2)) {
+    if (!in.skip(":") || !in.number(fields.tm_min, 2, 2)) return std::nullopt;
+    if (in.skip(":")) {
+      if (!in.number(fields.tm_sec, 2, 2)) return std::nullopt;
+      time.milliseconds = in.thousandths();
+    }
+  } else if (!time.has_date) {
+    return std::nullopt;
+  }
+  return read_time_zone(in, time) ? std::optional(time) : std::nullopt;
+}
+
+/// In Unix milliseconds. A time without a date is today's.
+Result<std::int64_t> resolve_civil_time(CivilTime time, std::int64_t now_ms) {
+  std::tm& fields = time.fields;
+  if (!time.has_date) {
+    const std::time_t now = now_ms / 1000 + time.utc_offset_s.value_or(0);
+    std::tm today{};
+    time.utc_offset_s ? ::gmtime_r(&now, &today) : ::localtime_r(&now, &today);
+    fields.tm_year = today.tm_year;
+    fields.tm_mon = today.tm_mon;
+    fields.tm_mday = today.tm_mday;
+  }
+  std::set<std::time_t> readings;
+  for (const int is_summer : {0, 1}) {
+    std::tm made = fields;
+    made.tm_isdst = is_summer;
+    const std::time_t seconds = time.utc_offset_s ? ::timegm(&made) - *time.utc_offset_s : std::mktime(&made);
+    // Both functions correct fields that are out of range, or that contradict tm_isdst.
+    if (made.tm_mon == fields.tm_mon && made.tm_mday == fields.tm_mday && made.tm_hour == fields.tm_hour &&
+        made.tm_min == fields.tm_min)
+      readings.insert(seconds);
+  }
+  if (readings.empty()) return Error{Errc::bad_request, "does not exist"};
+  if (readings.size() > 1)
+    return Error{Errc::bad_request, "occurs twice in local time: add the offset from UTC, such as +02:00"};
+  return *readings.begin() * 1000 + time.milliseconds;
+}
+
+}  // namespace
+
+Result<RestoreTime> parse_restore_time(const std::string& text) {
+  constexpr std::int64_t kClockSlackMs = 60'000;
+  const auto refuse = [&](const std::string& why) {
+    return Error{Errc::bad_request, '"' + text + "\" " + why};
+  };
+  std::string lower = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+  for (char& letter : lower) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  TimeScanner in(lower);
+  in.skip_spaces();
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  const std::int64_t now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
+  const auto age = read_age(in);
+  std::optional<std::int64_t> time_ms = age ? now_ms - *age : read_unix_time(in);
+  if (const auto civil = read_civil_time(in)) {
+    const auto resolved = resolve_civil_time(*civil, now_ms);
+    if (!resolved) return refuse(resolved.error().message);
+    time_ms = *resolved;
+  }
+  if (!time_ms)
+    return refuse(R"(is not a time such as "2026-03-01 14:30:00", 2026-03-01T09:00:00Z or "10m ago")");
+  // The newest point would be chosen, which may be from after the mistake.
+  if (*time_ms > now_ms + kClockSlackMs)
+    return refuse("is in the future. A time without a zone is local, and one without a date is today's");
+  return RestoreTime{static_cast<std::uint64_t>(std::max<std::int64_t>(*time_ms, 0)), age.has_value()};
+}
+
+}  // namespace dkv::cli
