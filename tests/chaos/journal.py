@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
+TOTALS = ("operations", "scans", "events", "gaps", "commands", "faults", "restores")
 
 
 class Journal:
@@ -50,7 +51,7 @@ class Journal:
         return self.spawn(work)
 
     def summary(self) -> str:
-        totals = ", ".join(f"{self.counts[what]} {what}" for what in ("operations", "scans", "events", "gaps", "commands", "faults"))
+        totals = ", ".join(f"{self.counts[what]} {what}" for what in TOTALS)
         lines = [f"{'FAILED' if self.violations else 'clean'} ({totals})"]
         for kind, texts in self.violations.items():
             lines += [f"  {kind}: {text}" for text in texts[:MAX_SHOWN]]

@@ -25,7 +25,7 @@ class Load:
         self.hosts, self.tools, self.journal = hosts, tools, journal
         self.history = History()
         self._stop = threading.Event()
-        fixed_at = self._store_fixed()
+        self.fixed_at = self._store_fixed()
         self.watchers = [watchers.Watcher(name, events, journal) for name, events in (
             ("python", watchers.python_events(hosts, distrikv.Client)), ("asyncio", watchers.python_events(hosts, AsyncBridge)),
             ("cli", watchers.cli_events(hosts, PROGRAMS)),
@@ -35,7 +35,7 @@ class Load:
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
                  clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S)]
-        self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, fixed_at)
+        self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:
             eventually(lambda: worker.attempt(worker.count), f"the {worker.client.name} client is connected")

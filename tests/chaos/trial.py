@@ -10,6 +10,7 @@ import threading
 import time
 
 import recovery
+from backups import Backups, has_backups
 from commands import Commands
 from faults import Faults
 from journal import Journal
@@ -39,6 +40,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
     load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes()], tools, seed, journal)
+    backups = Backups(cluster, load, choice) if has_backups() else None
     commands, stop = Commands(cluster), threading.Event()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
@@ -53,11 +55,15 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         thread.join()
     try:
         recovery.heal(cluster, commands)
+        if backups:
+            backups.stop()
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        restores = journal.spawn(lambda: backups and backups.check(choice("restore"), 1 + int(seconds) // 20))
         users.check()
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         recovery.check_failover(cluster, choice("failover"))
+        restores.join()
     finally:
         cluster.check_exits()
 

@@ -238,6 +238,16 @@ TEST_F(Bench, WatchComparesWritesWithAndWithoutWatchers) {
   }
 }
 
+TEST_F(Bench, BackupComparesWithExportAndRestoreWithFill) {
+  const Finished done = quick({"bench", "backup"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json size = found()["sizes"][0];
+  expect_ratio(size["backup"]["ratio"], size["backup"], size["export"]);
+  expect_ratio(size["restore"]["ratio"], size["restore"], size["fill"]);
+  const Json& followed = size["clients"]["under --follow"];
+  expect_ratio(followed["ratio"], followed, size["clients"]["alone"]);
+}
+
 TEST_F(Bench, RebalanceAddsAShardUnderLoad) {
   const Finished done = quick({"bench", "rebalance", "--keys", "5000"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
