@@ -1,5 +1,6 @@
 // Scripted runs in which an operator's command meets a fault. A and B hold the shard; the keepers follow.
 #include "actors/keeper/keeper_actor.hpp"
+#include "messages/verify.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/life.hpp"
 #include "tests/sim/scenario_steps.hpp"
@@ -134,6 +135,33 @@ void raised_epochs_lose_nothing(FailoverCluster& cluster) {
   }
 }
 
+/// `verify --repair` erases an in-sync replica. Its primary crashes before, during or after the refill.
+void primary_crashes_during_a_repair(FailoverCluster& cluster) {
+  settle(cluster);
+  SimWorld& world = cluster.world();
+  for (const Duration delay : {0ms, 1ms, 2ms, 4ms, 8ms, 16ms, 32ms, 64ms, 1500ms}) {
+    ask_both(cluster, 200ms);
+    const ShardInfo shard = cluster.newest_of(kShard);
+    rpc::Request request;
+    request.type = rpc::Type::maintenance;
+    request.read = ReadMode::replica;
+    request.maintenance = std::make_shared<const rpc::Maintenance>(rpc::Maintenance{
+        kShard, rpc::Service::verify, verify::encode(verify::Query{.step = verify::Step::rebuild, .at = {shard.epoch, {}}})});
+    world.ask(shard.replicas.front(), std::move(request), [](const rpc::Reply&) {});
+    cluster.run_for(delay / 2);
+    cluster.put_new_key();
+    cluster.run_for(delay / 2);
+    cluster.crash(shard.primary);
+    ask_both(cluster, 3s);
+    world.start(shard.primary);
+    cluster.run_for(4s);
+    cluster.run_until("both copies are in sync", 10s, [&] {
+      return cluster.leader(kShard) != NodeId{} && !cluster.newest_of(kShard).in_sync.empty();
+    });
+  }
+  if (cluster.result().copies < 4) cluster.violated("too few repairs began");
+}
+
 }  // namespace
 
 const std::vector<Scenario>& command_scenarios() {
@@ -147,6 +175,7 @@ const std::vector<Scenario>& command_scenarios() {
       {"cut-off-node-finds-new-keeper", cut_off_node_finds_new_keeper, 2, StoreKind::lmdb, 1},
       {"raised-epochs-lose-nothing", raised_epochs_lose_nothing},
       {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
+      {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
   };
   return kAll;
