@@ -143,6 +143,12 @@ class Dashboard(unittest.TestCase):
         self.visit("keys")
         patiently(lambda: self.assertIn(self.page.run(SAME_ORIGIN_PUT), (200, 201)))
 
+    def test_the_age_of_the_last_backup(self) -> None:
+        self.visit("cluster")
+        self.page.see("None", ".tile:last-child")
+        nodes.eventually(lambda: self.cluster.cli("backup", str(self.folder / "backup")).returncode == 0, "a backup is complete")
+        self.page.see(" ago", ".tile:last-child")
+
     def test_failovers(self) -> None:
         self.visit("cluster")
         self.page.see("Healthy", "#health")
