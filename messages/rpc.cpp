@@ -392,14 +392,14 @@ bool is_complete(const Control& control) {
       return has_shard && has_node;
     case ControlAction::add_node:
     case ControlAction::move_node:
-      return has_node && control.names.size() == kNodeAddresses;
+      return has_node && (control.names.size() == kNodeAddresses ||
+                          control.names.size() == kNodeAddresses + 1);  // with a zone
     case ControlAction::remove_node:
     case ControlAction::set_zone:
       return has_node;
     case ControlAction::give_keepers:
       return !control.names.empty();
     case ControlAction::add_shard:
-      return has_shard && !control.names.empty();
     case ControlAction::remove_shard:
     case ControlAction::weigh_shard:
       return has_shard;
@@ -570,7 +570,7 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
     case Type::status: {
       const std::size_t fields = in.array();
       request.whole = fields >= 1 && in.boolean();
-      request.with_usage = fields == 2 && request.type == Type::status && in.boolean();
+      request.with_usage = fields == 2 && in.boolean();
       if (fields != (!request.whole ? 0U : request.with_usage ? 2U : 1U)) in.fail();
       break;
     }

@@ -37,6 +37,8 @@ Result<void> check_nodes(const std::vector<NodeInfo>& nodes) {
     if (node.id <= before) return broken("node ids must be positive and ascending");
     before = node.id;
     if (auto named = check_name("node", node.name, names); !named) return named;
+    if (!node.zone.empty() && !is_name(node.zone))
+      return broken("node '" + node.name + "' has no valid zone");
     for (const std::string* endpoint : {&node.http, &node.rpc, &node.events, &node.peer, &node.watch}) {
       if (!parse_endpoint(*endpoint))
         return broken("node '" + node.name + "' has an endpoint that is not host:port");
@@ -49,6 +51,8 @@ Result<void> check_nodes(const std::vector<NodeInfo>& nodes) {
 Result<void> check_members(const Topology& topology, const ShardInfo& shard) {
   const std::string who = "shard '" + shard.name + "'";
   if (shard.replicas.size() > kMaxReplicas) return broken(who + " has too many replicas");
+  if (shard.replicas.size() + 1 < topology.min_in_sync)
+    return broken(who + " has fewer copies than min_in_sync");
   std::set<NodeId> members{shard.primary};
   for (const NodeId replica : shard.replicas) {
     if (!add(members, replica)) return broken(who + " has a node twice");
@@ -201,6 +205,7 @@ bool is_keeper_count(std::size_t count) { return count == 1 || count == 3 || cou
 Result<void> check(const Topology& topology) {
   if (topology.version == 0) return broken("versions begin at 1");
   if (!is_name(topology.name)) return broken("the cluster has no valid name");
+  if (topology.min_in_sync == 0) return broken("min_in_sync must be at least 1");
   // Nodes first: what follows looks them up by id, which needs their order.
   if (auto nodes = check_nodes(topology.nodes); !nodes) return nodes;
   if (auto shards = check_shards(topology); !shards) return shards;

@@ -8,6 +8,7 @@
 #include "messages/codec/unpack.hpp"
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
+#include "topology/extended_format.hpp"
 
 namespace dkv {
 
@@ -18,12 +19,14 @@ constexpr std::uint64_t kFormatVersion = 2;
 constexpr std::uint64_t kChangedFormat = 3;
 /// The same, with users.
 constexpr std::uint64_t kUsersFormat = 4;
+/// With zones or min_in_sync, from a command or from the file.
+constexpr std::uint64_t kExtendedFormat = 5;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 /// "[", an IPv6 address or a hostname of at most 253, "]:65535"
 constexpr std::size_t kMaxEndpointBytes = 261;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 18 + kMaxNodes * 9 +
+constexpr std::size_t kMaxTokens = 20 + kMaxNodes * 10 +
                                    kMaxShards * (12 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens;
 constexpr std::uint64_t kMaxId = UINT32_MAX;
@@ -191,6 +194,28 @@ void unpack_placement(Unpacker& in, Topology& topology) {
   }
 }
 
+std::uint64_t format_of(const Topology& topology) {
+  if (needs_extended_format(topology)) return kExtendedFormat;
+  if (!topology.users.empty()) return kUsersFormat;
+  return topology.is_changed() ? kChangedFormat : kFormatVersion;
+}
+
+/// Without the optional last field of format 2.
+std::size_t fields_of(std::uint64_t format) {
+  return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
+}
+
+void pack_extensions(Packer& out, const Topology& topology) {
+  out.uint(topology.min_in_sync).array(topology.nodes.size());
+  for (const NodeInfo& node : topology.nodes) out.text(node.zone);
+}
+
+void unpack_extensions(Unpacker& in, Topology& topology) {
+  topology.min_in_sync = static_cast<std::uint32_t>(in.uint(UINT32_MAX));
+  in.array(topology.nodes.size());
+  for (NodeInfo& node : topology.nodes) node.zone = in.bytes(kMaxNameBytes);
+}
+
 Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"}; }
 
 }  // namespace
@@ -198,13 +223,10 @@ Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"
 std::string encode(const Topology& topology) {
   std::string bytes;
   Packer out(bytes);
-  const bool is_changed = topology.is_changed();
-  const bool has_failover = is_changed || names_failover(topology);
-  const bool has_users = !topology.users.empty();
-  out.array(9U + (has_failover ? 1U : 0U) + (is_changed ? 3U : 0U) + (has_users ? 1U : 0U))
-      .uint(has_users    ? kUsersFormat
-            : is_changed ? kChangedFormat
-                         : kFormatVersion)
+  const std::uint64_t format = format_of(topology);
+  const bool has_failover = format != kFormatVersion || names_failover(topology);
+  out.array(format == kFormatVersion && has_failover ? 10 : fields_of(format))
+      .uint(format)
       .uint(topology.version)
       .uint(topology.change);
   out.uint(topology.id).text(topology.name).array(topology.nodes.size());
@@ -215,19 +237,21 @@ std::string encode(const Topology& topology) {
   for (const Keeper& keeper : topology.keepers) pack_keeper(out, keeper);
   pack_slots(out, topology.slots);
   if (has_failover) out.uint(static_cast<std::uint64_t>(topology.failover));
-  if (is_changed) {
+  if (format >= kChangedFormat) {
     out.uint(topology.layout);
     pack_ids(out, topology.leaving);
     pack_placement(out, topology);
   }
-  if (has_users) out.array(topology.users.size());
+  if (format >= kUsersFormat) out.array(topology.users.size());
   for (const User& user : topology.users) pack_user(out, user);
+  if (format >= kExtendedFormat) pack_extensions(out, topology);
   return bytes;
 }
 
 std::string encode_for_clients(const Topology& topology) {
-  if (!topology.is_changed()) return encode(topology);
+  if (format_of(topology) == kFormatVersion) return encode(topology);
   Topology told = topology;
+  strip_extensions(told);
   told.layout = told.placement = 0;
   told.leaving.clear();
   told.users.clear();
@@ -243,7 +267,8 @@ std::uint64_t cluster_id_of(Topology topology) {
   }
   std::string bytes;
   Packer out(bytes);
-  out.array(names_failover(topology) ? 9 : 8)
+  const bool names_minimum = topology.min_in_sync > 1;
+  out.array(8U + (names_failover(topology) ? 1U : 0U) + (names_minimum ? 1U : 0U))
       .uint(kIdentityFormat)
       .uint(topology.version)
       .uint(0)
@@ -256,6 +281,7 @@ std::uint64_t cluster_id_of(Topology topology) {
   for (const Keeper& keeper : topology.keepers) out.uint(keeper.node.value);
   pack_slots(out, topology.slots);
   pack_failover(out, topology);
+  if (names_minimum) out.array(1).uint(topology.min_in_sync);
   return XXH3_64bits(bytes.data(), bytes.size());
 }
 
@@ -265,13 +291,11 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kUsersFormat) {
+  if (format < kFormatVersion || format > kExtendedFormat) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 4"};
+                                          " is not supported; this release reads formats 2 to 5"};
   }
-  const bool is_changed = format >= kChangedFormat;
-  const bool has_users = format == kUsersFormat;
-  if (is_changed ? fields != (has_users ? 14 : 13) : fields != 9 && fields != 10) return malformed();
+  if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
   Topology topology;
   topology.version = in.uint();
@@ -287,20 +311,19 @@ Result<Topology> decode_topology(std::string_view bytes) {
   unpack_slots(in, topology.slots);
   if (fields >= 10) {
     topology.failover = static_cast<Failover>(in.uint(static_cast<std::uint64_t>(Failover::fast)));
-    if (!names_failover(topology) && !is_changed) in.fail();  // one topology has one encoding
+    if (!names_failover(topology) && format == kFormatVersion) in.fail();
   }
-  if (is_changed) {
+  if (format >= kChangedFormat) {
     topology.layout = in.uint();
     topology.leaving = unpack_ids(in, kMaxNodes);
     unpack_placement(in, topology);
-    if (!topology.is_changed()) in.fail();
   }
-  if (has_users) {
+  if (format >= kUsersFormat) {
     topology.users.resize(unpack_count(in, kMaxUsers));
     for (User& user : topology.users) user = unpack_user(in);
-    if (topology.users.empty()) in.fail();
   }
-  if (!in.done()) return malformed();
+  if (format >= kExtendedFormat) unpack_extensions(in, topology);
+  if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding
   if (const Result<void> valid = check(topology); !valid) return valid.error();
   return topology;
 }

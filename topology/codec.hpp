@@ -11,7 +11,7 @@
 namespace dkv {
 
 /// For nodes. Equal topologies have equal bytes. Format version 2, which every release reads, until the
-/// layout or the placement has been changed; then 3, or 4 with users.
+/// layout or the placement has been changed; then 3, or 4 with users. 5 with zones or min_in_sync.
 std::string encode(const Topology& topology);
 
 /// For clients: format version 2, without what concerns only nodes.
@@ -19,8 +19,8 @@ std::string encode_for_clients(const Topology& topology);
 
 /// The id of the cluster that begins with this topology: XXH3-64 of its encoding in format version 1, which
 /// stays what it is, with id 0 and empty endpoints. So it depends on names, shards, their members, weights,
-/// stores and slots, the keepers' nodes, and how failover is timed; neither on addresses nor on what the
-/// register adds.
+/// stores and slots, the keepers' nodes, how failover is timed, and min_in_sync; not on addresses, zones or
+/// what the register adds.
 std::uint64_t cluster_id_of(Topology topology);
 
 /// Decodes bytes from anybody: neither crashes nor allocates more than a few MiB, whatever they claim.

@@ -1,11 +1,13 @@
 #include "topology/generate.hpp"
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <array>
 #include <vector>
 
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -54,11 +56,39 @@ std::string quoted_list(const std::vector<std::string>& names) {
   return "[" + out + "]";
 }
 
-std::string cluster_table(const std::vector<std::string>& nodes, Failover failover) {
-  const std::size_t count = nodes.size() >= 5 ? 5 : nodes.size() >= 3 ? 3 : 1;
-  const auto end = nodes.begin() + static_cast<std::ptrdiff_t>(count);
-  return "[cluster]\nname = \"cluster\"\nkeepers = " + quoted_list({nodes.begin(), end}) + "\n" +
-         (failover == Failover::standard ? "" : "failover = \"" + std::string(name_of(failover)) + "\"\n");
+/// Only the nodes' ids, names and zones.
+Topology generated_nodes(const GenerateOptions& options) {
+  Topology topology;
+  for (std::uint32_t number = 0; number <= options.replicas; ++number) {
+    for (std::uint32_t shard = 1; shard <= options.shards; ++shard) {
+      NodeInfo& node = topology.nodes.emplace_back();
+      node.id = NodeId{static_cast<std::uint32_t>(topology.nodes.size())};
+      node.name = member_name(shard_name(shard, options.shards), number);
+      if (!options.zones.empty()) node.zone = options.zones[(shard - 1 + number) % options.zones.size()];
+    }
+  }
+  return topology;
+}
+
+Result<void> check_redundancy(const GenerateOptions& options) {
+  for (const std::string& zone : options.zones) {
+    if (auto valid = check_zone_name(zone); !valid) return refused("zones: " + valid.error().message);
+    if (std::count(options.zones.begin(), options.zones.end(), zone) > 1)
+      return refused("zones: \"" + zone + "\" appears twice");
+  }
+  if (options.min_in_sync >= 1 && options.min_in_sync <= options.replicas + 1) return {};
+  return refused("min-in-sync: must be 1 to " + std::to_string(options.replicas + 1) +
+                 ", the copies of a shard, not " + std::to_string(options.min_in_sync));
+}
+
+std::string cluster_table(const Topology& topology, const GenerateOptions& options) {
+  std::vector<std::string> keepers;
+  for (const NodeId node : default_keepers(topology)) keepers.push_back(topology.find_node(node)->name);
+  std::string table = "[cluster]\nname = \"cluster\"\nkeepers = " + quoted_list(keepers) + "\n";
+  if (options.failover != Failover::standard)
+    table += "failover = \"" + std::string(name_of(options.failover)) + "\"\n";
+  if (options.min_in_sync > 1) table += "min_in_sync = " + std::to_string(options.min_in_sync) + "\n";
+  return table;
 }
 
 std::string shard_table(const std::string& name, const GenerateOptions& options) {
@@ -89,20 +119,17 @@ Result<std::string> generate_toml(const GenerateOptions& options) {
   }
   const Result<std::uint32_t> first = first_address(options.base, count);
   if (!first) return first.error();
+  if (auto valid = check_redundancy(options); !valid) return valid.error();
 
-  std::vector<std::string> nodes;
-  for (std::uint32_t number = 0; number <= options.replicas; ++number) {
-    for (std::uint32_t shard = 1; shard <= options.shards; ++shard) {
-      nodes.push_back(member_name(shard_name(shard, options.shards), number));
-    }
-  }
+  const Topology topology = generated_nodes(options);
   std::string toml = "# " + std::to_string(options.shards) + " shards, each a primary and " +
                      std::to_string(options.replicas) +
                      " replicas. Format: gateway/docs/configuration.md\n\n" +
-                     cluster_table(nodes, options.failover);
+                     cluster_table(topology, options);
   std::uint32_t address = *first;
-  for (const std::string& node : nodes) {
-    toml += "\n[[node]]\nname = \"" + node + "\"\nhost = \"" + address_text(address++) + "\"\n";
+  for (const NodeInfo& node : topology.nodes) {
+    toml += "\n[[node]]\nname = \"" + node.name + "\"\nhost = \"" + address_text(address++) + "\"\n";
+    if (!node.zone.empty()) toml += "zone = \"" + node.zone + "\"\n";
   }
   for (std::uint32_t shard = 1; shard <= options.shards; ++shard) {
     toml += shard_table(shard_name(shard, options.shards), options);

@@ -4,8 +4,10 @@
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/plan_step.hpp"
 #include "topology/raise.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -28,6 +30,14 @@ Result<const NodeInfo*> node_of(const Topology& topology, const std::string& nam
   return refusal("there is no node \"" + name + '"');
 }
 
+std::vector<NodeId> usable_nodes(const Topology& topology, const KeeperFolders& folders) {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, folder] : folders) {
+    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
 namespace {
 
 /// Ids of the file's nodes are below. Versions only rise, and each makes one node at most: so no id is ever
@@ -39,7 +49,12 @@ constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
 Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
   std::string* const addresses[] = {&node.http, &node.rpc, &node.events, &node.peer, &node.watch};
-  if (command.names.size() != std::size(addresses)) return refusal("a node requires five addresses");
+  if (command.names.size() == std::size(addresses) + 1) {
+    node.zone = command.names.back();
+    if (auto valid = check_zone_name(node.zone); !valid) return valid.error();
+  } else if (command.names.size() != std::size(addresses)) {
+    return refusal("a node requires five addresses");
+  }
   for (std::size_t i = 0; i < std::size(addresses); ++i) {
     const auto endpoint = read_endpoint(command.names[i]);
     if (!endpoint) return endpoint.error();
@@ -51,7 +66,17 @@ Result<NodeInfo> described(const rpc::Control& command) {
 bool has_addresses_of(const NodeInfo& node, const NodeInfo& other) {
   NodeInfo same = other;
   same.id = node.id;
+  same.zone = node.zone;
   return same == node;
+}
+
+/// Gives a known node these addresses, and this zone if there is one.
+TopologyChange with_node(const Topology& topology, const NodeInfo& known, NodeInfo node) {
+  node.id = known.id;
+  if (node.zone.empty()) node.zone = known.zone;
+  TopologyChange change = layout_of(topology);
+  change.layout->nodes[static_cast<std::size_t>(&known - topology.nodes.data())] = std::move(node);
+  return change;
 }
 
 Planned add_node(const Topology& topology, const rpc::Control& command) {
@@ -60,9 +85,9 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
   if (const NodeInfo* known = topology.find_node(command.node)) {
     if (!has_addresses_of(*known, *node))
       return refusal("node \"" + command.node + "\" already exists at other addresses: " + known->rpc);
-    if (!contains(topology.leaving, known->id)) return Step{};
-    TopologyChange stays = layout_of(topology);
-    std::erase(stays.layout->leaving, known->id);
+    TopologyChange stays = with_node(topology, *known, std::move(*node));
+    if (std::erase(stays.layout->leaving, known->id) == 0 && stays.layout->nodes == topology.nodes)
+      return Step{};
     return checked(topology, std::move(stays));
   }
   for (const NodeInfo& other : topology.nodes) {
@@ -86,10 +111,42 @@ Planned move_node(const Topology& topology, const rpc::Control& command) {
   const auto known = node_of(topology, command.node);
   if (!known) return known.error();
   if (!node) return node.error();
-  if (has_addresses_of(**known, *node)) return Step{};
-  node->id = (*known)->id;
+  TopologyChange change = with_node(topology, **known, std::move(*node));
+  if (change.layout->nodes == topology.nodes) return Step{};
+  return checked(topology, std::move(change));
+}
+
+/// No copy moves: `status` says which ones should.
+Planned set_zone(const Topology& topology, const rpc::Control& command) {
+  const auto node = node_of(topology, command.node);
+  if (!node) return node.error();
+  if (command.names.size() > 1) return refusal("a node can be in only one zone");
+  const std::string zone = command.names.empty() ? "" : command.names.front();
+  if (auto valid = check_zone_name(zone); !valid && !command.names.empty()) return valid.error();
+  if ((*node)->zone == zone) return Step{};
   TopologyChange change = layout_of(topology);
-  change.layout->nodes[static_cast<std::size_t>(*known - topology.nodes.data())] = std::move(*node);
+  change.layout->nodes[static_cast<std::size_t>(*node - topology.nodes.data())].zone = zone;
+  return checked(topology, std::move(change));
+}
+
+/// A higher minimum waits until every shard meets it, so that the command itself stops no writes.
+Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
+  const std::uint64_t wanted = command.amount;
+  if (wanted < 1 || wanted > kMaxMinInSync)
+    return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
+  if (wanted == topology.min_in_sync) return Step{};
+  std::string awaits;
+  for (const ShardInfo& shard : topology.shards) {
+    if (wanted < topology.min_in_sync) break;
+    if (const std::size_t copies = staying_copies(topology, shard).size(); copies < wanted)
+      return refusal("shard " + shard.name + " has " + counted_copies(copies) + ", and would need " +
+                     std::to_string(wanted) + ". First run: distrikv shard add-copy " + shard.name + " NODE");
+    if (awaits.empty() && copies_in_sync(shard) < wanted)
+      awaits = "waiting until shard " + shard.name + " has " + counted_copies(wanted) + " in sync";
+  }
+  if (!awaits.empty()) return Step{std::nullopt, std::move(awaits)};
+  TopologyChange change = layout_of(topology);
+  change.layout->min_in_sync = static_cast<std::uint32_t>(wanted);
   return checked(topology, std::move(change));
 }
 
@@ -102,18 +159,8 @@ ShardEdit without_copy(const ShardInfo& shard, NodeId node) {
   return edit;
 }
 
-std::map<NodeId, std::size_t> copies_by_node(const Topology& topology) {
-  std::map<NodeId, std::size_t> copies;
-  for (const ShardInfo& shard : topology.shards) {
-    ++copies[shard.primary];
-    for (const NodeId node : shard.replicas) ++copies[node];
-  }
-  return copies;
-}
-
-bool has_staying_copy(const Topology& topology, const ShardInfo& shard) {
-  const auto stays = [&](NodeId node) { return !contains(topology.leaving, node); };
-  return stays(shard.primary) || std::any_of(shard.replicas.begin(), shard.replicas.end(), stays);
+bool keeps_enough_copies(const Topology& topology, const ShardInfo& shard) {
+  return staying_copies(topology, shard).size() >= topology.min_in_sync;
 }
 
 Planned with_copy(const Topology& topology, const ShardInfo& shard, NodeId node) {
@@ -123,20 +170,18 @@ Planned with_copy(const Topology& topology, const ShardInfo& shard, NodeId node)
   return checked(topology, std::move(change));
 }
 
-Error no_room_for(const ShardInfo& shard, bool fewer_would_do) {
-  return refusal("no other reachable node can take a copy of shard " + shard.name + ": add one" +
-                 (fewer_would_do ? ", or use --fewer-copies" : ""));
+Error no_room_for(const Topology& topology, const ShardInfo& shard) {
+  const std::string text = "no other reachable node can take a copy of shard " + shard.name + ": add one";
+  if (keeps_enough_copies(topology, shard)) return refusal(text + ", or use --fewer-copies");
+  if (staying_copies(topology, shard).empty()) return refusal(text);
+  return refusal(text + ", or lower min_in_sync, which is " + std::to_string(topology.min_in_sync));
 }
 
-/// Of the nodes that answer and stay, one that has no copy of the shard: where there are fewest copies.
+/// A usable node for another copy of the shard. Counts that copy in `copies`.
 std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology, const KeeperFolders& folders,
-                               std::map<NodeId, std::size_t>& copies) {
-  std::optional<NodeId> best;
-  for (const auto& [node, folder] : folders) {
-    if (topology.find_node(node) == nullptr || contains(topology.leaving, node) || is_member(shard, node))
-      continue;
-    if (!best || copies[node] < copies[*best]) best = node;
-  }
+                               CopyCounts& copies) {
+  const auto best =
+      pick_apart(topology, staying_copies(topology, shard), usable_nodes(topology, folders), copies);
   if (best) ++copies[*best];
   return best;
 }
@@ -154,12 +199,8 @@ bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
 
 /// The nodes that answer, stay and are not keepers.
 std::vector<NodeId> seat_takers(const Topology& topology, const KeeperFolders& folders) {
-  std::vector<NodeId> nodes;
-  for (const auto& [node, folder] : folders) {
-    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node) &&
-        !is_keeper(topology, node))
-      nodes.push_back(node);
-  }
+  std::vector<NodeId> nodes = usable_nodes(topology, folders);
+  std::erase_if(nodes, [&](NodeId node) { return is_keeper(topology, node); });
   return nodes;
 }
 
@@ -195,9 +236,8 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
     const auto node = room_for(shard, without, folders, copies);
-    const bool fewer_would_do = has_staying_copy(without, shard);
-    if (!node && (!compat::allows_fewer_copies(command) || !fewer_would_do))
-      return no_room_for(shard, fewer_would_do);
+    if (!node && (!compat::allows_fewer_copies(command) || !keeps_enough_copies(without, shard)))
+      return no_room_for(without, shard);
     if (!node) continue;
     change.shards.push_back({shard.change, shard, false});
     change.shards.back().next.replicas.push_back(*node);
@@ -220,10 +260,10 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
-    if (!has_staying_copy(topology, shard)) {  // another command has removed the replacement
+    if (!keeps_enough_copies(topology, shard)) {  // another command has removed the replacement
       auto copies = copies_by_node(topology);
       const auto node = room_for(shard, topology, folders, copies);
-      if (!node) return no_room_for(shard, false);
+      if (!node) return no_room_for(topology, shard);
       return with_copy(topology, shard, *node);
     }
     const std::string copying = behind(topology, shard, leaving.id);
@@ -239,10 +279,10 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
 }
 
 Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
-  const auto takers = seat_takers(topology, folders);
-  if (takers.empty()) return no_seat_taker(leaving);
+  const auto taker = pick_apart(topology, staying_keepers(topology), seat_takers(topology, folders));
+  if (!taker) return no_seat_taker(leaving);
   TopologyChange change = layout_of(topology);
-  change.layout->seats.push_back({leaving.id, takers.front(), folders.at(takers.front())});
+  change.layout->seats.push_back({leaving.id, *taker, folders.at(*taker)});
   return checked(topology, std::move(change));
 }
 
@@ -286,11 +326,19 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
                    " other copies, and " + std::to_string(compat::min_copies(command)) +
                    " are required: add one first");
   }
-  const std::size_t left = change.shards.back().next.in_sync.size() + 1;
-  if (left >= compat::min_copies(command)) return checked(topology, std::move(change));
+  if (shard->replicas.size() < topology.min_in_sync) {
+    return refusal("shard " + shard->name + " would have " + counted_copies(shard->replicas.size()) +
+                   ", and min_in_sync is " + std::to_string(topology.min_in_sync) +
+                   ": add a copy first, or lower it with distrikv min-in-sync");
+  }
+  // Removing a copy that is out of sync stops no writes.
+  const std::uint64_t required = std::max<std::uint64_t>(
+      compat::min_copies(command), contains(shard->in_sync, id) ? topology.min_in_sync : 1);
+  const std::size_t left = copies_in_sync(change.shards.back().next);
+  if (left >= required) return checked(topology, std::move(change));
   return Step{std::nullopt, "shard " + shard->name + " would have " + std::to_string(left) +
                                 " copies in sync without " + command.node + ", and " +
-                                std::to_string(compat::min_copies(command)) + " are required"};
+                                std::to_string(required) + " are required"};
 }
 
 /// Nodes that are to be keepers, and keepers that are not: as the names say.
@@ -349,7 +397,8 @@ bool is_named_in(const rpc::Control& command, const NodeInfo& node) {
 bool displaces(const Topology& topology, const LayoutEdit& edit, const NodeInfo& node) {
   return std::any_of(edit.seats.begin(), edit.seats.end(),
                      [&](const SeatEdit& seat) { return seat.from == node.id; }) ||
-         std::find(edit.nodes.begin(), edit.nodes.end(), node) == edit.nodes.end() ||
+         std::none_of(edit.nodes.begin(), edit.nodes.end(),
+                      [&](const NodeInfo& next) { return has_addresses_of(next, node); }) ||
          (contains(edit.leaving, node.id) && !contains(topology.leaving, node.id));
 }
 
@@ -378,6 +427,20 @@ bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Contro
       return node.name == command.node;
     case rpc::ControlAction::give_keepers:
       return is_keeper(topology, node.id) && !is_named_in(command, node);
+    default:
+      return false;
+  }
+}
+
+bool uses_extended_format(const rpc::Control& command) {
+  switch (command.action) {
+    case rpc::ControlAction::add_node:
+    case rpc::ControlAction::move_node:
+      return command.names.size() > rpc::kNodeAddresses;
+    case rpc::ControlAction::set_zone:
+      return !command.names.empty();
+    case rpc::ControlAction::set_min_in_sync:
+      return command.amount > 1;
     default:
       return false;
   }
@@ -421,6 +484,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (change.placement) return describe(topology, *change.placement, weight);
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
+  if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
   std::string text;
   const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
   const auto name_of = [&](NodeId id) {
@@ -434,7 +498,10 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   for (const NodeInfo& node : layout.nodes) {
     const NodeInfo* before = topology.find_node(node.id);
     if (before == nullptr) say("node " + node.name + " is added, at " + node.rpc);
-    if (before != nullptr && *before != node) say("node " + node.name + " moves to " + node.rpc);
+    if (before != nullptr && !has_addresses_of(*before, node))
+      say("node " + node.name + " moves to " + node.rpc);
+    if (node.zone != (before != nullptr ? before->zone : ""))
+      say("node " + node.name + (node.zone.empty() ? " has no zone" : " is in zone " + node.zone));
   }
   if (layout.nodes.size() < topology.nodes.size()) say("the node is removed");
   for (const ShardEdit& edit : change.shards) {
@@ -467,8 +534,12 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return remove_copy(topology, command);
     case rpc::ControlAction::give_keepers:
       return give_keepers(topology, command, folders);
+    case rpc::ControlAction::set_zone:
+      return set_zone(topology, command);
+    case rpc::ControlAction::set_min_in_sync:
+      return set_min_in_sync(topology, command);
     default:
-      return next_slots_step(topology, command);
+      return next_slots_step(topology, command, folders);
   }
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "topology/plan.hpp"
 
@@ -11,13 +12,15 @@ using Planned = Result<Step>;
 
 Error refusal(std::string why);
 Result<const NodeInfo*> node_of(const Topology& topology, const std::string& name);
+/// The nodes that answer and are not being removed.
+std::vector<NodeId> usable_nodes(const Topology& topology, const KeeperFolders& folders);
 /// Made from this topology, and so far as it is: it changes the layout's id alone.
 TopologyChange layout_of(const Topology& topology);
 /// What breaks a rule is refused with that rule, before anybody is asked to accept it.
 Planned checked(const Topology& topology, TopologyChange change);
 
 /// Of a command that concerns slots.
-Planned next_slots_step(const Topology& topology, const rpc::Control& command);
+Planned next_slots_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders);
 /// How many steps of such a command are in effect. Only another command lowers the number.
 std::size_t slots_steps_done(const Topology& topology, const rpc::Control& command);
 /// What such a change does to shards and their slots, for people.

@@ -5,8 +5,10 @@
 
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 #include "topology/plan_step.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -84,7 +86,39 @@ Planned arrival_of_share(const Topology& topology, const ShardInfo& shard) {
   return arrival(topology);
 }
 
-Result<ShardInfo> described(const Topology& topology, const rpc::Control& command) {
+/// For a new shard: as many nodes as the shard with the most copies has.
+Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperFolders& folders) {
+  std::size_t wanted = topology.min_in_sync;
+  for (const ShardInfo& shard : topology.shards)
+    wanted = std::max(wanted, staying_copies(topology, shard).size());
+  const std::vector<NodeId> usable = usable_nodes(topology, folders);
+  const CopyCounts load = copies_by_node(topology);
+  std::vector<NodeId> nodes;
+  while (nodes.size() < wanted) {
+    const auto next = pick_apart(topology, nodes, usable, load);
+    if (!next)
+      return refusal("too few nodes are reachable for " + counted_copies(wanted) +
+                     ", as other shards have: start or add a node, or name the shard's nodes");
+    nodes.push_back(*next);
+  }
+  return nodes;
+}
+
+Result<std::vector<NodeId>> named_nodes(const Topology& topology, const std::vector<std::string>& names) {
+  std::vector<NodeId> nodes;
+  for (const std::string& name : names) {
+    const auto node = node_of(topology, name);
+    if (!node) return node.error();
+    if (contains(topology.leaving, (*node)->id)) return refusal("node \"" + name + "\" is being removed");
+    nodes.push_back((*node)->id);
+  }
+  if (nodes.size() >= topology.min_in_sync) return nodes;
+  return refusal("the shard would have " + counted_copies(nodes.size()) + ", and min_in_sync is " +
+                 std::to_string(topology.min_in_sync) + ": name more nodes");
+}
+
+Result<ShardInfo> described(const Topology& topology, const rpc::Control& command,
+                            const KeeperFolders& folders) {
   ShardInfo shard;
   shard.id = ShardId{std::max(topology.last_shard, topology.shards.back().id).value + 1};
   shard.name = command.shard;
@@ -95,27 +129,22 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
   } else if (!store.empty() && store != name_of(StoreKind::lmdb)) {
     return refusal("a shard's store must be \"lmdb\" or \"memory\"");
   }
-  for (const std::string& name : command.names) {
-    const auto node = node_of(topology, name);
-    if (!node) return node.error();
-    if (contains(topology.leaving, (*node)->id)) return refusal("node \"" + name + "\" is being removed");
-    if (shard.primary == NodeId{}) {
-      shard.primary = (*node)->id;
-    } else {
-      shard.replicas.push_back((*node)->id);
-    }
-  }
+  const auto nodes =
+      command.names.empty() ? chosen_nodes(topology, folders) : named_nodes(topology, command.names);
+  if (!nodes) return nodes.error();
+  shard.primary = nodes->front();
+  shard.replicas.assign(nodes->begin() + 1, nodes->end());
   return shard;
 }
 
-Planned add_shard(const Topology& topology, const rpc::Control& command) {
+Planned add_shard(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
   if (compat::weight(command) > kMaxWeight)
     return refusal("a shard's weight must be 1 to " + std::to_string(kMaxWeight));
   const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command), 1));
   const ShardInfo* known = topology.find_shard(command.shard);
   PlacementEdit edit = placement_of(topology);
   if (known == nullptr) {
-    auto added = described(topology, command);
+    auto added = described(topology, command, folders);
     if (!added) return added.error();
     edit.added.push_back(std::move(*added));
     return place(topology, std::move(edit));
@@ -205,6 +234,9 @@ std::string describe(const Topology& topology, const PlacementEdit& edit, std::u
     with.shards.push_back(shard);
     say("shard " + shard.name + " is added with weight " + std::to_string(weight) + " and receives " +
         moves(with, balanced(with, shard.id, weight), shard.id));
+    std::string nodes = topology.find_node(shard.primary)->name;
+    for (const NodeId replica : shard.replicas) nodes += ", " + topology.find_node(replica)->name;
+    say("its nodes are " + nodes);
   }
   for (const ShardId id : edit.removed) say(name_of_shard(id) + " is removed");
   for (const auto& [id, its] : edit.weights) say(name_of_shard(id) + " has weight " + std::to_string(its));
@@ -234,10 +266,10 @@ std::size_t slots_steps_done(const Topology& topology, const rpc::Control& comma
   }
 }
 
-Planned next_slots_step(const Topology& topology, const rpc::Control& command) {
+Planned next_slots_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
   switch (command.action) {
     case rpc::ControlAction::add_shard:
-      return add_shard(topology, command);
+      return add_shard(topology, command, folders);
     case rpc::ControlAction::remove_shard:
       return remove_shard(topology, command);
     case rpc::ControlAction::weigh_shard:

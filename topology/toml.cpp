@@ -17,7 +17,9 @@
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -56,6 +58,7 @@ struct FileNode {
   At<std::string> host;
   std::string clients;  // where they reach it: the same, or another host
   std::array<At<std::uint16_t>, kServices.size()> ports;
+  std::string zone{};
 };
 
 struct FileShard {
@@ -69,6 +72,7 @@ struct FileShard {
 struct File {
   std::string cluster;
   Failover failover = Failover::standard;
+  std::uint32_t min_in_sync = 1;
   std::optional<std::vector<At<std::string>>> keepers;
   Place keepers_place;
   std::vector<FileNode> nodes;
@@ -279,12 +283,13 @@ class TableReader {
 // --- What the file says, key by key ---
 
 FileNode read_node(const toml::table& table, Mistakes& mistakes) {
-  constexpr std::array<std::string_view, 8> keys{"name", "host",   "clients", "http",
-                                                 "rpc",  "events", "peer",    "watch"};
+  constexpr std::array<std::string_view, 9> keys{"name",   "host", "clients", "http", "rpc",
+                                                 "events", "peer", "watch",   "zone"};
   TableReader in(table, "[[node]]", mistakes);
   in.allow(keys);
   FileNode node{.name = in.name("name"), .host = in.host("host"), .clients = {}, .ports = {}};
   node.clients = in.host_or_name("clients", node.host.value);
+  if (table.contains("zone")) node.zone = in.name("zone").value;
   for (std::size_t i = 0; i < kServices.size(); ++i) {
     const At<std::int64_t> port = in.number(kServices[i].key, UINT16_MAX, kServices[i].default_port);
     node.ports[i] = {static_cast<std::uint16_t>(port.value),
@@ -311,7 +316,7 @@ FileShard read_shard(const toml::table& table, Mistakes& mistakes) {
 }
 
 void read_cluster(const toml::table& root, File& file, Mistakes& mistakes) {
-  constexpr std::array<std::string_view, 3> keys{"name", "keepers", "failover"};
+  constexpr std::array<std::string_view, 4> keys{"name", "keepers", "failover", "min_in_sync"};
   constexpr std::array<std::string_view, 2> failovers{"standard", "fast"};
   const toml::node* node = root.get("cluster");
   if (node == nullptr) {
@@ -327,6 +332,7 @@ void read_cluster(const toml::table& root, File& file, Mistakes& mistakes) {
   file.keepers = in.names("keepers");
   file.keepers_place = in.place("keepers");
   file.failover = in.choice("failover", failovers) == 0 ? Failover::standard : Failover::fast;
+  file.min_in_sync = static_cast<std::uint32_t>(in.number("min_in_sync", kMaxMinInSync, 1).value);
 }
 
 /// Reads the tables [[key]] by `read`; there are 1 to `max` of them.
@@ -415,6 +421,10 @@ void check_shards(const File& file, const Seen& nodes, Mistakes& mistakes) {
     check_member(nodes, shard.primary, members, where, mistakes);
     for (const At<std::string>& replica : shard.replicas)
       check_member(nodes, replica, members, where, mistakes);
+    if (shard.replicas.size() + 1 >= file.min_in_sync) continue;
+    mistakes.add(shard.name.place, where + " has " + counted_copies(shard.replicas.size() + 1) +
+                                       ", but min_in_sync is " + std::to_string(file.min_in_sync) +
+                                       "; add replicas, or it could never accept a write");
   }
 }
 
@@ -434,6 +444,7 @@ void check_keepers(const File& file, const Seen& nodes, Mistakes& mistakes) {
 NodeInfo make_node(const FileNode& from, NodeId id) {
   NodeInfo node{
       .id = id, .name = from.name.value, .http = {}, .rpc = {}, .events = {}, .peer = {}, .watch = {}};
+  node.zone = from.zone;
   for (std::size_t i = 0; i < kServices.size(); ++i) {
     const std::string& host = kServices[i].is_for_clients ? from.clients : from.host.value;
     node.*kServices[i].endpoint = to_string(Endpoint{host, from.ports[i].value});
@@ -453,16 +464,15 @@ ShardInfo make_shard(const FileShard& from, ShardId id, const std::map<std::stri
   return shard;
 }
 
-/// The named ones, or else the first 5, 3 or 1 nodes by name.
-std::vector<Keeper> make_keepers(const File& file, const std::map<std::string, NodeId>& ids) {
+std::vector<Keeper> make_keepers(const File& file, const Topology& topology,
+                                 const std::map<std::string, NodeId>& ids) {
   std::vector<Keeper> keepers;
   if (file.keepers) {
     for (const At<std::string>& keeper : *file.keepers) keepers.push_back({ids.at(keeper.value)});
     std::sort(keepers.begin(), keepers.end(),
               [](const Keeper& a, const Keeper& b) { return a.node < b.node; });
   } else {
-    const std::size_t count = ids.size() >= 5 ? 5 : ids.size() >= 3 ? 3 : 1;
-    for (std::uint32_t id = 1; id <= count; ++id) keepers.push_back({NodeId{id}});
+    for (const NodeId node : default_keepers(topology)) keepers.push_back({node});
   }
   return keepers;
 }
@@ -477,6 +487,7 @@ Topology make_topology(File file) {
   Topology topology;
   topology.name = file.cluster;
   topology.failover = file.failover;
+  topology.min_in_sync = file.min_in_sync;
   sort_by_name(file.nodes);
   sort_by_name(file.shards);
   std::map<std::string, NodeId> ids;
@@ -491,7 +502,7 @@ Topology make_topology(File file) {
     placed.push_back({id, shard.name.value, shard.weight});
     topology.shards.push_back(make_shard(shard, id, ids));
   }
-  topology.keepers = make_keepers(file, ids);
+  topology.keepers = make_keepers(file, topology, ids);
   topology.slots = place(placed);
   topology.id = cluster_id_of(topology);
   return topology;

@@ -73,7 +73,7 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
                               request.atomic ? run_atomically(request.operations, batch_id(request), now, out)
                                              : run_each(request, now, out)},
                     .depends_on = records_.depends_on(),
-                    .ack = request.ack,
+                    .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
                     .bytes = kReplyBytes};
   const Results& results = std::get<Results>(response.reply.body);
   for (std::size_t i = 0; i < results.size(); ++i) {
@@ -85,6 +85,7 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
     if (!is_read || is_idempotent) response.has_writes = true;
     response.bytes += kResultBytes + results[i].value.size();
   }
+  if (state_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
   if (request.session) response.reply.session = session_at(response.depends_on);
   if (state_.head.seq != head_before)
     response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);

@@ -23,7 +23,7 @@ class IdempotentWrite {
   /// Whether an earlier attempt left an outcome. Does not read it.
   bool has_outcome() const;
   /// The results of the first attempt, or nothing if the write must be executed. If the outcome is unreadable
-  /// or belongs to different operations, every result is an error.
+  /// or belongs to different operations, or the shard lacks copies, every result is an error.
   std::optional<Results> recall(WorkingSet& records) const;
 
   /// The operations to execute. Each put reports whether it created its key, as a retry may ask for that.

@@ -9,6 +9,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/shard_copy.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -22,8 +23,12 @@ struct PrimaryState {
   Epoch epoch{};
   Seq epoch_start{};         // the first event of `epoch`
   SafetyRule owner_check{};  // M6
+  SafetyRule enough_copies{};  // R25
 
   bool owns(std::string_view key) const { return !owner_check || topology->owns(self.shard, key); }
+
+  /// R25: no write is accepted or acknowledged. Events still commit, so that reads and expiry continue.
+  bool lacks_copies() const { return enough_copies && has_too_few_in_sync(*topology, *shard); }
 
   /// The event that must be committed before a record of this version is revealed. A migrated record has a
   /// version from another shard's log, but was committed here before the current epoch began.

@@ -106,6 +106,10 @@ bool WorkingSet::confirm_expired(std::string_view key) {
 // ---- writes
 
 std::optional<Error> WorkingSet::refusal(bool adds_data) const {
+  if (state_.lacks_copies()) {
+    return Error{Errc::unavailable, describe_shortage(*state_.topology, *state_.shard) +
+                                        "; writes are refused until a replica is back in sync"};
+  }
   if (auto error = journal_.backpressure()) return error;
   return adds_data ? state_.copy.no_room_to_add() : std::nullopt;
 }

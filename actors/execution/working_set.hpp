@@ -54,8 +54,8 @@ class WorkingSet {
 
   // Writes. Each returns the new version, and makes the reply depend on it.
 
-  /// Why a write is refused now: disk_full or overloaded. Deletes are accepted for longer than writes that
-  /// add data.
+  /// Why a write is refused now: unavailable, disk_full or overloaded. Deletes are accepted for longer than
+  /// writes that add data.
   std::optional<Error> refusal(bool adds_data) const;
   Position put(const RecordWrite& record);
   Position remove(std::string_view key);

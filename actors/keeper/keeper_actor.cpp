@@ -5,6 +5,7 @@
 #include "actors/keeper/quorum.hpp"
 #include "actors/runtime/jitter.hpp"
 #include "topology/codec.hpp"
+#include "topology/extended_format.hpp"
 
 namespace dkv {
 
@@ -123,7 +124,8 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
 }
 
 void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects&) {
-  answers_.emplace_back(from, peer::NodeState{message.process, message.request, state_.incarnation});
+  const std::uint64_t request = message.request & ~kAsksForExtendedFormat;
+  answers_.emplace_back(from, peer::NodeState{message.process, request, state_.incarnation});
 }
 
 /// By what it has accepted last.

@@ -14,13 +14,14 @@ namespace {
 constexpr Duration kCommitPatience = 500ms;
 
 /// The replica's records, with the rest of its log applied.
-PrimaryState inherit_state(Address self, Inheritance& from, SafetyRule owner_check) {
+PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions& options) {
   PrimaryState state{.self = self,
                      .copy = std::move(from.copy),
                      .topology = from.topology,
                      .shard = from.topology->find_shard(self.shard),
                      .head = from.head,
-                     .owner_check = owner_check};
+                     .owner_check = options.moves.owner_check,
+                     .enough_copies = options.enough_copies};
   for (const FrameBytes& bytes : from.unapplied) {
     const auto frame = decode_frame(*bytes);
     DKV_ASSERT(frame.has_value());  // the replica has checked it
@@ -48,7 +49,7 @@ Response verify_range(PrimaryState& state, const rpc::Request& request) {
 PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
                            std::vector<NodeId> counted, Effects& out)
     : options_(options),
-      state_(inherit_state(self, from, options.moves.owner_check)),
+      state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
       replies_(self.node),
       changes_(self, options.max_recent_bytes, from.head),
@@ -139,6 +140,9 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     if (is_serving()) feed_readers(now, out);
     heartbeats_.tick(now, out);
   }
+  if (state_.lacks_copies() &&
+      !replies_.empty())  // R25: these may have committed without the dropped replica
+    replies_.fail_queued_writes(describe_shortage(*state_.topology, *state_.shard), out);
   if (now < lease_until_) {  // R7
     replies_.send(now, state_.copy.is_frozen(), out);
   } else {
@@ -154,7 +158,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
 void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
   if (!handing_over_) sweeper_.tick(now, has_lease && !migration_source_.is_holding(), out);
-  migrator_.tick(now, has_lease && !handing_over_, out);
+  migrator_.tick(now, has_lease && !handing_over_ && !state_.lacks_copies(), out);
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
 
@@ -399,6 +403,10 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
   if (!refusal) refusal = state_.copy.no_room_to_add();
   if (refusal && refusal->code == Errc::disk_full) return not_ready("read_only", refusal->message);
   status.ready = true;
+  if (!state_.lacks_copies()) return;
+  status.state = kTooFewCopiesState;
+  if (!status.problem.empty()) status.problem += "; ";
+  status.problem += "writes are refused: " + describe_shortage(*state_.topology, *state_.shard);
 }
 
 }  // namespace dkv

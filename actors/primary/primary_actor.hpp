@@ -60,6 +60,7 @@ class PrimaryActor : public Actor {
   bool is_hold_overdue(TimePoint now) const { return migration_source_.is_hold_overdue(now); }
   /// Migrated slots that are ready for the change of owner.
   std::optional<MigrationDestination::Arrived> arrived() const {
+    if (state_.lacks_copies()) return std::nullopt;  // R25
     return migrator_.arrived(commits_.commit());
   }
   /// The last event that `node` has acknowledged.

@@ -1,5 +1,6 @@
 #include "actors/primary/reply_queue.hpp"
 
+#include <algorithm>
 #include <iterator>
 
 namespace dkv {
@@ -41,6 +42,15 @@ void ReplyQueue::suspend() {
 void ReplyQueue::fail_queued(const std::string& reason, Effects& out) {
   suspend();
   fail(ready_, reason, out);
+}
+
+void ReplyQueue::fail_queued_writes(const std::string& reason, Effects& out) {
+  suspend();
+  const auto first = std::stable_partition(
+      ready_.begin(), ready_.end(), [](const PendingReply& reply) { return !reply.response.has_writes; });
+  std::vector<PendingReply> failed(std::make_move_iterator(first), std::make_move_iterator(ready_.end()));
+  ready_.erase(first, ready_.end());
+  fail(failed, reason, out);
 }
 
 void ReplyQueue::fail(std::vector<PendingReply>& replies, const std::string& reason, Effects& out) {

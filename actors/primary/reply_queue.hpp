@@ -36,6 +36,8 @@ class ReplyQueue {
 
   /// Answers the queued replies with an error: unknown_outcome for writes, unavailable for reads.
   void fail_queued(const std::string& reason, Effects& out);
+  /// The same, only for the queued replies with writes.
+  void fail_queued_writes(const std::string& reason, Effects& out);
   /// The same for charged replies that never got here. Empties `replies`.
   void fail(std::vector<PendingReply>& replies, const std::string& reason, Effects& out);
 

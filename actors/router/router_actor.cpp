@@ -8,6 +8,7 @@
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
+#include "topology/extended_format.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -99,9 +100,9 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
 
 std::string RouterActor::encoded_topology_for(const rpc::Request& request) const {
   if (!request.whole) return encoded_topology_;
-  if (sees_users(request.caller)) return encode(*topology_);
   Topology visible = *topology_;
-  visible.users.clear();
+  if (!sees_users(request.caller)) visible.users.clear();
+  if (!reads_extended_format(request)) strip_extensions(visible);
   return encode(visible);
 }
 

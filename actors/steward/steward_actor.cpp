@@ -4,6 +4,7 @@
 
 #include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
+#include "topology/extended_format.hpp"
 #include "topology/user_plan.hpp"
 
 namespace dkv {
@@ -88,7 +89,7 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  if (message.process != process_) return;
+  if (message.process != process_ || (message.request & kAsksForExtendedFormat) != 0) return;
   upgraded_.insert(from.node);
   for (Command& command : commands_) {
     if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
@@ -189,16 +190,18 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
   const Survey& survey = command.survey;
   const auto& nodes = topology_->nodes;
+  const bool needs_all = needs_zone_support(command.wanted);
   const bool is_complete =
       !survey.answers.empty() && std::all_of(nodes.begin(), nodes.end(), [&](const NodeInfo& node) {
         const bool is_subject = node.name == compat::subject_node(command.wanted);
-        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed());
+        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed() && !needs_all);
       });
   if (is_complete || now >= survey.began + kAnswersWithin) return true;
   if (!may_ask(command, now)) return false;
+  const std::uint64_t request = survey.request | (needs_all ? kAsksForExtendedFormat : format_question());
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
-      out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, survey.request});
+      out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});
   }
   return false;
 }
@@ -225,20 +228,33 @@ bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
   return rpc::concerns_users(wanted.action) && users_.may_have_older_nodes && topology_->users.empty();
 }
 
+/// Whether every node must first show that it can read zones and min_in_sync.
+bool StewardActor::needs_zone_support(const rpc::Control& wanted) const {
+  return uses_extended_format(wanted) && !needs_extended_format(*topology_);
+}
+
+/// Zones that were added to the topology file reach the register with the first change.
+std::uint64_t StewardActor::format_question() const {
+  return !topology_->is_changed() && has_zones(*topology_) ? kAsksForExtendedFormat : 0;
+}
+
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
   if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
   std::vector<NodeId> unknown;
-  if (needs_user_support(command.wanted)) {
+  if (const bool users = needs_user_support(command.wanted); users || needs_zone_support(command.wanted)) {
     for (const NodeInfo& node : topology_->nodes) {
       if (!command.survey.answers.contains(node.id)) unknown.push_back(node.id);
     }
     if (unknown.empty()) return {};
     return Error{Errc::unavailable,
-                 "users can be changed once every node runs a release that supports them; no answer from " +
+                 std::string(users ? "users can be changed" : "zones and min_in_sync can be set") +
+                     " once every node runs a release that supports them; no answer from " +
                      node_names(*topology_, unknown) + ". Start, upgrade or remove them"};
   }
   if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};
+  if (topology_->min_in_sync > 1)
+    return {};  // it is part of the cluster's id, so no older release has joined
   for (const Keeper& keeper : topology_->keepers) {
     if (!command.survey.answers.contains(keeper.node)) unknown.push_back(keeper.node);
   }
@@ -266,7 +282,7 @@ void StewardActor::probe_releases(TimePoint now, Effects& out) {
   if (topology_->is_changed()) return;
   for (const NodeInfo& node : topology_->nodes) {
     if (upgraded_.contains(node.id)) continue;
-    out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, 0});
+    out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, format_question()});
     probe_at_ = now + kProbeInterval;
   }
 }

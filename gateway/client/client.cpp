@@ -7,6 +7,7 @@
 #include "gateway/remove_all.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
+#include "topology/extended_format.hpp"
 
 namespace dkv {
 
@@ -252,11 +253,16 @@ Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
 }
 
 Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
-  rpc::Request request;
-  request.type = rpc::Type::topology;
-  request.whole = true;
-  auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_);
-  const auto reply = body_of<rpc::TopologyReply>(std::move(answers.front()));
+  const auto ask_for_whole = [&, until = Clock::now() + deadline_](bool is_extended) {
+    rpc::Request request;
+    request.type = rpc::Type::topology;
+    request.whole = true;
+    set_reads_extended_format(request, is_extended);
+    auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, until);
+    return body_of<rpc::TopologyReply>(std::move(answers.front()));
+  };
+  auto reply = ask_for_whole(true);
+  if (!reply && reply.error().code == Errc::bad_request) reply = ask_for_whole(false);  // an older release
   if (!reply) return reply.error();
   auto whole = decode_topology(reply->encoded);
   const TopologyPtr known = dispatcher_->topology();

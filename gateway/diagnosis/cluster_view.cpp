@@ -6,6 +6,7 @@
 #include "topology/inner.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
@@ -115,7 +116,9 @@ const NodeInfo* ClusterView::server_of(ShardId shard) const {
 
 bool ClusterView::takes_writes(ShardId shard) const {
   const NodeInfo* server = server_of(shard);
-  return server != nullptr && member(server->id, shard)->ready;
+  if (server == nullptr) return false;
+  const MemberStatus& primary = *member(server->id, shard);
+  return primary.ready && primary.state != kTooFewCopiesState;
 }
 
 std::size_t ClusterView::slots_of(ShardId shard) const {

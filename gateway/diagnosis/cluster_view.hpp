@@ -42,7 +42,7 @@ struct ClusterView {
   bool answers_at(NodeId node) const;
   /// By whom the shard is served; nullptr: by nobody.
   const NodeInfo* server_of(ShardId shard) const;
-  /// It is served, and its primary's disk is not full.
+  /// It is served, its primary's disk is not full, and enough copies are in sync.
   bool takes_writes(ShardId shard) const;
   std::size_t slots_of(ShardId shard) const;
   std::vector<std::string> silent_nodes() const;

@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv {
@@ -92,6 +94,14 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
            ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
            member.shard_name + ".";
   }
+  if (member.state == kTooFewCopiesState) {
+    const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
+                                       [](const ReplicaStatus& one) { return one.in_sync; });
+    return where + member.problem +
+           ". Reads continue. Start or replace its replicas. To accept writes on fewer copies, run: "
+           "distrikv min-in-sync " +
+           std::to_string(in_sync + 1);
+  }
   if (!member.problem.empty()) return where + member.problem;
   if (compat::state_of(member) == compat::State::copying) {
     return where + "receiving a snapshot from the primary: " + text_of(member.copied_records) +
@@ -130,7 +140,7 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
         "shard " + shard.name + ": the replica on " + replica.node +
         " is not in sync yet, so it cannot take over. It joins the in-sync set once it has caught up.");
   }
-  if (!in_sync.empty()) return;
+  if (!in_sync.empty() || view.topology->min_in_sync > 1) return;
   problems.push_back("shard " + shard.name +
                      ": no replica is in sync, so new writes are stored only on the primary and failover is "
                      "not possible. Running replicas catch up automatically.");
@@ -443,7 +453,7 @@ Diagnosis diagnose(const ClusterView& view) {
   const bool is_writable = std::all_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
     return view.takes_writes(shard.id) || view.slots_of(shard.id) == 0;
   });
-  return {problems_of(view), notices_of(view), is_writable};
+  return {problems_of(view), notices_of(view), is_writable, zone_warnings(view)};
 }
 
 }  // namespace dkv

@@ -14,6 +14,7 @@ struct Diagnosis {
   std::vector<std::string> problems;  // empty if the cluster is healthy
   std::vector<std::string> notices;   // changes in progress and risky settings
   bool is_writable = false;           // every shard that owns slots accepts writes
+  std::vector<std::string> warnings{};  // about zones; the cluster is healthy nevertheless
 };
 
 Diagnosis diagnose(const ClusterView& view);

@@ -110,6 +110,8 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const Se
   json["writable"] = diagnosis.is_writable;
   json["problems"] = diagnosis.problems;
   json["warnings"] = security.warnings;
+  for (const std::string& warning : diagnosis.warnings) json["warnings"].push_back(warning);
+  json["min_in_sync"] = topology.min_in_sync;
   json["notices"] = diagnosis.notices;
   return json;
 }

@@ -130,8 +130,10 @@ Json keeper_folders(const Topology& topology) {
 }
 
 Json node_json(const NodeInfo& node) {
-  return {{"id", node.id.value},   {"name", node.name}, {"http", node.http},  {"rpc", node.rpc},
-          {"events", node.events}, {"peer", node.peer}, {"watch", node.watch}};
+  Json json = {{"id", node.id.value},   {"name", node.name}, {"http", node.http},  {"rpc", node.rpc},
+               {"events", node.events}, {"peer", node.peer}, {"watch", node.watch}};
+  if (!node.zone.empty()) json["zone"] = node.zone;
+  return json;
 }
 
 Json user_object(const User& user) {
@@ -259,6 +261,7 @@ std::string topology_json(const Topology& topology) {
                {"leaving", names(topology, topology.leaving)},
                {"moves", Json::array()},
                {"move_rate", topology.move_rate}};
+  if (topology.min_in_sync > 1) json["min_in_sync"] = topology.min_in_sync;
   for (const auto& node : topology.nodes) json["nodes"].push_back(node_json(node));
   for (const auto& shard : topology.shards) json["shards"].push_back(shard_json(topology, shard));
   for (const auto& move : moves_of(topology)) json["moves"].push_back(move_json(topology, move));

@@ -10,6 +10,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/addresses.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "topology/extended_format.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {
@@ -70,8 +71,8 @@ void add_endpoints(const Topology& topology, const std::string& self, std::vecto
 }
 
 Result<void> add_node_through(const NodeSecurity& security, const std::string& endpoint,
-                              std::uint64_t cluster, const std::string& node,
-                              const std::vector<std::string>& addresses) {
+                              std::uint64_t cluster, const std::string& node, std::vector<std::string> names,
+                              const std::string& zone) {
   Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
   if (!known && known.error().code == Errc::bad_request)
@@ -79,7 +80,9 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
                  endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
   if (known->id != cluster) return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
-  const auto added = client.control(endpoint, {rpc::ControlAction::add_node, "", node, addresses, 0});
+  // Otherwise the zone would need an answer from every node. announce_zone() waits for that instead.
+  if (!zone.empty() && needs_extended_format(*known)) names.push_back(zone);
+  const auto added = client.control(endpoint, {rpc::ControlAction::add_node, "", node, std::move(names), 0});
   if (!added) return added.error();
   return {};
 }
@@ -153,7 +156,7 @@ TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& 
 
 Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
                                  const std::string& node, const std::vector<std::string>& addresses,
-                                 const ListenOptions& listen) {
+                                 const ListenOptions& listen, const std::string& zone) {
   const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
   auto timeout = kDiscoveryTimeout;
   std::uint64_t cluster = 0;
@@ -185,7 +188,7 @@ Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::
     };
     const std::string& through = *std::min_element(
         live->begin(), live->end(), [&](const auto& a, const auto& b) { return failures(a) < failures(b); });
-    const auto added = add_node_through(security, through, cluster, node, addresses);
+    const auto added = add_node_through(security, through, cluster, node, addresses, zone);
     if (!added && added.error().code == Errc::bad_request) return added.error();
     if (added) topology = topology_among(security, {through}, cluster, kAddTimeout);
     if (topology && (*topology)->find_node(node) != nullptr) return topology;

@@ -27,10 +27,10 @@ TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& 
 
 /// Returns a topology that contains `node`. Adds the node if it is unknown and has `addresses`. Tries for 30
 /// s, through any node of the cluster. Errors: bad_request, unauthenticated, unavailable, in_use (an
-/// address).
+/// address). `zone` is registered with the node only if the cluster is known to support zones.
 Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
                                  const std::string& node, const std::vector<std::string>& addresses,
-                                 const ListenOptions& listen);
+                                 const ListenOptions& listen, const std::string& zone = {});
 
 /// "`source` has no node 'x'; it has a, b".
 Error unknown_node(const std::string& source, const Topology& topology, const std::string& node);

@@ -29,7 +29,8 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
       return join_cluster(sources.security, sources.join, sources.node, {}, sources.listen);
     const auto addresses = node_addresses(sources.host, sources.clients);
     if (!addresses) return addresses.error();
-    return join_cluster(sources.security, sources.join, sources.node, *addresses, sources.listen);
+    return join_cluster(sources.security, sources.join, sources.node, *addresses, sources.listen,
+                        sources.zone);
   }
   const bool is_alone = sources.file.empty() && sources.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);

@@ -22,6 +22,7 @@ struct TopologySources {
   std::vector<std::string> join;  // rpc endpoints of nodes of the cluster; may be empty
   std::string host;               // of this node, if it is to be added; may be empty
   std::string clients;            // where clients reach it, if that is another host
+  std::string zone{};             // of a node that is to be added; may be empty
   std::function<void(const std::string&)> say;
   TopologyPtr discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
   ListenOptions listen{};

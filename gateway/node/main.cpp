@@ -21,6 +21,7 @@
 #include "gateway/node/options.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/unreadable_page.hpp"
+#include "gateway/node/zone_announcer.hpp"
 #include "gateway/standard_streams.hpp"
 
 namespace dkv {
@@ -141,6 +142,7 @@ Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecu
                                .join = options.join,
                                .host = options.host,
                                .clients = options.clients,
+                               .zone = options.zone,
                                .say = [](const std::string& text) { log_line(LogLevel::info, text); },
                                .discovered = std::move(discovered),
                                .listen = {options.listen, options.host,
@@ -209,6 +211,8 @@ int run(DaemonOptions& options) {
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());
+    const auto announcer =
+        announce_zone(*security, *first->topology->find_node(options.node), options.zone, log_line);
     code = wait_for_end(*node, taken);
     discovered = node->discovered();
   }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "messages/compat.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
@@ -154,6 +155,8 @@ void add_members(const NodeStatus& status, Page& page) {
          [](const auto& one) { return one.primary ? 1U : 0U; });
   family("distrikv_copy_leased", "1 if this node is the primary and may acknowledge writes.",
          [](const auto& one) { return one.leased ? 1U : 0U; });
+  family("distrikv_below_min_in_sync", "1 if this node is the primary and refuses writes for lack of copies.",
+         [](const auto& one) { return one.state == kTooFewCopiesState ? 1U : 0U; });
   family("distrikv_copy_epoch", "The shard's epoch. It increases with each new primary.",
          [](const auto& one) { return one.epoch.value; });
   family("distrikv_copy_head", "Sequence number of the last event in the local log.",

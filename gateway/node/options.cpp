@@ -10,6 +10,7 @@
 #include "gateway/node/settings.hpp"
 #include "messages/limits.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 namespace {
@@ -107,6 +108,13 @@ void add_options(CLI::App& app, DaemonOptions& options) {
   app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
       ->option_text("HOST");
   add_address_options(app, options);
+  app.add_option("--zone", options.zone,
+                 "This node's rack or availability zone. Replicas and keepers are placed in different ones")
+      ->option_text("ZONE")
+      ->check([](const std::string& zone) {
+        const auto valid = check_zone_name(zone);
+        return valid ? "" : valid.error().message;
+      });
   app.add_option(
          "--node", options.node,
          "Name of this node (default: the name in the data folder, or node-1 for a new one-node store)")

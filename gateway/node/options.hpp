@@ -16,6 +16,7 @@ struct DaemonOptions {
   std::string clients;
   std::string listen;
   NewHosts new_hosts;
+  std::string zone;
   std::string node;  // empty: see choose_node_name()
   std::string data;
   std::string credentials;

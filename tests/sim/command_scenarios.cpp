@@ -4,6 +4,7 @@
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/life.hpp"
 #include "tests/sim/scenario_steps.hpp"
+#include "tests/sim/write_copies.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::sim {
@@ -162,6 +163,71 @@ void primary_crashes_during_a_repair(FailoverCluster& cluster) {
   if (cluster.result().copies < 4) cluster.violated("too few repairs began");
 }
 
+// ---- min_in_sync
+
+void require_two_copies(FailoverCluster& cluster) {
+  settle(cluster);
+  expect_outcome(cluster, kA, {rpc::ControlAction::set_min_in_sync, "", "", {}, 2}, Errc::ok);
+  cluster.run_for(1s);
+  expect_writes_on(cluster, 2);
+}
+
+/// `number` makes a write idempotent. The key is not one that the history checks.
+void expect_answer(FailoverCluster& cluster, NodeId node, OpCode code, std::uint64_t number, Errc expected,
+                   AckMode ack = AckMode::committed) {
+  rpc::Request request;
+  request.ack = ack;
+  request.client_id = number == 0 ? 0 : 7;
+  request.operations.push_back({code, "guarded", code == OpCode::put ? "value" : ""});
+  request.operations.back().number = number;
+  auto answer = std::make_shared<std::optional<Errc>>();
+  cluster.world().ask(node, std::move(request),
+                      [answer](const rpc::Reply& reply) { *answer = single_result(reply).code; });
+  cluster.run_until("the request is answered with " + std::string(name_of(expected)), 5s,
+                    [&] { return *answer == expected; });
+}
+
+void writes_stop_without_enough_copies(FailoverCluster& cluster) {
+  require_two_copies(cluster);
+  cluster.world().delay(kA, kB, 20ms);
+  expect_answer(cluster, kA, OpCode::put, 0, Errc::ok, AckMode::local);
+  cluster.crash(kB);
+  expect_answer(cluster, kA, OpCode::put, 1, Errc::unknown_outcome);  // in flight when B is dropped
+  expect_answer(cluster, kA, OpCode::put, 1, Errc::unknown_outcome);  // its retry finds the outcome
+  expect_answer(cluster, kA, OpCode::put, 2, Errc::unavailable);
+  expect_answer(cluster, kA, OpCode::remove, 0, Errc::unavailable, AckMode::local);
+  expect_answer(cluster, kA, OpCode::get, 0, Errc::ok);
+  cluster.world().start(kB);
+  cluster.run_until("B is in sync", 10s, [&] { return in_sync(cluster, kB); });
+  cluster.run_for(100ms);
+  expect_answer(cluster, kA, OpCode::put, 1, Errc::ok);
+}
+
+void lone_successor_only_reads(FailoverCluster& cluster) {
+  require_two_copies(cluster);
+  const std::string expiring = cluster.put_new_key(3s);
+  expect_answer(cluster, kA, OpCode::put, 0, Errc::ok);
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+  cluster.run_for(4s);
+  expect_answer(cluster, kB, OpCode::get, 0, Errc::ok);
+  expect_answer(cluster, kB, OpCode::put, 0, Errc::unavailable);
+  if (cluster.member(kB, kShard)->primary()->copy().get(expiring)->has_value())
+    cluster.violated("a record outlives its time to live");
+}
+
+/// The destination's members are C and D.
+void slots_wait_for_enough_copies(FailoverCluster& cluster) {
+  constexpr ShardId kDestination{2};
+  constexpr NodeId kItsReplica{4};
+  require_two_copies(cluster);
+  cluster.crash(kItsReplica);
+  cluster.move_all(kShard, kDestination);
+  cluster.run_for(8s);
+  if (cluster.newest()->slots[0] != kShard) cluster.violated("slots moved to a shard with one copy in sync");
+  cluster.put(kA, "key-0", "second");
+}
+
 }  // namespace
 
 const std::vector<Scenario>& command_scenarios() {
@@ -177,6 +243,9 @@ const std::vector<Scenario>& command_scenarios() {
       {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
       {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
+      {"writes-stop-without-enough-copies", writes_stop_without_enough_copies},
+      {"lone-successor-only-reads", lone_successor_only_reads},
+      {"slots-wait-for-enough-copies", slots_wait_for_enough_copies, 2, StoreKind::lmdb, 3, 0, 2},
   };
   return kAll;
 }

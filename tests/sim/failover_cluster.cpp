@@ -92,6 +92,8 @@ void FailoverCluster::watch(const Envelope& envelope) {
   if (const auto* append = std::get_if<AppendFrame>(&envelope.message)) {
     if (auto problem = prefixes_.appended(envelope.to.shard, append->bytes); !problem.empty())
       violated(std::move(problem));
+  } else if (const auto* synced = std::get_if<Durable>(&envelope.message)) {
+    kept_.note_synced(envelope.to, synced->last);
   } else if (const auto* report = std::get_if<ControlReport>(&envelope.message)) {
     report_ = *report;
     if (report->code == Errc::ok && report->text.starts_with("handed over")) ++result_.hand_overs;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/keeper/quorum.hpp"
+#include "tests/sim/write_copies.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::sim {
@@ -37,11 +38,21 @@ TopologyPtr random_topology(Random& random) {
   return topology;
 }
 
+TopologyPtr two_copy_topology(Random& random) {
+  auto topology = std::make_shared<Topology>(*random_topology(random));
+  topology->min_in_sync = 2;
+  return topology;
+}
+
 class FailoverRun : public Life {
  public:
-  explicit FailoverRun(const FailoverOptions& options) : Life(options, random_topology, kHealsWithin) {}
+  FailoverRun(const FailoverOptions& options, MakeTopology make) : Life(options, make, kHealsWithin) {
+    if (minimum() > 1) expect_writes_on(cluster_, minimum());
+  }
 
  private:
+  std::uint32_t minimum() const { return world_.topology().min_in_sync; }
+
   void cause_trouble(NodeId node) override {
     switch (random().below(11)) {
       case 0:
@@ -68,7 +79,7 @@ class FailoverRun : public Life {
   // keepers'
 
   void lose_folders(NodeId node) {
-    if (!is_at_rest() || !others_have_all(node)) return crash(node);
+    if (minimum() > 1 || !is_at_rest() || !others_have_all(node)) return crash(node);
     ++cluster_.result().wiped;
     cluster_.crash(node);
     is_keeper(node) && !may_lose_keeper(node) ? world_.wipe_members(node) : world_.wipe(node);
@@ -100,6 +111,12 @@ class FailoverRun : public Life {
 
 }  // namespace
 
-FailoverResult run_failover(const FailoverOptions& options) { return FailoverRun(options).go(); }
+FailoverResult run_failover(const FailoverOptions& options) {
+  return FailoverRun(options, random_topology).go();
+}
+
+FailoverResult run_min_in_sync(const FailoverOptions& options) {
+  return FailoverRun(options, two_copy_topology).go();
+}
 
 }  // namespace dkv::sim

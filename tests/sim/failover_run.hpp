@@ -7,5 +7,7 @@
 namespace dkv::sim {
 
 FailoverResult run_failover(const FailoverOptions& options);
+/// The same with min_in_sync 2, and without lost folders.
+FailoverResult run_min_in_sync(const FailoverOptions& options);
 
 }  // namespace dkv::sim

@@ -31,6 +31,14 @@ TEST(Failover, TheSameSeedIsTheSameLife) {
     EXPECT_EQ(run_failover({.seed = seed}).trace_hash, run_failover({.seed = seed}).trace_hash);
 }
 
+TEST(Failover, NoWriteIsAcknowledgedOnFewerDisksThanMinInSync) {
+  for (std::uint64_t seed = 1; seed <= (seed_count() < kManySeeds ? 1U : 6U); ++seed) {
+    const FailoverResult result = run_min_in_sync({.seed = seed, .repeats = true});
+    EXPECT_EQ(all_of(result.violations), "") << "seed " << seed;
+    EXPECT_GT(result.acknowledged_writes, 0U) << "seed " << seed;
+  }
+}
+
 class FailoverScenario : public testing::TestWithParam<Scenario> {};
 
 TEST_P(FailoverScenario, Holds) { EXPECT_EQ(all_of(run_scenario(GetParam()).violations), ""); }

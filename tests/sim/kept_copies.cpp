@@ -59,6 +59,17 @@ void KeptCopies::look_at(NodeId node, ShardId shard) {
   }
 }
 
+std::size_t KeptCopies::count_holders(ShardId shard, Position event) {
+  const auto has_it = [&](Position last) { return prefixes_.event_at(shard, last, event.seq) == event; };
+  std::size_t count = 0;
+  for (const NodeInfo& node : world_.topology().nodes) {
+    look_at(node.id, shard);
+    const auto copy = copies_.find({node.id, shard});
+    if (has_it(synced_[{node.id, shard}]) || (copy != copies_.end() && has_it(copy->second.last))) ++count;
+  }
+  return count;
+}
+
 bool KeptCopies::others_have_all(NodeId node, ShardId shard) {
   for (const NodeInfo& one : world_.topology().nodes) look_at(one.id);
   const Position all = committed_[shard];

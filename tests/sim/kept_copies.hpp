@@ -27,6 +27,10 @@ class KeptCopies {
   /// Whether another node's folder has all that the shard has acknowledged, and the register knows that: a
   /// copy that is not in sync leads only when an operator says so.
   bool others_have_all(NodeId node, ShardId shard);
+  /// That member's log has synced everything up to `last`.
+  void note_synced(const Address& member, Position last) { synced_[{member.node, member.shard}] = last; }
+  /// How many folders have this event on disk. Does not notice a folder that was wiped.
+  std::size_t count_holders(ShardId shard, Position event);
 
  private:
   struct Copy {
@@ -45,6 +49,8 @@ class KeptCopies {
   SimWorld& world_;
   const PrefixCheck& prefixes_;
   std::map<std::pair<NodeId, ShardId>, Copy> copies_;
+  // Copy::last is zero while a member's newest frame has not reached any log.
+  std::map<std::pair<NodeId, ShardId>, Position> synced_;
   std::map<ShardId, Position> committed_;
   std::map<ShardId, Named> named_;
   std::uint64_t version_ = 0;  // of the newest topology that any member was told of

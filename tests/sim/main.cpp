@@ -28,6 +28,7 @@ struct Options {
   bool folders = false;
   bool layout = false;
   bool mixed = false;
+  bool min_in_sync = false;
 };
 
 double seconds_since(std::chrono::steady_clock::time_point began) {
@@ -53,7 +54,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
   const FailoverResult result = folders  ? run_folders(options)
                                 : layout ? run_layout(options)
-                                         : run_failover(options);
+                                : asked.min_in_sync ? run_min_in_sync(options) : run_failover(options);
   if (asked.only_failures && result.violations.empty()) return true;
   std::printf(
       "seed %llu: trace %016llx, %llu writes, %llu reads, %llu replica reads, %llu pages, %llu replica "
@@ -126,6 +127,7 @@ int main(int argc, char** argv) {
       "other lives: clusters of any shape, in which data folders are lost or replaced by older copies");
   app.add_flag("--layout", options.layout,
                "other lives: nodes, copies, keepers' seats and shards are added and removed by command");
+  app.add_flag("--min-in-sync", options.min_in_sync, "every write needs two copies, and no folder is lost");
   app.add_flag("--mixed", options.mixed, "every third seed is of the first kind, every fifth of the second");
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
   bool mutations_wanted = false;

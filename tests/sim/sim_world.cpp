@@ -561,7 +561,23 @@ void SimWorld::publish(const Address& from, const FrameBytes& frame) {
 
 // ---- clients
 
+SimWorld::Done SimWorld::reporting_writes(const rpc::Request& request, Done done) {
+  std::map<std::size_t, std::string> written;
+  for (std::size_t i = 0; i < request.operations.size(); ++i) {
+    if (writes(request.operations[i])) written.emplace(i, request.operations[i].key);
+  }
+  return [this, keys = std::move(written), next = std::move(done)](rpc::Reply reply) {
+    const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+    for (const auto& [index, key] : keys) {
+      if (results != nullptr && results->at(index).code == Errc::ok)
+        on_acknowledged_(key, results->at(index).version);
+    }
+    next(std::move(reply));
+  };
+}
+
 void SimWorld::ask(NodeId id, rpc::Request request, Done done) {
+  if (on_acknowledged_) done = reporting_writes(request, std::move(done));
   Node& node = nodes_.at(id);
   if (!node.up) return;
   Origin origin{0, std::to_string(next_connection_++)};

@@ -132,6 +132,10 @@ class SimWorld {
   using Watcher = std::function<void(NodeId, const WatchNews&)>;
   void on_news(Watcher watcher) { on_news_ = std::move(watcher); }
 
+  /// Calls back with each write that a client is told has succeeded, just before the client.
+  using Acknowledged = std::function<void(const std::string& key, Position version)>;
+  void on_acknowledged(Acknowledged callback) { on_acknowledged_ = std::move(callback); }
+
   /// Calls back with every message, before its actor gets it.
   using Observer = std::function<void(const Envelope&)>;
   void observe(Observer observer) { observer_ = std::move(observer); }
@@ -210,6 +214,7 @@ class SimWorld {
   bool is_known(NodeId to, NodeId from) const;
   MachineTime machine_time(const Node& node) const;
   void keep_times(NodeId node, std::uint64_t generation);
+  Done reporting_writes(const rpc::Request& request, Done done);
   void deliver(Envelope envelope);
   void schedule_turn(NodeId node, Thread& thread, TimePoint at);
   void begin_turn(const Turn& turn);
@@ -248,6 +253,7 @@ class SimWorld {
   std::deque<std::string> alarms_;
   Observer observer_;
   Watcher on_news_;
+  Acknowledged on_acknowledged_;
 };
 
 }  // namespace dkv::sim

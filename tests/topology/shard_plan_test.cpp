@@ -174,9 +174,11 @@ TEST_F(ShardPlan, AStoppedRemovalSaysHowToGoOn) {
 TEST_F(ShardPlan, APreviewSaysWhatWouldMove) {
   const rpc::Control pune{ControlAction::add_shard, "pune", "", {"alpha", "beta"}, 1};
   EXPECT_EQ(describe(now_, *next_step(now_, pune, {})->change),
-            "shard pune is added with weight 1 and receives 8192 slots from city to pune");
+            "shard pune is added with weight 1 and receives 8192 slots from city to pune; its nodes are "
+            "alpha, beta");
   EXPECT_EQ(describe(now_, *next_step(now_, pune, {})->change, 3),
-            "shard pune is added with weight 3 and receives 12288 slots from city to pune");
+            "shard pune is added with weight 3 and receives 12288 slots from city to pune; its nodes are "
+            "alpha, beta");
 }
 
 }  // namespace

@@ -1,12 +1,14 @@
-// `distrikv node`, `distrikv shard` and `distrikv rebalance`. Each builds a control request for
+// `distrikv node`, `shard`, `rebalance` and `min-in-sync`. Each builds a control request for
 // change_layout().
 
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "messages/compat.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 #include "topology/toml.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv::cli {
 
@@ -25,6 +27,11 @@ Help layout_help(const CommandGroup* group, const char* name, const char* summar
           "the command is interrupted, run it again to continue.",
       .examples = examples,
       .exit_codes = "0 success, 2 usage error or change rejected, 3 cluster unavailable or outcome unknown"};
+}
+
+Result<std::string> parse_zone(const std::string& text) {
+  if (auto valid = check_zone_name(text); !valid) return valid.error();
+  return text;
 }
 
 class LayoutCommand : public Command {
@@ -55,6 +62,7 @@ class AddressCommand : public LayoutCommand {
     usage.option("--events", "PORT", ports_[2], "Replication port (default: 7002)").range(1, UINT16_MAX);
     usage.option("--peer", "PORT", ports_[3], "Peer port (default: 7003)").range(1, UINT16_MAX);
     usage.option("--watch", "PORT", ports_[4], "Watch port (default: 7004)").range(1, UINT16_MAX);
+    usage.parsed("--zone", "ZONE", zone_, parse_zone, "Its zone, such as a rack or an availability zone");
     declare_dry_run(usage);
   }
 
@@ -63,12 +71,14 @@ class AddressCommand : public LayoutCommand {
     auto addresses = node_addresses(host_, clients_, ports_);
     if (!addresses) return report(addresses.error(), options.json);
     request_.names = std::move(*addresses);
+    if (!zone_.empty()) request_.names.push_back(zone_);
     return send(options, action);
   }
 
  private:
   std::string host_;
   std::string clients_;
+  std::string zone_;
   ServicePorts ports_{};
 };
 
@@ -115,6 +125,36 @@ class NodeRemoveCommand final : public LayoutCommand {
   int run(const GlobalOptions& options) override { return send(options, rpc::ControlAction::remove_node); }
 };
 
+class NodeZoneCommand final : public LayoutCommand {
+ public:
+  Help help() const override {
+    return layout_help(&kNodeGroup, "zone",
+                       "Set a node's zone; replicas and keepers are placed in different ones",
+                       "distrikv node zone delhi north\n"
+                       "distrikv node zone delhi --none\n");
+  }
+
+  void declare(Usage& usage) override {
+    declare_node(usage);
+    Option::exclusive({usage.option("ZONE", "", zone_, "Such as a rack or an availability zone"),
+                       usage.flag("--none", clears_, "Remove the node's zone")});
+    declare_dry_run(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    if (!clears_) {
+      if (zone_.empty()) return report(Error{Errc::bad_request, "give a ZONE, or --none"}, options.json);
+      if (auto valid = check_zone_name(zone_); !valid) return report(valid.error(), options.json);
+      request_.names = {zone_};
+    }
+    return send(options, rpc::ControlAction::set_zone);
+  }
+
+ private:
+  std::string zone_;
+  bool clears_ = false;
+};
+
 class NodeKeepersCommand final : public LayoutCommand {
  public:
   Help help() const override {
@@ -134,12 +174,17 @@ class ShardAddCommand final : public LayoutCommand {
  public:
   Help help() const override {
     return layout_help(&kShardGroup, "add", "Add a shard and migrate its share of the slots to it",
-                       "distrikv shard add pune pune pune-replica\n");
+                       "distrikv shard add pune pune pune-replica\n"
+                       "distrikv shard add goa --dry-run\n");
   }
 
   void declare(Usage& usage) override {
     declare_shard(usage);
-    usage.argument("NODES", request_.names, "The primary, followed by the replicas");
+    usage
+        .argument(
+            "NODES", request_.names,
+            "The primary, followed by the replicas (default: the least loaded nodes in different zones)")
+        .optional();
     usage.option("--weight", "N", weight_, "Share of the slots, relative to other shards (default: 1)")
         .range(1, kMaxWeight);
     usage.flag(
@@ -267,12 +312,31 @@ class RebalanceCommand final : public LayoutCommand {
   bool stop_ = false;
 };
 
+class MinInSyncCommand final : public LayoutCommand {
+ public:
+  Help help() const override {
+    return layout_help(nullptr, "min-in-sync",
+                       "Refuse writes to a shard that has fewer than N copies in sync",
+                       "distrikv min-in-sync 2\n");
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("N", request_.amount, "Copies, including the primary's; a new cluster has 1")
+        .range(1, kMaxMinInSync);
+    declare_dry_run(usage);
+  }
+
+  int run(const GlobalOptions& options) override {
+    return send(options, rpc::ControlAction::set_min_in_sync);
+  }
+};
+
 }  // namespace
 
 void add_layout_commands(Commands& commands) {
-  add<NodeAddCommand, NodeMoveCommand, NodeRemoveCommand, NodeKeepersCommand>(commands);
+  add<NodeAddCommand, NodeMoveCommand, NodeRemoveCommand, NodeZoneCommand, NodeKeepersCommand>(commands);
   add<ShardAddCommand, ShardRemoveCommand, ShardWeighCommand, AddCopyCommand, RemoveCopyCommand>(commands);
-  add<RebalanceCommand>(commands);
+  add<RebalanceCommand, MinInSyncCommand>(commands);
 }
 
 }  // namespace dkv::cli

@@ -1,6 +1,7 @@
 // `distrikv status`: prints a ClusterView and its Diagnosis as a table or as JSON.
 #include <cstdio>
 #include <ctime>
+#include <map>
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -10,6 +11,7 @@
 #include "gateway/diagnosis/security_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv::cli {
 
@@ -46,7 +48,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
                {"-"}});
     return;
   }
-  const Tone tone = member->ready                                        ? Tone::good
+  const Tone tone = member->ready && member->state != kTooFewCopiesState ? Tone::good
                     : compat::state_of(*member) == compat::State::failed ? Tone::bad
                                                                          : Tone::warning;
   const std::uint64_t lag = lag_of(*member);
@@ -90,12 +92,24 @@ void print_keepers(const ClusterView& view) {
               names.c_str(), reached, topology.keepers.size());
 }
 
+void print_redundancy(const Topology& topology) {
+  std::map<std::string, std::vector<std::string>> zones;
+  for (const NodeInfo& node : topology.nodes) {
+    if (!node.zone.empty()) zones[node.zone].push_back(node.name);
+  }
+  for (const auto& [zone, nodes] : zones) std::printf("Zone %s: %s.\n", zone.c_str(), list(nodes).c_str());
+  if (topology.min_in_sync > 1) std::printf("Writes need %u copies in sync.\n", topology.min_in_sync);
+}
+
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
+  print_redundancy(topology);
   if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
-  for (const std::string& warning : security.warnings) std::printf("Warning: %s\n", warning.c_str());
+  for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
+    for (const std::string& warning : *warnings) std::printf("Warning: %s\n", warning.c_str());
+  }
   for (const std::string& notice : diagnosis.notices) std::printf("%s\n", notice.c_str());
   for (const std::string& problem : diagnosis.problems) std::printf("! %s\n", problem.c_str());
   if (!diagnosis.problems.empty()) return;

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <cstdio>
+#include <sstream>
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -138,10 +139,16 @@ class TopologyNewCommand final : public Command {
                  "Keep data on disk (lmdb, the default) or only in memory");
     usage.choice("--failover", failover_, {{"standard", Failover::standard}, {"fast", Failover::fast}},
                  "How quickly a failed primary is replaced (default: standard)");
+    usage.option("--zones", "A,B,...", zones_, "Spread each shard's nodes, and the keepers, over these zones")
+        .not_empty();
+    usage.option("--min-in-sync", "N", min_in_sync_, "Copies that must be in sync for a write (default: 1)");
   }
 
   int run(const GlobalOptions& /*options*/) override {
-    const auto text = generate_toml({shards_, replicas_, base_, store_, failover_});
+    std::vector<std::string> zones;
+    std::istringstream names(zones_);
+    for (std::string zone; std::getline(names, zone, ',');) zones.push_back(zone);
+    const auto text = generate_toml({shards_, replicas_, base_, store_, failover_, zones, min_in_sync_});
     if (!text) return report(text.error(), false);
     std::fwrite(text->data(), 1, text->size(), stdout);
     return kOk;
@@ -153,6 +160,8 @@ class TopologyNewCommand final : public Command {
   std::string base_;
   StoreKind store_ = StoreKind::lmdb;
   Failover failover_ = Failover::standard;
+  std::string zones_;
+  std::uint32_t min_in_sync_ = 1;
 };
 
 }  // namespace

@@ -5,6 +5,8 @@
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
 #include "topology/codec.hpp"
+#include "topology/extended_format.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv::http {
 
@@ -45,6 +47,8 @@ Cluster
   curl -X POST HOST/v1/failover/delhi                    make a replica the primary
   curl HOST/v1/topology                                  nodes, shards, slots
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
+  curl -X PUT 'HOST/v1/nodes/pune?zone=west'             set a node's zone
+  curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
   curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
   curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it
@@ -68,6 +72,16 @@ This node
 
 constexpr std::string_view kReadyButIsolated =
     "ready, but isolated: this node cannot reach a majority of the keepers, so its topology may be stale\n";
+
+/// A primary that refuses writes for lack of copies is ready. It serves reads, and only another node can end
+/// the shortage: a rolling restart that waited for this one would never start it.
+std::string ready_text(const NodeStatus& status) {
+  if (status.isolated) return std::string(kReadyButIsolated);
+  for (const MemberStatus& member : status.members) {
+    if (member.state == kTooFewCopiesState) return "ready, but " + member.problem + "\n";
+  }
+  return "ready\n";
+}
 
 rpc::Reply ask_node(const Context& context, rpc::Type type) {
   rpc::Request request;
@@ -111,7 +125,7 @@ Answer handle_readiness(const Context& context, const Request& request, const Ta
   if (const auto* status = std::get_if<NodeStatus>(&reply.body)) {
     // Isolated it serves on: were it "not ready", the loss of the keepers would take every node out of
     // service.
-    if (status->ready) return plain(200, status->isolated ? kReadyButIsolated : "ready\n");
+    if (status->ready) return plain(200, ready_text(*status));
     return {503, "application/json", not_ready_json(*status), {{"Retry-After", "1"}}};
   }
   const auto* error = std::get_if<Error>(&reply.body);
@@ -132,6 +146,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
+  set_reads_extended_format(request, request.whole);
   const auto reply = context.backend.call(std::move(request), context.options.call_timeout);
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);

@@ -1,5 +1,6 @@
 #include "gateway/http/admin/layout.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <tuple>
@@ -42,6 +43,11 @@ Result<std::vector<std::string>> addresses_of(const Parameters& parameters) {
   return node_addresses(*host, clients != nullptr ? *clients : "", ports);
 }
 
+bool has_addresses(const Parameters& parameters) {
+  const auto has = [&](const char* name) { return parameters.find(name) != nullptr; };
+  return has("host") || has("clients") || has("move") || std::any_of(kServices.begin(), kServices.end(), has);
+}
+
 std::vector<std::string> split(std::string_view text) {
   std::vector<std::string> parts;
   for (std::size_t at = 0; at <= text.size();) {
@@ -67,14 +73,21 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   }
   command.action = rpc::ControlAction::add_node;
   const auto added = parameters.add(
-      target.query, {"host", "clients", "http", "rpc", "events", "peer", "watch", "move", "dry-run"});
+      target.query, {"host", "clients", "http", "rpc", "events", "peer", "watch", "zone", "move", "dry-run"});
   if (!added) return added.error();
+  const std::string* zone = parameters.find("zone");
+  if (zone != nullptr && !has_addresses(parameters)) {
+    command.action = rpc::ControlAction::set_zone;
+    if (!zone->empty()) command.names.push_back(*zone);
+    return command;
+  }
   const auto moves = read_confirmation(parameters, "move");
   if (!moves) return moves.error();
   if (*moves) command.action = rpc::ControlAction::move_node;
   auto addresses = addresses_of(parameters);
   if (!addresses) return addresses.error();
   command.names = std::move(*addresses);
+  if (zone != nullptr && !zone->empty()) command.names.push_back(*zone);
   return command;
 }
 
@@ -105,14 +118,15 @@ Result<std::uint64_t> weight_of(const Parameters& parameters) {
   return Error{Errc::bad_request, "the parameter 'weight' must be from 1 to " + std::to_string(kMaxWeight)};
 }
 
-/// With nodes the shard is to be added; else it is there, and is to have another weight.
+/// With nodes, or with `auto` to have them chosen, the shard is to be added; else it is there, and is to have
+/// another weight.
 Result<rpc::Control> read_shard(const Request& request, const Target& target, Parameters& parameters) {
   auto name = percent_decode(target.path.substr(kShardsPath.size()), false);
   if (!name) return name.error();
   rpc::Control command{rpc::ControlAction::remove_shard, std::move(*name), "", {}, 0};
   const bool removes = request.method == "DELETE";
   const auto added = removes ? parameters.add(target.query, {"dry-run"})
-                             : parameters.add(target.query, {"nodes", "weight", "store", "dry-run"});
+                             : parameters.add(target.query, {"nodes", "auto", "weight", "store", "dry-run"});
   if (!added) return added.error();
   if (removes) return command;
   const auto weight = weight_of(parameters);
@@ -120,11 +134,16 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, Pa
   compat::set_weight(command, *weight);
   const std::string* nodes = parameters.find("nodes");
   const std::string* store = parameters.find("store");
-  if (nodes == nullptr && (*weight == 0 || store != nullptr)) {
-    return Error{Errc::bad_request,
-                 "the parameter 'nodes' is missing; list the shard's nodes, primary first"};
+  const auto chooses = read_confirmation(parameters, "auto");
+  if (!chooses) return chooses.error();
+  if (*chooses && nodes != nullptr) return Error{Errc::bad_request, "give only one of 'nodes' and 'auto'"};
+  const bool adds = *chooses || nodes != nullptr;
+  if (!adds && (*weight == 0 || store != nullptr)) {
+    return Error{
+        Errc::bad_request,
+        "the parameter 'nodes' is missing; list the shard's nodes, primary first, or give auto=true"};
   }
-  command.action = nodes != nullptr ? rpc::ControlAction::add_shard : rpc::ControlAction::weigh_shard;
+  command.action = adds ? rpc::ControlAction::add_shard : rpc::ControlAction::weigh_shard;
   if (nodes != nullptr) command.names = split(*nodes);
   if (store != nullptr) compat::set_store_name(command, *store);
   return command;
@@ -167,6 +186,15 @@ Result<rpc::Control> read_keepers(const Target& target, Parameters& parameters) 
   return rpc::Control{rpc::ControlAction::give_keepers, "", "", split(*nodes), 0};
 }
 
+Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& parameters) {
+  if (auto added = parameters.add(target.query, {"copies", "dry-run"}); !added) return added.error();
+  const auto copies = number_of<std::uint64_t>(parameters, "copies");
+  if (!copies) return copies.error();
+  if (*copies == 0)
+    return Error{Errc::bad_request, "the parameter 'copies' is missing; give the number that a write needs"};
+  return rpc::Control{rpc::ControlAction::set_min_in_sync, "", "", {}, *copies};
+}
+
 }  // namespace
 
 Result<rpc::Control> read_layout(const Request& request, const Target& target) {
@@ -176,6 +204,7 @@ Result<rpc::Control> read_layout(const Request& request, const Target& target) {
                  : target.path.starts_with(kCopiesPath) ? read_copy(request, target, parameters)
                  : target.path.starts_with(kShardsPath) ? read_shard(request, target, parameters)
                  : target.path == kRebalancePath        ? read_rebalance(target, parameters)
+                 : target.path == kMinInSyncPath        ? read_min_in_sync(target, parameters)
                                                         : read_keepers(target, parameters);
   if (!command) return command;
   const auto only_tells = read_flag(parameters, "dry-run");

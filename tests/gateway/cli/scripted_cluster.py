@@ -100,7 +100,7 @@ class Cluster:
         if name in self.down:
             return None
         if type_ == TOPOLOGY:
-            return TOPOLOGY, [self.version_at(name), self.topology(name, is_whole=body == [True])]
+            return TOPOLOGY, [self.version_at(name), self.topology(name, is_whole=body[:1] == [True])]
         if type_ == STATUS:
             self.on_status(name)
             return STATUS, self.status(name)

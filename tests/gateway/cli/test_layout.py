@@ -66,7 +66,7 @@ class LayoutTest(ScriptedTest):
     def test_wrong_usage_is_named_and_asks_nobody(self):
         for arguments, problem in (
                 (["shard"], "the commands of shard are add"), (["node", "ad"], 'unknown command "ad"'),
-                (["shard", "add", "town"], "NODES is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
+                (["shard", "add"], "SHARD is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
                 (["node", "add", "pune", "--host", "0.0.0.0"], "use distrikvd --listen"),
                 (["node", "add", "pune", "--host", "127.0.0.1", "--clients", "a b"], '"a b" is not an address or hostname'),

@@ -30,6 +30,10 @@ TEST_F(LayoutPaths, NameNodesCopiesAndKeepers) {
   expect("PUT", "/v1/copies/delhi/pune", {ControlAction::add_copy, "delhi", "pune", {}, 0});
   expect("DELETE", "/v1/copies/delhi/pune?copies=2", {ControlAction::remove_copy, "delhi", "pune", {}, 2});
   expect("PUT", "/v1/keepers?nodes=a,b,c", {ControlAction::give_keepers, "", "", {"a", "b", "c"}, 0});
+  expect("PUT", "/v1/nodes/pune?zone=west", {ControlAction::set_zone, "", "pune", {"west"}, 0});
+  expect("PUT", "/v1/nodes/pune?zone=", {ControlAction::set_zone, "", "pune", {}, 0});
+  expect("PUT", "/v1/shards/pune?auto=true", {ControlAction::add_shard, "pune", "", {}, 0});
+  expect("PUT", "/v1/min-in-sync?copies=2", {ControlAction::set_min_in_sync, "", "", {}, 2});
 }
 
 TEST_F(LayoutPaths, TakePortsThatAreNotTheUsualOnes) {

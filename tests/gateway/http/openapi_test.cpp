@@ -117,11 +117,12 @@ class OpenApi : public SecureServerTest {
 
   static bool is_of_the_layout(const std::string& path) {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
-           path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/");
+           path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/") ||
+           path == "/v1/min-in-sync";
   }
   /// Some requests can do without, but not those with all other parameters.
   static bool is_needed_with_others(const std::string& name) {
-    return name == "value" || name == "nodes" || name == "prefix" || name == "role";
+    return name == "value" || name == "nodes" || name == "prefix" || name == "role" || name == "host";
   }
   static bool is_of_the_node(const std::string& path) {
     return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology" ||

@@ -1,0 +1,109 @@
+#include "gateway/diagnosis/zone_findings.hpp"
+
+#include <algorithm>
+#include <optional>
+
+#include "topology/members.hpp"
+#include "topology/zones.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The last node of the group's most crowded zone, so never a shard's primary. Nothing if all are apart.
+std::optional<NodeId> most_crowded(const Topology& topology, const std::vector<NodeId>& group) {
+  std::optional<NodeId> found;
+  std::size_t most = 2;
+  for (const NodeId node : group) {
+    const std::size_t count = count_in_zone_of(topology, node, group);
+    if (count < most) continue;
+    most = count;
+    found = node;
+  }
+  return found;
+}
+
+/// A reachable node that would spread the group more evenly if it replaced `crowded`.
+std::optional<NodeId> better_node(const ClusterView& view, const std::vector<NodeId>& group, NodeId crowded,
+                                  const CopyCounts& load) {
+  const Topology& topology = *view.topology;
+  std::vector<NodeId> candidates;
+  for (const NodeInfo& node : topology.nodes) {
+    if (!node.zone.empty() && view.answers_at(node.id) && !contains(topology.leaving, node.id))
+      candidates.push_back(node.id);
+  }
+  const auto best = pick_apart(topology, group, candidates, load);
+  if (!best || count_in_zone_of(topology, *best, group) + 1 >= count_in_zone_of(topology, crowded, group))
+    return std::nullopt;
+  return best;
+}
+
+/// "a and b are in zone north".
+std::string describe_crowd(const Topology& topology, const std::vector<NodeId>& group, NodeId crowded) {
+  const std::string& zone = topology.find_node(crowded)->zone;
+  std::vector<std::string> names;
+  for (const NodeId id : group) {
+    if (const NodeInfo* node = topology.find_node(id); node->zone == zone) names.push_back(node->name);
+  }
+  return list(names) + " are in zone " + zone;
+}
+
+/// Counts the advised move in `load`, so that the advice for all shards does not fill one node.
+std::string shard_zone_warning(const ClusterView& view, const ShardInfo& shard, CopyCounts& load) {
+  const Topology& topology = *view.topology;
+  const std::vector<NodeId> copies = staying_copies(topology, shard);
+  const auto crowded = most_crowded(topology, copies);
+  if (!crowded) return {};
+  const std::string text =
+      "shard " + shard.name + ": the copies on " + describe_crowd(topology, copies, *crowded);
+  if (const auto to = better_node(view, copies, *crowded, load)) {
+    ++load[*to];
+    --load[*crowded];
+    return text + ". To separate them, run: distrikv shard add-copy " + shard.name + " " + view.name_of(*to) +
+           " && distrikv shard remove-copy " + shard.name + " " + view.name_of(*crowded) + " --copies " +
+           std::to_string(copies.size());
+  }
+  if (count_in_zone_of(topology, *crowded, copies) < copies.size()) return {};
+  return text + ", so the shard fails with that zone. Start or join a node in another zone.";
+}
+
+std::string keeper_zone_warning(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  std::vector<NodeId> keepers = staying_keepers(topology);
+  const auto crowded = most_crowded(topology, keepers);
+  // A removal chooses the next keeper itself.
+  if (!crowded || keepers.size() < topology.keepers.size()) return {};
+  std::string text = "the keepers " + describe_crowd(topology, keepers, *crowded);
+  if (const auto to = better_node(view, keepers, *crowded, {})) {
+    std::replace(keepers.begin(), keepers.end(), *crowded, *to);
+    text += ". To separate them, run: distrikv node keepers";
+    for (const NodeId node : keepers) text += " " + view.name_of(node);
+    return text;
+  }
+  if (count_in_zone_of(topology, *crowded, keepers) <= keepers.size() / 2) return {};
+  return text + ", so no failover is possible if that zone fails. Keepers need nodes in three zones.";
+}
+
+std::string missing_zone_warning(const Topology& topology) {
+  std::vector<std::string> names;
+  for (const NodeInfo& node : topology.nodes) {
+    if (node.zone.empty() && !contains(topology.leaving, node.id)) names.push_back(node.name);
+  }
+  if (names.empty()) return {};
+  return list(names) + (names.size() == 1 ? " has" : " have") +
+         " no zone, unlike the other nodes. Set one with distrikv node zone, or with --zone at startup.";
+}
+
+}  // namespace
+
+std::vector<std::string> zone_warnings(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  if (!has_zones(topology)) return {};
+  std::vector<std::string> warnings{missing_zone_warning(topology), keeper_zone_warning(view)};
+  CopyCounts load = copies_by_node(topology);
+  for (const ShardInfo& shard : topology.shards) warnings.push_back(shard_zone_warning(view, shard, load));
+  std::erase(warnings, std::string());
+  return warnings;
+}
+
+}  // namespace dkv

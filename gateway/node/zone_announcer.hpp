@@ -1,0 +1,20 @@
+// Registers the zone that --zone names. That is a layout command, which needs the keepers, and the first time
+// every node. So it is repeated in the background while the node serves.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <thread>
+
+#include "actors/runtime/actor.hpp"
+#include "gateway/node/security.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+/// Starts no thread if `zone` is empty or is already the node's. Joining the thread takes up to 2 s.
+std::jthread announce_zone(const NodeSecurity& security, const NodeInfo& self, const std::string& zone,
+                           std::function<void(LogLevel, std::string_view)> log);
+
+}  // namespace dkv
