@@ -116,20 +116,21 @@ class AddressesTest(SystemTest):
         self.expect_keys(cluster, self.client(cluster, "c"))
 
     def test_a_name_that_dns_never_answers_delays_nothing_else(self):
-        cluster = self.machines({"s1": ["a", "b"]})
-        cluster.start("a", "b", "c")
-        cluster.wait_ready("a", "b", "c")
-        cluster.kill("a", "b", "c")
+        # No other test has this name: the Python client's lookup of it outlasts the test.
+        cluster = self.machines({"s1": ["a", "b"]}, ["a", "b", "lost"])
+        cluster.start("a", "b", "lost")
+        cluster.wait_ready("a", "b", "lost")
+        cluster.kill("a", "b", "lost")
         cluster.silence_dns()
-        cluster.set_names({"c.test": [], "b.test": ["10.78.0.1", cluster.addresses["b"]]})  # nobody listens on the first
-        cluster.start("a", "b", "c")
-        self.wait_for_line(cluster, "c", "cannot resolve c.test")
-        self.assertEqual(cluster.stop("c"), 0)
+        cluster.set_names({"lost.test": [], "b.test": ["10.78.0.1", cluster.addresses["b"]]})  # nobody listens on the first
+        cluster.start("a", "b", "lost")
+        self.wait_for_line(cluster, "lost", "cannot resolve lost.test")
+        self.assertEqual(cluster.stop("lost"), 0)
         cluster.wait_ready("a", "b")
-        self.client(cluster, "c", "a").put_many(KEYS)
-        self.assertEqual(self.succeeds(cluster.cli("get", "key-1", through=["c", "b"])), "value-1")
+        self.client(cluster, "lost", "a").put_many(KEYS)
+        self.assertEqual(self.succeeds(cluster.cli("get", "key-1", through=["lost", "b"])), "value-1")
         for node in "ab":
-            self.wait_for_line(cluster, node, "cannot resolve c.test")
+            self.wait_for_line(cluster, node, "cannot resolve lost.test")
         # A lookup takes longer than stop() waits.
         self.assertEqual([cluster.stop(node) for node in "ba"], [0, 0])
         self.assertEqual(cluster.log("a").count("cannot resolve"), 1)
