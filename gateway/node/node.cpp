@@ -162,14 +162,14 @@ class Node::Impl {
       discovered_ = nullptr;
       return State::rekeyed;
     }
+    if (has_lost_new_hosts_ || has_own_name_moved()) {
+      discovered_ = nullptr;
+      return State::moved;
+    }
     clocks_.keep();
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
     if (!status) return State::serves;
-    if (has_own_name_moved() || has_lost_new_hosts(status->isolated)) {
-      discovered_ = nullptr;
-      return State::moved;
-    }
     if (has_lost_its_cluster(status->isolated)) return State::outdated;
     return has_failed(status->members) ? State::failed : State::serves;
   }
@@ -237,7 +237,9 @@ class Node::Impl {
 
   void learn(const TopologyPtr& topology) {
     if (const auto& access = setup_.security.access()) access->set_users(topology->users, true);
+    const bool is_first = layout_.newest() == nullptr;
     layout_.learn(topology);
+    if (is_first) check_new_hosts(topology);
     monitor_.observe(topology);
     if (serves_http_) http_->announce(*topology);
   }
@@ -284,14 +286,15 @@ class Node::Impl {
     return true;
   }
 
-  /// A node that had missed a change of the layout learns it after its start, with the old addresses.
-  bool has_lost_new_hosts(bool is_isolated) {
-    const TopologyPtr own = known();
-    if (!is_isolated || lasts_ || own->layout == setup_.topology->layout) return false;
-    const auto moved = with_new_hosts(own, setup_.new_hosts);
-    if (!moved || *moved == own) return false;
+  /// A node that had missed a change of the layout learns it with its first topology, at the old addresses.
+  /// Later layouts already have the new ones, or a later move.
+  void check_new_hosts(const TopologyPtr& first) {
+    if (first->layout == setup_.topology->layout) return;
+    const auto moved = with_new_hosts(first, setup_.new_hosts);
+    if (!moved || *moved == first) return;
     setup_.log(LogLevel::warning, "restarting to apply --new-hosts to a newer layout");
-    return true;
+    has_lost_new_hosts_ = true;
+    setup_.wake();
   }
 
   /// Nobody calls a node that was removed or moved while it was cut off, so it asks.
@@ -386,6 +389,7 @@ class Node::Impl {
   TopologyPtr introduced_;  // the newest introduction; under the mutex
   TopologyPtr discovered_;
   std::atomic<bool> serves_http_ = false;
+  std::atomic<bool> has_lost_new_hosts_ = false;
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;
