@@ -5,7 +5,6 @@
 #include <type_traits>
 #include <utility>
 
-#include "actors/router/status_token.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
 
@@ -320,7 +319,7 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
     compat::set_state(status, compat::State::starting);
     status.problem = "waiting for a majority of the cluster's keepers";
   }
-  if ((message.token & kStatusTokenWantsUsage) != 0 && role() != nullptr)
+  if (message.with_usage && role() != nullptr)
     status.usage =
         (primary_ ? primary_->copy() : replica_->copy()).usage(view_.topology->slots, status.shard);
   if (stop_.is_active()) {

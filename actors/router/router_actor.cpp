@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "actors/reply.hpp"
-#include "actors/router/status_token.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
@@ -243,9 +242,10 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
   if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
-  const std::uint64_t token = next_token_++ | (message.request.with_usage ? kStatusTokenWantsUsage : 0);
+  const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
-  for (const ShardId shard : local_shards_) out.send(member(shard), StatusQuery{token});
+  for (const ShardId shard : local_shards_)
+    out.send(member(shard), StatusQuery{token, message.request.with_usage});
   out.send({self_.node, Role::registrar, {}}, StatusQuery{token});
 }
 

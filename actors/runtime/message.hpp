@@ -81,6 +81,7 @@ struct PartReply {
 /// router -> member, registrar: for a client that asked for the node's status.
 struct StatusQuery {
   std::uint64_t token = 0;
+  bool with_usage = false;  // only on request, because the estimate reads the store
 };
 
 /// member -> router, its answer.
