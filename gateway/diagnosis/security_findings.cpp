@@ -6,14 +6,12 @@
 #include <map>
 
 #include "topology/access/credentials.hpp"
+#include "topology/access/expiry.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv {
 
 namespace {
-
-constexpr std::int64_t kSecondsPerDay = 86'400;
-constexpr std::int64_t kRenewalDays = 30;
 
 std::string date_of(std::int64_t unix_time) {
   const std::time_t time = unix_time;
@@ -69,7 +67,7 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
     }
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
-    if (expires <= now + kRenewalDays * kSecondsPerDay)
+    if (expires <= now + kExpiryWarningSeconds)
       findings.problems.push_back(expiry_problem(answer.node->name, expires, now));
     if (expires >= first_expiry) continue;
     first_expiry = expires;

@@ -13,7 +13,7 @@ namespace dkv {
 
 namespace {
 
-constexpr std::chrono::milliseconds kProbeInterval{200};
+constexpr std::chrono::milliseconds kForeignProbeInterval{200};
 /// Later answers are read in the next round.
 constexpr std::chrono::milliseconds kProbeWait{20};
 /// With more nodes, connections between all of them would raise the cost of an idle cluster.
@@ -88,7 +88,7 @@ bool ForeignNodes::was_asked_about(const std::string& http_endpoint) const {
 
 bool ForeignNodes::pause(const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  return !stopped_.wait_for(lock, stop, kProbeInterval, [&] { return stop.stop_requested(); });
+  return !stopped_.wait_for(lock, stop, kForeignProbeInterval, [&] { return stop.stop_requested(); });
 }
 
 void ForeignNodes::run(const std::stop_token& stop) {

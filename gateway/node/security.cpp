@@ -7,14 +7,13 @@
 #include <utility>
 
 #include "gateway/node/small_file.hpp"
+#include "topology/access/expiry.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv {
 
 namespace {
 
-constexpr std::int64_t kSecondsPerDay = 86'400;
-constexpr std::int64_t kExpiryWarningDays = 30;
 constexpr const char* kSecuredFile = "/secured";
 
 Error needs_credentials(const std::string& why) {
@@ -138,7 +137,7 @@ void NodeSecurity::warn_of_expiry() {
   if (now < expiry_warning_at_) return;
   expiry_warning_at_ = now + std::chrono::hours(24);
   const std::int64_t seconds = access_->credentials()->certificate_expires - std::time(nullptr);
-  if (seconds >= kExpiryWarningDays * kSecondsPerDay) return;
+  if (seconds >= kExpiryWarningSeconds) return;
   const std::string when =
       seconds <= 0 ? "has expired" : "expires in " + std::to_string(seconds / kSecondsPerDay) + " days";
   log_(LogLevel::warning, "the certificate in " + folder_ + ", or its CA, " + when +

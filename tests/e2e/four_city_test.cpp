@@ -149,7 +149,7 @@ TEST_F(FourCityCluster, ABatchGoesToAllShardsFromAnyNode) {
   };
   EXPECT_EQ(post("delhi-replica", puts)["done"], true);
   const auto got = post("chennai", gets);
-  for (int i = 0; i < 50; ++i) EXPECT_EQ(got["results"][i]["value"], "batch-" + std::to_string(i));
+  for (std::size_t i = 0; i < 50; ++i) EXPECT_EQ(got["results"][i]["value"], "batch-" + std::to_string(i));
 
   atomic["atomic"] = true;
   EXPECT_EQ(post("mumbai", atomic)["status"], 200);

@@ -45,7 +45,7 @@ TEST_F(SlowLinks, LargeValuesMakeNobodyTakeOver) {
   const std::string leader = primary();
   const std::uint64_t epoch = cluster_->member_status(leader).at("epoch");
   change_links("add");
-  for (const std::size_t mebibytes : {1, 1, 2}) {
+  for (const std::size_t mebibytes : {1U, 1U, 2U}) {
     padding_ = std::string(mebibytes << 20, 'p');
     write_all(std::to_string(mebibytes) + " MiB ");
     EXPECT_TRUE(becomes_in_sync());

@@ -59,13 +59,13 @@ def compile_flags(build: pathlib.Path) -> list[str]:
     return list(flags)
 
 
-def clang_tidy(files: list[str], flags: list[str], *options: str) -> subprocess.CompletedProcess[str]:
+def clang_tidy(files: list[str], flags: list[str]) -> subprocess.CompletedProcess[str]:
     """As one source: what they include takes longer to parse than they do."""
     with tempfile.NamedTemporaryFile("w", suffix=".cpp") as joined:
-        joined.writelines(f'#include "{ROOT / file}"\n' for file in files)
+        joined.writelines(f'#define main main_{number}\n#include "{ROOT / file}"\n#undef main\n' for number, file in enumerate(files))
         joined.flush()
         lines = json.dumps([{"name": str(ROOT / file)} for file in files])
-        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={lines}", *options,
+        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={lines}",
                                joined.name, "--", *flags, "-ferror-limit=0"], stdout=subprocess.PIPE, text=True, check=False)
 
 
@@ -83,14 +83,12 @@ def not_compiled(files: list[str], report: str) -> list[str]:
     return found if 0 < len(found) < len(files) else files[len(files) // 2:]
 
 
-def tidy(files: list[str], flags: list[str], expects_clashes: bool = False) -> bool:
-    """Those that do not compile beside the others, since names in their anonymous namespaces are the same, are another source.
-    A run with one cheap check finds them sooner."""
-    done = clang_tidy(files, flags, *(["--checks=-*,modernize-use-override"] if expects_clashes else []))
+def tidy(files: list[str], flags: list[str]) -> bool:
+    """Files that do not compile beside the others are linted apart. That doubles the time, so keep file-local names unique."""
+    done = clang_tidy(files, flags)
     if apart := not_compiled(files, done.stdout):
+        print("Linted apart, because of a name clash or an error:", *apart, flush=True)
         return all([tidy([file for file in files if file not in apart], flags), tidy(apart, flags)])
-    if expects_clashes:
-        return tidy(files, flags)
     print(done.stdout, end="")
     return done.returncode == 0
 
@@ -103,7 +101,7 @@ def main() -> bool:
     if not files:
         return True
     if sys.argv[1] == "cpp":
-        return tidy(files, compile_flags(pathlib.Path(sys.argv[2])), expects_clashes=True)
+        return tidy(files, compile_flags(pathlib.Path(sys.argv[2])))
     if sys.argv[1] == "shell":
         return passes("shellcheck", *files)
     if sys.argv[1] == "javascript":

@@ -91,7 +91,7 @@ inline void expect_equal(const rpc::Reply& got, const rpc::Reply& wanted) {
       [&](const auto& body) {
         using Body = std::decay_t<decltype(body)>;
         if constexpr (std::is_same_v<Body, rpc::TopologyReply> || std::is_same_v<Body, NodeStatus> ||
-                      std::is_same_v<Body, rpc::ControlReply>) {
+                      std::is_same_v<Body, rpc::ControlReply> || std::is_same_v<Body, rpc::MaintenanceReply>) {
           EXPECT_EQ(std::get<Body>(got.body), body);
         } else {
           expect_equal(std::get<Body>(got.body), body);

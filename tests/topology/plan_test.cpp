@@ -13,7 +13,7 @@ using test::kPrimaryNode;
 using test::kReplicaNode;
 
 /// Carries out commands one after the other, as the register would.
-class Plan : public testing::Test {
+class Plan : public ::testing::Test {
  protected:
   Plan() : now_(*test::one_shard()) {
     now_.name = "c";

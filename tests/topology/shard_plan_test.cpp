@@ -9,7 +9,7 @@ namespace {
 
 using rpc::ControlAction;
 
-class ShardPlan : public testing::Test {
+class ShardPlan : public ::testing::Test {
  protected:
   ShardPlan() : now_(*test::one_shard()) {
     now_.name = "c";

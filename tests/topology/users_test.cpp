@@ -14,7 +14,7 @@ User user_named(const std::string& name, UserRole role = UserRole::user, std::ve
   return user;
 }
 
-class UserCommands : public testing::Test {
+class UserCommands : public ::testing::Test {
  protected:
   UserCommands() : now_(*test::one_shard()) {
     now_.name = "c";
@@ -79,7 +79,7 @@ TEST_F(UserCommands, AGrantReplacesItsPrefixAndARevocationRemovesAllBelow) {
   EXPECT_EQ(now_.users.back(), user_named("app", UserRole::user, {{"b", Access::write}}));
 }
 
-class Authentication : public testing::Test {
+class Authentication : public ::testing::Test {
  protected:
   const KeyPair node_key_ = new_key();
   std::vector<std::string> lines_;

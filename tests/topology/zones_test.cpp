@@ -22,7 +22,7 @@ std::string zoned_file(const std::string& cluster_keys) {
   return text + "[[shard]]\nname = \"s\"\nprimary = \"a\"\nreplicas = [\"c\"]\n";
 }
 
-class ZonePlan : public testing::Test {
+class ZonePlan : public ::testing::Test {
  protected:
   ZonePlan() : now_(*parse_topology(zoned_file("keepers = ['a', 'c', 'e']\nmin_in_sync = 2"), "file")) {
     now_.change = 7;

@@ -7,7 +7,7 @@ namespace dkv::runtime {
 namespace {
 
 constexpr Duration kShortestPause = 250ms;
-constexpr Duration kLongestPause = 10min;
+constexpr Duration kLongestGreetingPause = 10min;
 /// A node that has greeted is asked again after this, and counts as unknown when it has not answered for the
 /// other: it may have been replaced by an older one that has nothing to say to this node.
 constexpr Duration kPauseWhenKnown = 30s;
@@ -32,7 +32,7 @@ void Greeting::got(const peer::Hello& hello, TimePoint now) {
 
 void Greeting::asked(TimePoint now) {
   asked_at_ = now;
-  pause_ = std::clamp(2 * pause_, kShortestPause, kLongestPause);
+  pause_ = std::clamp(2 * pause_, kShortestPause, kLongestGreetingPause);
 }
 
 bool Greeting::understands(std::uint64_t feature, TimePoint now) const {

@@ -6,20 +6,20 @@ namespace dkv::test {
 namespace {
 
 constexpr std::uint64_t kProcess = 7;
-constexpr Address kSelf{kReplicaNode, Role::clock, kShard};
-constexpr Address kOther{kPrimaryNode, Role::clock, kShard};
+constexpr Address kOwnClock{kReplicaNode, Role::clock, kShard};
+constexpr Address kOtherClock{kPrimaryNode, Role::clock, kShard};
 
 /// Beside the member on node 2, whose machine was booted since the shard's time was kept.
-class Clock : public testing::Test {
+class SharedClock : public testing::Test {
  protected:
-  Clock() {
+  SharedClock() {
     Effects out;
     actor_.on_start(world_.now(), out);
   }
   /// Answered at once, or so much later.
   void answer(peer::TimeRequest request, Duration time, Duration later = {}) {
     world_.pass(later);
-    world_.tell(peer::TimeReply{kShard, request.process, request.sent_ms, in_ms(time)}, kOther);
+    world_.tell(peer::TimeReply{kShard, request.process, request.sent_ms, in_ms(time)}, kOtherClock);
   }
   peer::TimeRequest asked_after(Duration time) {
     world_.pass(time);
@@ -29,19 +29,19 @@ class Clock : public testing::Test {
 
   std::shared_ptr<ShardClock> clock_ =
       std::make_shared<ShardClock>(std::nullopt, MachineTime{"", TimePoint{}, 2h});
-  ClockActor actor_{kSelf, clock_, one_shard()->shards[0], kProcess};
+  ClockActor actor_{kOwnClock, clock_, one_shard()->shards[0], kProcess};
   Conversation world_{actor_};
 };
 
-TEST_F(Clock, AsksWhoMayKnowAndGoesByThat) {
+TEST_F(SharedClock, AsksWhoMayKnowAndGoesByThat) {
   const auto request = asked_after(0s);
-  EXPECT_EQ(world_.last_to(), kOther);
+  EXPECT_EQ(world_.last_to(), kOtherClock);
   answer(request, 5h);
   EXPECT_EQ(time(), 5h);
   EXPECT_TRUE(clock_->is_known());
 }
 
-TEST_F(Clock, AsksAgainSoonUntilItKnowsAndThenEverySecond) {
+TEST_F(SharedClock, AsksAgainSoonUntilItKnowsAndThenEverySecond) {
   asked_after(0s);
   answer(asked_after(100ms), 5h);
   world_.pass(99ms);
@@ -52,7 +52,7 @@ TEST_F(Clock, AsksAgainSoonUntilItKnowsAndThenEverySecond) {
   asked_after(1ms);
 }
 
-TEST_F(Clock, TakesNoAnswerThatIsLateOrForAnotherProcess) {
+TEST_F(SharedClock, TakesNoAnswerThatIsLateOrForAnotherProcess) {
   const auto request = asked_after(0s);
   answer({kShard, kProcess + 1, request.sent_ms}, 5h);
   EXPECT_FALSE(clock_->is_known());
@@ -60,7 +60,7 @@ TEST_F(Clock, TakesNoAnswerThatIsLateOrForAnotherProcess) {
   EXPECT_FALSE(clock_->is_known());
 }
 
-TEST_F(Clock, OnceItKnowsOnlyThePrimaryIsAskedAndBelieved) {
+TEST_F(SharedClock, OnceItKnowsOnlyThePrimaryIsAskedAndBelieved) {
   answer(asked_after(0s), 5h);
   auto topology = std::make_shared<Topology>(*one_shard());
   topology->shards[0].primary = kReplicaNode;
@@ -72,14 +72,14 @@ TEST_F(Clock, OnceItKnowsOnlyThePrimaryIsAskedAndBelieved) {
   EXPECT_EQ(time(), 5h + 1s);
 }
 
-TEST_F(Clock, TellsTheTimeIfItKnows) {
+TEST_F(SharedClock, TellsTheTimeIfItKnows) {
   const peer::TimeRequest request{kShard, 99, 123};
-  world_.tell(request, kOther);
+  world_.tell(request, kOtherClock);
   EXPECT_FALSE(world_.has_said<peer::TimeReply>());
   clock_->lead();
-  world_.tell(request, kOther);
+  world_.tell(request, kOtherClock);
   EXPECT_EQ(world_.said<peer::TimeReply>(), (peer::TimeReply{kShard, 99, 123, in_ms(time())}));
-  EXPECT_EQ(world_.last_to(), kOther);
+  EXPECT_EQ(world_.last_to(), kOtherClock);
 }
 
 }  // namespace

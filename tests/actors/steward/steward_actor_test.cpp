@@ -7,7 +7,7 @@ namespace {
 
 using rpc::ControlAction;
 
-const Address kSelf{kPrimaryNode, Role::steward, {}};
+const Address kStewardAddress{kPrimaryNode, Role::steward, {}};
 const Address kRouter{kPrimaryNode, Role::router, {}};
 const Address kRegistrar{kPrimaryNode, Role::registrar, {}};
 
@@ -15,7 +15,7 @@ const Address kRegistrar{kPrimaryNode, Role::registrar, {}};
 class Steward : public testing::Test {
  protected:
   explicit Steward(UserPolicy users = {})
-      : now_(*one_shard()), steward_(kSelf, 99, {}, std::move(users)), talk_(steward_) {
+      : now_(*one_shard()), steward_(kStewardAddress, 99, {}, std::move(users)), talk_(steward_) {
     now_.name = "c";
     now_.change = 7;
     now_.keepers = {{kPrimaryNode, 11, 1}};

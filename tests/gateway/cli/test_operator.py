@@ -18,7 +18,9 @@ class OperatorTest(ScriptedTest):
         self.assertEqual([rows[name][8] for name in NAMES], ["-", "yes", "no"])
         shown = json.loads(self.distrikv("status", "--json").stdout)
         self.assertEqual(shown["shards"], [{"name": "city", "served": True, "primary": "alpha", "epoch": 5,
-                                            "in_sync": ["beta"], "weight": 1, "slot_count": 16384}])
+                                            "in_sync": ["beta"], "weight": 1, "slot_count": 16384, "writable": True,
+                                            "replicas": [{"node": "beta", "sync": "in_sync", "lag_events": 0},
+                                                         {"node": "gamma", "sync": "behind", "lag_events": 0}]}])
         self.assertEqual(shown["keepers"][0], {"node": "alpha", "reached_by": 3})
         self.assertEqual(shown["nodes"][0]["status"]["members"][0]["lease_ms"], 800)
 

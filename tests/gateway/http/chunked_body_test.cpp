@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::string_literals;
 
-class Chunks : public testing::Test {
+class Chunks : public ::testing::Test {
  protected:
   Chunks() { limits.body_bytes = 200'000; }
 

@@ -10,7 +10,7 @@
 namespace dkv {
 namespace {
 
-class ClockFile : public testing::Test {
+class ClockFile : public ::testing::Test {
  protected:
   ~ClockFile() override { std::filesystem::remove(file_); }
   void write(const std::string& text) const { std::ofstream(file_) << text; }

@@ -11,9 +11,9 @@ namespace {
 using namespace std::chrono_literals;
 using test::FakeNode;
 
-constexpr auto kPatience = 60s;
+constexpr auto kForwardPatience = 60s;
 
-class ForwarderTest : public testing::Test {
+class ForwarderTest : public ::testing::Test {
  protected:
   /// A request of one operation, owning its bytes.
   static rpc::Request request(std::uint64_t id, OpCode code, const std::string& key) {
@@ -32,7 +32,7 @@ class ForwarderTest : public testing::Test {
   /// The results of requests 1 to `count`.
   std::vector<OperationResult> wait_for(std::size_t count) {
     std::unique_lock lock(mutex_);
-    EXPECT_TRUE(came_.wait_for(lock, kPatience, [&] { return replies_.size() >= count; }));
+    EXPECT_TRUE(came_.wait_for(lock, kForwardPatience, [&] { return replies_.size() >= count; }));
     std::vector<OperationResult> results;
     for (auto& [id, reply] : replies_) {
       if (auto* found = std::get_if<std::vector<OperationResult>>(&reply.body)) {

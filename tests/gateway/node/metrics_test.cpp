@@ -14,7 +14,7 @@ rpc::Reply reply_of(std::vector<Errc> outcomes) {
   return {1, std::move(results)};
 }
 
-class Metrics : public testing::Test {
+class Metrics : public ::testing::Test {
  protected:
   bool shows(const std::string& line) const {
     return metrics_page(status_, measures_, levels_).find("\n" + line + "\n") != std::string::npos;

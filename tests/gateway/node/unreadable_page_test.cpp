@@ -21,25 +21,25 @@ constexpr std::size_t kPage = 4096;
 }
 
 TEST(UnreadablePage, EndsTheProcessWithALineThatNamesTheFile) {
-  testing::FLAGS_gtest_death_test_style = "threadsafe";
-  std::string path = testing::TempDir() + "unreadable-XXXXXX";
+  ::testing::FLAGS_gtest_death_test_style = "threadsafe";
+  std::string path = ::testing::TempDir() + "unreadable-XXXXXX";
   const int file = mkstemp(path.data());
   ASSERT_GE(file, 0);
   ASSERT_EQ(ftruncate(file, 3 * kPage), 0);
-  EXPECT_EXIT(read_what_is_gone(file), testing::ExitedWithCode(7),
+  EXPECT_EXIT(read_what_is_gone(file), ::testing::ExitedWithCode(7),
               "cannot read /.*unreadable-.* at offset 8197: .*distrikv check");
   close(file);
   unlink(path.c_str());
 }
 
 TEST(UnreadablePage, LeavesAnyOtherSigbusAsItWas) {
-  testing::FLAGS_gtest_death_test_style = "threadsafe";
+  ::testing::FLAGS_gtest_death_test_style = "threadsafe";
   EXPECT_EXIT(
       {
         end_on_unreadable_page(7);
         raise(SIGBUS);
       },
-      testing::KilledBySignal(SIGBUS), "");
+      ::testing::KilledBySignal(SIGBUS), "");
 }
 
 }  // namespace
