@@ -71,7 +71,7 @@ Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologyS
     if ((*file)->id != known->id) return *file;
     sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
   }
-  const auto moved = with_new_hosts(known, sources.new_hosts);
+  auto moved = with_new_hosts(known, sources.new_hosts);
   if (!moved) return moved;
   if (!told) told = ask_other_nodes(sources.security, **moved, sources.node);
   if (!told) return known;

@@ -36,7 +36,7 @@ class ZonePlan : public ::testing::Test {
     auto next = next_step(now_, command, answering_);
     if (!next) return "refused: " + next.error().message;
     if (!next->change) return next->awaits;
-    const std::string text = describe(now_, *next->change);
+    std::string text = describe(now_, *next->change);
     next->change->id = 100 + now_.version;
     now_ = successor_of(now_, next->change->id);
     EXPECT_TRUE(make_change(now_, *next->change));

@@ -180,7 +180,7 @@ class ClusterRestore {
       rpc::Control command{};
       command.action = rpc::ControlAction::add_user;
       command.user = user;
-      const auto added = patiently([&] { return registry->change(command); });
+      auto added = patiently([&] { return registry->change(command); });
       if (!added && added.error().code != Errc::bad_request) return added;
       if (!added) warn("user " + user.name + " is not restored: " + added.error().message);
       if (added) ++users_added_;
