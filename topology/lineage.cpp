@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "topology/raise.hpp"
+
 namespace dkv {
 
 namespace {
@@ -12,11 +14,19 @@ namespace {
 constexpr std::uint64_t kRegisterRestartGap = 500'000;
 /// No series of restarts skips this many. The version was raised (raise.hpp), which keeps the keepers.
 constexpr std::uint64_t kRaiseGap = 100'000'000;
+/// Raised versions count microseconds, so two clusters raised in the same minutes may be any distance apart.
+/// Then only a gap this close to a whole number of millions counts as a restart.
+constexpr std::uint64_t kRestartStep = 1'000'000;
+constexpr std::uint64_t kRaisedRestartSlack = 1'000;
+
+bool may_be_restart(std::uint64_t older_version, std::uint64_t gap) {
+  if (gap < kRegisterRestartGap || gap >= kRaiseGap) return false;
+  return !is_raised(older_version) || (gap + kRaisedRestartSlack) % kRestartStep <= 2 * kRaisedRestartSlack;
+}
 
 /// Whether `newer` claims that one of its keepers was already in office at the version of `older`.
 bool reaches_back_to(const Lineage& newer, const Lineage& older) {
-  const std::uint64_t gap = newer.version - older.version;
-  return (gap < kRegisterRestartGap || gap >= kRaiseGap) &&
+  return !may_be_restart(older.version, newer.version - older.version) &&
          std::any_of(newer.keepers.begin(), newer.keepers.end(),
                      [&](const Keeper& keeper) { return keeper.since <= older.version; });
 }

@@ -144,3 +144,13 @@ class Backup(SystemTest):
         process.terminate()
         self.assertEqual(process.wait(PATIENCE_S), 0)
         self.succeeds(offline("verify", self.folder))
+
+    def test_follow_replaces_a_deleted_base(self) -> None:
+        cluster = self.single_node()
+        process = self.start_backup(cluster, "--follow")
+        eventually(lambda: points(self.folder), "there is a point")
+        next(self.folder.glob("bases/*")).unlink()
+        eventually(lambda: json.loads(offline("verify", self.folder, "--json").stdout)["restorable"], "a new point is intact")
+        process.terminate()
+        self.assertEqual(process.wait(PATIENCE_S), 0)
+        self.assertIn("making a full backup", (cluster.folder / "backup.log").read_text(encoding="utf-8"))

@@ -241,6 +241,25 @@ class Restore(RebuildTest):
         self.assertEqual(second.wait(), 0)
         self.assertEqual(self.contents(target), records)
 
+    def test_an_incomplete_restore_is_never_taken_for_a_whole_one(self) -> None:
+        source, target = self.cluster(ONE_NODE, ["a"]), self.cluster(ONE_NODE, ["a"])
+        self.fill(source, {f"k{i:04}": "v" * 1000 for i in range(1500)})
+        folder, client = self.back_up(source), self.client(target)
+        process = self.enterContext(subprocess.Popen(target.command("restore", folder, "--max-rate", "400KiB"),
+                                                     stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        marker = eventually(lambda: client.get(MARKER), "the restore has begun")
+        client.delete(MARKER)
+        self.assertIn("was deleted during the restore", process.stderr.read())
+        self.assertEqual(process.wait(), 2)
+
+        client.put(MARKER, marker)
+        half = str(target.folder / "half")
+        self.assertIn("will lack keys", target.cli("backup", half).stderr)
+        self.assertIn("during an incomplete restore", target.cli("restore", half, "--prefix", "", "--dry-run").stderr)
+        self.succeeds(target.cli("restore", folder, "--prefix", "", "--yes"))
+        self.assertIsNone(client.get(MARKER))
+
     def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
         client = self.client(cluster)

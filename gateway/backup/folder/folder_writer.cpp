@@ -114,6 +114,9 @@ Result<void> FolderWriter::load_newest() {
 
 Result<std::vector<ChainEnd>> FolderWriter::resume(
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
+  chains_.clear();
+  log_.reset();
+  builds_on_last_ = false;
   std::vector<ChainEnd> ends;
   if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
   if (newest_.number == 0) return ends;

@@ -51,6 +51,8 @@ class FolderWriter final : public ChainSink {
   /// without a new cut. Returns whether points have expired. It must be the last call.
   Result<bool> abandon_and_expire(std::uint64_t now_ms);
 
+  /// A quick look at the newest point's files. If some are gone, resume() names one and starts over.
+  bool has_lost_files() const { return !last_.seems_complete(folder_); }
   /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
   bool wants_new_bases(std::uint64_t now_ms) const;
   /// Number 0: none.

@@ -1,5 +1,6 @@
 #include "gateway/backup/folder/manifest.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -68,6 +69,13 @@ std::vector<std::string> Manifest::shared_files() const {
   std::vector<std::string> names{topology_file(topology)};
   for (const ShardEntry& entry : shards) names.push_back(base_file(entry.base.first_use, entry.cut.shard));
   return names;
+}
+
+bool Manifest::seems_complete(const std::filesystem::path& folder) const {
+  std::vector<std::string> needed = shared_files();
+  needed.push_back(point_file(first_needed()));
+  return std::all_of(needed.begin(), needed.end(),
+                     [&](const std::string& name) { return BlockReader::open(folder, name).has_value(); });
 }
 
 std::string encode_manifest(const Manifest& manifest) {

@@ -40,6 +40,8 @@ struct Manifest {
   PointInfo first_needed() const;
   /// The names of its topology and its bases.
   std::vector<std::string> shared_files() const;
+  /// Those files and its first point file exist, and are not truncated. Their contents are not read.
+  bool seems_complete(const std::filesystem::path& folder) const;
 };
 
 std::string encode_manifest(const Manifest& manifest);

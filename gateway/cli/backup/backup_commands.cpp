@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <sys/resource.h>
 
-#include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
@@ -170,11 +169,8 @@ class BackupListCommand final : public Command {
   bool lacks_files(const std::vector<backup::PointInfo>& points) const {
     if (points.empty()) return false;
     const auto newest = backup::read_manifest(folder_, points.back());
-    if (!newest || points.back().number - points.front().number + 1 != points.size()) return true;
-    std::vector<std::string> needed = newest->shared_files();
-    needed.push_back(backup::point_file(newest->first_needed()));
-    return std::any_of(needed.begin(), needed.end(),
-                       [&](const std::string& name) { return !backup::BlockReader::open(folder_, name); });
+    return !newest || points.back().number - points.front().number + 1 != points.size() ||
+           !newest->seems_complete(folder_);
   }
 
   /// One point at a time, because there may be millions.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "gateway/cli/restore/restore_marker.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -42,7 +43,10 @@ Result<void> BackupLink::refresh(bool must_confirm) {
   std::vector<std::string> endpoints;
   for (const NodeInfo& node : (*known)->nodes) endpoints.push_back(node.rpc);
   const auto statuses = scout_.status(endpoints);
-  if (auto admitted = check_admitted(statuses); !admitted) return admitted;
+  if (auto admitted = check_admitted(statuses); !admitted) {
+    return admitted.error().code == Errc::forbidden ? Error{Errc::forbidden, "a backup needs the role admin"}
+                                                    : admitted.error();
+  }
   std::multimap<std::uint64_t, std::string, std::greater<>> newest_first;
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     if (statuses[i]) newest_first.emplace(statuses[i]->topology_version, endpoints[i]);
@@ -66,6 +70,8 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     return Error{Errc::wrong_version, "the nodes run a release without backups; upgrade them"};
   return failure;
 }
+
+bool BackupLink::is_being_restored() { return client_.get(kRestoreMarkerKey).has_value(); }
 
 std::vector<Result<std::string>> BackupLink::ask_primaries(std::vector<rpc::Maintenance> calls) {
   std::vector<MaintenanceCall> addressed;

@@ -24,6 +24,9 @@ class BackupLink {
   /// nullptr until refresh() has succeeded.
   const TopologyPtr& topology() const { return topology_; }
 
+  /// Whether a restore into the cluster is incomplete. False if that cannot be told.
+  bool is_being_restored();
+
   /// Sends each call to its shard's primary.
   std::vector<Result<std::string>> ask_primaries(std::vector<rpc::Maintenance> calls);
 

@@ -57,6 +57,8 @@ BackupRun::BackupRun(const BackupSettings& settings, const ClientOptions& client
 Result<void> BackupRun::run() {
   if (auto opened = writer_.open(); !opened) return opened;
   if (auto connected = connect(); !connected) return connected;
+  if (link_.is_being_restored())
+    warn("a restore into this cluster is incomplete, so the backup will lack keys");
   if (auto started = start_copier(); !started) return started;
   signals_ = std::make_unique<StopSignals>();
   meter_ = std::make_unique<ProgressMeter>("Copying", ProgressMeter::Unit::records);
@@ -106,6 +108,7 @@ Result<void> BackupRun::check_same_cluster() const {
 }
 
 Result<void> BackupRun::start_copier() {
+  copier_.reset();
   ProgressMeter checking("Checking the last backup", ProgressMeter::Unit::bytes);
   auto stored = writer_.resume([&](std::uint64_t done, std::uint64_t total) {
     checking.set_total(total);
@@ -167,6 +170,9 @@ Result<void> BackupRun::follow() {
     if (*done != Step::took_point) continue;
     if (is_last_cut) return {};
     is_cutting = false;
+    if (writer_.has_lost_files()) {
+      if (auto started = start_copier(); !started) return started;
+    }
     if (writer_.wants_new_bases(backup_time_ms())) copier_->renew_bases();
   }
   say("stopped without a last restore point; later writes are not in the backup");
@@ -285,7 +291,8 @@ Result<void> BackupRun::endure(const Error& setback) {
   const auto stalled = std::chrono::duration_cast<std::chrono::milliseconds>(now - stalled_since_);
   if (!settings_.follow && stalled >= settings_.patience) {
     return Error{Errc::unavailable, "no progress for " + format_duration(settings_.patience) + ": " +
-                                        setback.message + ". No restore point was added"};
+                                        setback.message + ". No restore point was added" +
+                                        (setback.code == Errc::corrupt ? "; run distrikv verify" : "")};
   }
   if (stalled >= kFirstOutageWarning && now >= next_warning_) {
     next_warning_ = now + kOutageWarningInterval;

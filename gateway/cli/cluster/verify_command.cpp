@@ -91,6 +91,8 @@ class VerifyReplicasCommand final : public Command {
   Result<std::vector<ShardFindings>> verify_shards(Observer& client, const GlobalOptions& options,
                                                    const std::string& to_repair) {
     auto view = look_at_cluster(client);
+    if (!view && view.error().code == Errc::forbidden)
+      return Error{Errc::forbidden, "verify needs the role admin"};
     if (!view) return view.error();
     const auto shards = chosen_shards(*view->topology);
     if (!shards) return shards.error();

@@ -39,10 +39,12 @@ class ClusterRestore {
     if (job_.settings.is_dry_run) return print_dry_run();
     Result<void> done = is_resumed_ ? Result<void>() : begin();
     if (done) done = write_keys();
+    if (done) done = check_marker();
     if (done) done = add_users();
     if (done) done = remove_marker();
     if (done) return print_result();
     Error stopped = done.error();
+    if (has_lost_marker_) return report_backup_error(stopped, job_.options.json);
     stopped.message += is_resumed_ || has_begun_
                            ? ". The restore is incomplete: run the command again to resume it"
                            : "; nothing was written";
@@ -162,6 +164,17 @@ class ClusterRestore {
     return {};
   }
 
+  Result<void> check_marker() {
+    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    if (found) return {};
+    if (found.error().code != Errc::not_found) return found.error();
+    has_lost_marker_ = true;
+    return Error{Errc::bad_request,
+                 "the key " + std::string(kRestoreMarkerKey) +
+                     " was deleted during the restore, and other keys may be missing too. Run the command "
+                     "with --prefix '' to compare and complete them"};
+  }
+
   /// Last, so that applications cannot log in to half of their data. Existing users stay as they are, so the
   /// caller keeps its access.
   Result<void> add_users() {
@@ -234,6 +247,7 @@ class ClusterRestore {
   std::vector<User> users_;  // to be added
   bool is_resumed_ = false;
   bool has_begun_ = false;
+  bool has_lost_marker_ = false;
   std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
   WriteCounts counts_;
   std::size_t users_added_ = 0;

@@ -9,6 +9,7 @@
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/restore/restore_marker.hpp"
 #include "messages/limits.hpp"
 #include "topology/raise.hpp"
 
@@ -87,7 +88,8 @@ class PrefixRestore {
     if (auto compared = preview(); !compared) return report_backup_error(compared.error(), job_.options.json);
     const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0);
     print_preview(planned != 0);
-    if (planned == 0 || settings_.is_dry_run) return print_result();
+    if (settings_.is_dry_run) return print_result();
+    if (planned == 0) return finish();
     if (!settings_.is_confirmed && !asks_and_confirms())
       return report({Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"},
                     job_.options.json);
@@ -97,10 +99,20 @@ class PrefixRestore {
            written.error().message + ". Run the command again to restore the remaining keys"},
           job_.options.json);
     }
-    return print_result();
+    return finish();
   }
 
  private:
+  /// Restoring all keys completes an interrupted full restore, which must not be resumed later.
+  int finish() {
+    if (prefix_.empty()) {
+      const auto removed = job_.client.remove(kRestoreMarkerKey);
+      if (!removed && removed.error().code != Errc::not_found)
+        warn("cannot delete the key " + std::string(kRestoreMarkerKey) + ": " + removed.error().message);
+    }
+    return print_result();
+  }
+
   std::uint64_t total() const { return found_.missing.count + found_.differing.count + found_.equal; }
 
   /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/gated_chain.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
@@ -93,7 +94,11 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
   BatchPtr batch;
   const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
     if (is_closing_) return Error{Errc::aborted, {}};
-    if (record.key == kRestoreMarkerKey || ++seen <= skipped_[chain]) return {};
+    if (record.key == kRestoreMarkerKey) {
+      warn("this restore point was taken during an incomplete restore, and lacks some of that backup's keys");
+      return {};
+    }
+    if (++seen <= skipped_[chain]) return {};
     const std::size_t size = record.key.size() + record.value.size() + record.content_type.size();
     if (batch && batch->bytes.size() + size > kRestoreBatchBytes) publish(std::exchange(batch, {}));
     if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kRestoreBatchBytes));

@@ -174,7 +174,7 @@ Result<RestoreTime> parse_restore_time(const std::string& text) {
   in.skip_spaces();
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   const std::int64_t now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  const auto age = read_age(in);
+  const auto age = lower == "now" ? std::optional<std::int64_t>(0) : read_age(in);
   std::optional<std::int64_t> time_ms = age ? now_ms - *age : read_unix_time(in);
   if (const auto civil = read_civil_time(in)) {
     const auto resolved = resolve_civil_time(*civil, now_ms);

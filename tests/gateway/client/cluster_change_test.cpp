@@ -93,6 +93,10 @@ TEST_F(ClusterChange, KeeperFoldersIdentifyTheCluster) {
   EXPECT_EQ(membership_of(kept_by(1'800'000'000'000'000, 7, 5), known), Membership::confirmed);
   EXPECT_EQ(membership_of(kept_by(1'800'000'000'000'000, 8, 1), known), Membership::foreign)
       << "it was rebuilt and restored";
+  const Lineage raised = kept_by(1'800'000'000'000'000, 7, 1);
+  EXPECT_EQ(membership_of(kept_by(raised.version + 1'000'003, 8, 1), raised), Membership::confirmed);
+  EXPECT_EQ(membership_of(kept_by(raised.version + 12'345'678, 8, 1), raised), Membership::foreign)
+      << "it was rebuilt and raised twelve seconds later";
   EXPECT_EQ(membership_of(kept_by(20, 8, 1), known), Membership::foreign);
   EXPECT_EQ(membership_of(kept_by(6, 8, 1), known), Membership::foreign);
   EXPECT_EQ(membership_of({2, 10, known.keepers}, known), Membership::foreign);
