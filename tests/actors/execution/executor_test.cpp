@@ -68,6 +68,7 @@ class ExecutorTest : public testing::Test {
   PrimaryState state_{.self = kPrimary,
                       .copy = inheritance().copy,
                       .topology = one_shard(),
+                      .shard = &state_.topology->shards.front(),
                       .head = {Epoch{1}, Seq{1}},
                       .epoch = Epoch{1},
                       .epoch_start = Seq{1}};
