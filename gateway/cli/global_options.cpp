@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "gateway/cli/console.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
@@ -52,8 +53,9 @@ bool accepts_connections(const std::string& loopback) {
 /// Never both: a client asks any of its seeds, so it would reach either cluster by chance.
 std::vector<std::string> default_nodes() {
   std::vector<std::string> cities = split(kDefaultNodes);
-  if (std::none_of(cities.begin(), cities.end(), accepts_connections) && accepts_connections(kOneNodeStore))
-    return {kOneNodeStore};
+  if (std::any_of(cities.begin(), cities.end(), accepts_connections)) return cities;
+  if (accepts_connections(kOneNodeStore)) return {kOneNodeStore};
+  warn("no node listens at the default addresses; name one with --node or DISTRIKV_NODES");
   return cities;
 }
 

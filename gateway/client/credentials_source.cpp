@@ -29,7 +29,9 @@ void CredentialsSource::reload() {
 
 std::string CredentialsSource::why_secure_port_fails(const std::string& endpoint) const {
   if (!is_configured())
-    return endpoint + " requires credentials; set DISTRIKV_CREDENTIALS to the path of a credentials file";
+    return endpoint +
+           " requires credentials; set DISTRIKV_CREDENTIALS to the path of a credentials file, or pass them "
+           "as an option";
   return with_problem("the server key of " + endpoint + " is not in " + path_);
 }
 

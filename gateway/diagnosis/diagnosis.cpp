@@ -60,8 +60,11 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
   }
   if (!answer.status) {
     const std::string duties = duties_of(*view.topology, answer.node->id);
+    const auto endpoint = parse_endpoint(answer.node->rpc);
+    const bool has_host_name = endpoint && !parse_address(endpoint->host);  // which may not resolve
     problems.push_back(
         name + " is unreachable at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
+        (has_host_name ? ": " + answer.status.error().message : "") +
         ". Start it if it is down (distrikvd --node " + name + " ...), or check its log and the network." +
         given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;
@@ -98,8 +101,8 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
     const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
                                        [](const ReplicaStatus& one) { return one.in_sync; });
     return where + member.problem +
-           ". Reads continue. Start or replace its replicas. To accept writes on fewer copies, run: "
-           "distrikv min-in-sync " +
+           ". Reads continue. Start its replicas, or add one on another node with shard add-copy. To accept "
+           "writes on fewer copies, run: distrikv min-in-sync " +
            std::to_string(in_sync + 1);
   }
   if (!member.problem.empty()) return where + member.problem;
