@@ -64,9 +64,10 @@ def measure_mode(node: Node, folder: Path, mode: str, keys: int, seconds: float)
             except subprocess.CalledProcessError as failure:
                 raise Failed(f"distrikv backup exited with {failure.returncode}") from failure
 
+    shutil.rmtree(folder, ignore_errors=True)
+    os.sync()  # deleting the previous mode's files must not count for this one
     if mode != "under --follow":
         return measure_load(node, keys, back_up if mode == "during a backup" else lambda: time.sleep(seconds))
-    shutil.rmtree(folder, ignore_errors=True)
     with subprocess.Popen(tool(node, "backup", folder, "--follow", "--json"), stdout=subprocess.PIPE, text=True) as follower:
         try:
             follower.stdout.readline()  # the bases are complete

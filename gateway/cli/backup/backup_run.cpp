@@ -29,7 +29,7 @@ constexpr int kMaxChainRestarts = 5;
 constexpr std::chrono::milliseconds kLongestBackupPause{4000};
 constexpr std::size_t kShardsPacedTogether = 4;
 /// On a busy cluster, a pause is this many times as long as the round before it.
-constexpr int kBusyPauseFactor = 4;
+constexpr int kBusyPauseFactor = 6;
 /// Bounds the delay of the next point.
 constexpr std::size_t kFilesPrunedPerPoint = 1000;
 
