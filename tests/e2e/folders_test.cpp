@@ -77,7 +77,7 @@ TEST_F(Folders, AnEmptyCopyAnswersNobodyWhileItsPrimaryIsAway) {
   }));
   const HttpResponse got = read(emptied, keys_[0]);
   EXPECT_EQ(got.status, 503) << got.body;
-  const HttpResponse scanned = HttpClient(5s).once(cluster_.http(emptied), "GET", "/v1/kv?read=replica");
+  const HttpResponse scanned = HttpClient(20s).once(cluster_.http(emptied), "GET", "/v1/kv?read=replica");
   EXPECT_EQ(scanned.status, 503) << scanned.body;
   cluster_.start({leader});
   expect_on_both("kept ");

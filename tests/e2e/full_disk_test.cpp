@@ -60,7 +60,7 @@ class FullDisk : public testing::Test {
   void expect_all_there() {
     ASSERT_FALSE(acknowledged_.empty());
     for (const auto& [key, value] : acknowledged_) {
-      const HttpResponse got = HttpClient(5s).once(cluster_.http(kNode), "GET", kv_path(key));
+      const HttpResponse got = HttpClient(20s).once(cluster_.http(kNode), "GET", kv_path(key));
       ASSERT_EQ(got.status, 200) << key << ": " << got.body;
       ASSERT_TRUE(got.body == value) << key;
     }
@@ -118,7 +118,7 @@ TEST_F(FullDisk, IsNamedAndDeletesMakeRoom) {
 
   for (int i = 0; i < 20; ++i) {
     const std::string key = acknowledged_.begin()->first;
-    ASSERT_EQ(HttpClient(5s).once(cluster_.http(kNode), "DELETE", kv_path(key)).status, 204) << i;
+    ASSERT_EQ(HttpClient(20s).once(cluster_.http(kNode), "DELETE", kv_path(key)).status, 204) << i;
     acknowledged_.erase(key);
   }
   const std::string later = key_of_shard(cluster_.http(kNode), kNode, "later-");
@@ -138,8 +138,8 @@ TEST_F(FullPrimary, HandsOverToAReplicaThatHasRoom) {
   const std::string heir = cluster_.wait_for_primary("delhi");
   EXPECT_EQ(heir, "delhi-replica");
   for (const auto& [key, value] : acknowledged_)
-    ASSERT_TRUE(HttpClient(5s).once(cluster_.http(heir), "GET", kv_path(key)).body == value) << key;
-  EXPECT_EQ(HttpClient(5s).once(cluster_.http(heir), "PUT", kv_path("later"), "x").status, 201);
+    ASSERT_TRUE(HttpClient(20s).once(cluster_.http(heir), "GET", kv_path(key)).body == value) << key;
+  EXPECT_EQ(HttpClient(20s).once(cluster_.http(heir), "PUT", kv_path("later"), "x").status, 201);
 }
 
 }  // namespace

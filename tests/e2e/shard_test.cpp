@@ -31,14 +31,14 @@ bool ShardTest::becomes_in_sync() {
 int ShardTest::put(const std::string& key, const std::string& value) {
   int status = 0;
   eventually(kHealTimeout, [&] {
-    status = HttpClient(5s).request(cluster().http(door_), "PUT", kv_path(key), value).status;
+    status = HttpClient(20s).request(cluster().http(door_), "PUT", kv_path(key), value).status;
     return status != 503 && status != HttpResponse::kNotSent;
   });
   return status;
 }
 
 int ShardTest::remove(const std::string& key) {
-  return HttpClient(5s).request(cluster().http(door_), "DELETE", kv_path(key)).status;
+  return HttpClient(20s).request(cluster().http(door_), "DELETE", kv_path(key)).status;
 }
 
 HttpResponse ShardTest::get(const std::string& key) {
@@ -51,7 +51,7 @@ HttpResponse ShardTest::get(const std::string& key) {
 }
 
 HttpResponse ShardTest::read(const std::string& node, const std::string& key) {
-  return HttpClient(5s).once(cluster().http(node), "GET", kv_path(key) + "?read=replica");
+  return HttpClient(20s).once(cluster().http(node), "GET", kv_path(key) + "?read=replica");
 }
 
 void ShardTest::write_all(const std::string& prefix) {

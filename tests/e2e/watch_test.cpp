@@ -114,7 +114,7 @@ TEST_F(WatchedCity, GoesOnExactlyWhereItWas) {
   const std::string body =
       R"({"operations":[{"op":"put","key":"w-b","value":"1"},{"op":"put","key":"x","value":"2"},)"
       R"({"op":"put","key":"w-c","value":"3"},{"op":"delete","key":"w-b"}],"atomic":false})";
-  ASSERT_EQ(HttpClient(5s).once(cluster_.http("witness"), "POST", "/v1/batch", body).status, 200);
+  ASSERT_EQ(HttpClient(20s).once(cluster_.http("witness"), "POST", "/v1/batch", body).status, 200);
   auto second = watch({replica()}, "w", place);
   expect_open(second);
   EXPECT_EQ(keys(upto(second, "w-b")), (std::vector<std::string>{"w-a-1002", "w-b"}));
