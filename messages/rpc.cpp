@@ -495,7 +495,7 @@ void read_maintenance(Unpacker& in, Request& request) {
   in.array(4);
   request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
   maintenance->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  maintenance->service = static_cast<Service>(in.uint(static_cast<std::uint64_t>(Service::verify)));
+  maintenance->service = static_cast<Service>(in.uint(static_cast<std::uint64_t>(kLastService)));
   if (maintenance->service < Service::backup) in.fail();
   maintenance->query = std::string(in.bytes(kMaxRequestBytes));
   request.maintenance = std::move(maintenance);
@@ -539,7 +539,8 @@ std::string encode(const Request& request) {
       break;
     case Type::topology:
     case Type::status: {
-      const std::size_t flags = !request.whole ? 0 : request.with_usage ? 2 : 1;
+      const bool second = request.type == Type::status ? request.with_usage : request.reads_extended_format;
+      const std::size_t flags = !request.whole ? 0 : second ? 2 : 1;
       out.array(flags);
       for (std::size_t i = 0; i < flags; ++i) out.boolean(true);
       break;
@@ -570,8 +571,9 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
     case Type::status: {
       const std::size_t fields = in.array();
       request.whole = fields >= 1 && in.boolean();
-      request.with_usage = fields == 2 && in.boolean();
-      if (fields != (!request.whole ? 0U : request.with_usage ? 2U : 1U)) in.fail();
+      bool& second = request.type == Type::status ? request.with_usage : request.reads_extended_format;
+      second = fields == 2 && in.boolean();
+      if (fields != (!request.whole ? 0U : second ? 2U : 1U)) in.fail();
       break;
     }
     case Type::control:

@@ -119,7 +119,8 @@ constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;
 }
 
-enum class Service : std::uint8_t { backup = 1, verify = 2 };
+enum class Service : std::uint8_t { backup = 1, verify = 2, compact = 3 };
+inline constexpr Service kLastService = Service::compact;
 
 /// An admin's request to one copy of a shard. It goes to the primary, or with ReadMode::replica to the copy on
 /// the node that is asked.
@@ -148,6 +149,9 @@ struct Request {
   bool whole = false;
   /// Of the status: with its `usage`. Requires `whole`.
   bool with_usage = false;
+  /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`. Older releases
+  /// refuse such a request.
+  bool reads_extended_format = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;

@@ -27,6 +27,10 @@ struct ShardUsage {
   std::uint64_t keys = 0;          // an estimate
   std::uint64_t bytes = 0;         // likewise
   std::uint64_t backed_up_ms = 0;  // Unix time of the last backup that this copy knows of; 0: none
+  std::uint64_t live_bytes = 0;    // the part of the store's file that is in use
+  std::uint64_t allocated_bytes = 0;  // the store's file
+  std::uint64_t log_bytes = 0;        // the log's files
+  bool is_compacting = false;
   bool operator==(const ShardUsage&) const = default;
 };
 
@@ -37,6 +41,9 @@ struct NodeUsage {
   std::uint64_t writes = 0;  // operations
   std::uint64_t errors = 0;
   std::vector<std::uint64_t> latency{};  // requests per bucket of Times::kBounds
+  std::uint64_t memory_budget = 0;       // --memory
+  std::uint64_t memory_used = 0;         // apart from the page cache
+  bool is_exposed = false;               // a port listens beyond loopback
   bool operator==(const NodeUsage&) const = default;
 };
 

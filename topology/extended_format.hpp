@@ -4,7 +4,6 @@
 
 #include <cstdint>
 
-#include "messages/rpc.hpp"
 #include "topology/topology.hpp"
 #include "topology/zones.hpp"
 
@@ -22,10 +21,5 @@ inline void strip_extensions(Topology& topology) {
 
 /// In peer::NodeQuery::request. A node that reads format 5 clears it in its answer. Older releases echo it.
 inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
-
-/// Of a request for the whole topology: the caller reads format 5. Older releases refuse such a request. It
-/// shares the second flag of a status request.
-inline bool reads_extended_format(const rpc::Request& request) { return request.with_usage; }
-inline void set_reads_extended_format(rpc::Request& request, bool reads) { request.with_usage = reads; }
 
 }  // namespace dkv

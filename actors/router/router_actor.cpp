@@ -101,7 +101,7 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
-  if (!reads_extended_format(request)) strip_extensions(visible);
+  if (!request.reads_extended_format) strip_extensions(visible);
   return encode(visible);
 }
 
@@ -190,14 +190,14 @@ void RouterActor::split(ClientRequest message, Effects& out) {
   }
   const std::uint64_t token = next_token_++;
   gathering.open_parts = indexes_of.size();
-  gatherings_.emplace(token, std::move(gathering));
+  const Origin& origin = gatherings_.emplace(token, std::move(gathering)).first->second.origin;
   for (auto& [shard, indexes] : indexes_of) {
     const std::uint64_t part = next_token_++;
     rpc::Request part_request = request;
     part_request.operations.clear();
     for (const std::size_t index : indexes) part_request.operations.push_back(request.operations[index]);
     parts_.emplace(part, Part{token, std::move(indexes)});
-    out.send(member(shard), PartRequest{part, std::move(part_request)});
+    out.send(member(shard), PartRequest{part, std::move(part_request), origin.connection});
   }
 }
 

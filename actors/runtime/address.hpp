@@ -21,12 +21,13 @@ enum class Role : std::uint8_t {
   steward,     ///< one per node: carries out what operators want of the layout
   client,      ///< not an actor: whoever asked through a door of this node
   world,       ///< not an actor: the node's world, which goes by the newest TopologyChanged that it gets
+  reader,      ///< several per node: loads pages of the stores, so that members do not wait for a disk
 };
 
 struct Address {
   NodeId node;
   Role role = Role::router;
-  ShardId shard;  // zero but for member, log, checkpoint and clock
+  ShardId shard;  // zero but for member, log, checkpoint and clock; a reader's number
   auto operator<=>(const Address&) const = default;
 };
 

@@ -67,11 +67,19 @@ struct ShardMeasures {
   Tally checkpoints;
   Tally checkpoints_failed;
   Tally backed_up_ms;  // Unix time of the last backup that was reported to this copy; 0: none
+  Tally live_bytes;    // see ShardUsage
+  Tally allocated_bytes;
+  Tally log_bytes;
+  Tally compacting;  // 1 while a compaction runs
+  Tally compactions;
+  Tally compactions_failed;
+  Tally disk_waits;  // reads that had to wait for the disk
 };
 
 struct Measures {
   std::array<RequestMeasures, kAskedKinds> http;
   std::array<RequestMeasures, kAskedKinds> rpc;
+  Tally memory_budget;  // --memory
 
   /// The shard's, made where there are none.
   std::shared_ptr<ShardMeasures> of(const std::string& shard);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "actors/runtime/address.hpp"
+#include "actors/runtime/cached_file.hpp"
 #include "actors/runtime/import.hpp"
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/time.hpp"
@@ -70,6 +71,7 @@ struct ClientReply {
 struct PartRequest {
   std::uint64_t token = 0;  // the router's, comes back
   rpc::Request request;
+  std::string connection{};  // Origin::connection of the whole request
 };
 
 /// member -> router, its answer.
@@ -181,6 +183,7 @@ struct TrimLog {
   Seq upto;
   bool disk_is_full = false;
   Seq followed{UINT64_MAX};
+  bool is_idle = false;  // the shard has had no writes for a while
 };
 
 /// member -> log: frames after `from`, for a replica that pulls, or for a watcher.
@@ -277,6 +280,32 @@ struct ImportFailed {
   Error error;
 };
 
+/// member -> checkpoint: compact the store now. Answered by CompactionEnded.
+struct CompactStore {};
+
+/// checkpoint -> member: a compaction is complete, has failed or was refused.
+struct CompactionEnded {
+  std::optional<Error> error;
+  std::uint64_t bytes_before = 0;  // of the store's file
+  std::uint64_t bytes_after = 0;
+};
+
+/// member -> checkpoint: the shard has had no writes for a while, and the store has all of them.
+struct ShardIdle {};
+
+/// member -> reader: bring these parts of a store's file into the page cache.
+struct LoadPages {
+  std::uint64_t token = 0;  // 0: nobody waits, and there is no answer
+  std::shared_ptr<CachedFile> file;
+  std::vector<ByteRange> ranges;
+};
+
+/// reader -> member, the answer.
+struct PagesLoaded {
+  std::uint64_t token = 0;
+  bool has_failed = false;
+};
+
 /// any local actor -> registrar: make this change, which is tried until its outcome is known. Nothing else
 /// may be assumed until then (R13).
 struct ProposeChange {
@@ -347,7 +376,8 @@ using AnyMessage = std::variant<
     peer::ChangesRequest, peer::ChangesReply, OpenWatch, CloseWatch, WatchTaken, WatchSubscription, WatchNews,
     WatchBroadcast, peer::RegisterRecall, peer::CopyQuery, peer::CopyState, BeginRegisterAnew,
     peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
-    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote>;
+    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote,
+    LoadPages, PagesLoaded, CompactStore, CompactionEnded, ShardIdle>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -7,7 +7,6 @@
 #include "gateway/remove_all.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
 
 namespace dkv {
 
@@ -257,7 +256,7 @@ Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
     rpc::Request request;
     request.type = rpc::Type::topology;
     request.whole = true;
-    set_reads_extended_format(request, is_extended);
+    request.reads_extended_format = is_extended;
     auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, until);
     return body_of<rpc::TopologyReply>(std::move(answers.front()));
   };

@@ -5,7 +5,6 @@
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv::http {
@@ -146,7 +145,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
-  set_reads_extended_format(request, request.whole);
+  request.reads_extended_format = request.whole;
   const auto reply = context.backend.call(std::move(request), context.options.call_timeout);
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);
