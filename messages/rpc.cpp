@@ -122,17 +122,21 @@ MemberStatus read_member(Unpacker& in) {
 }
 
 void pack_usage(Packer& out, const NodeUsage& usage, const std::vector<MemberStatus>& members) {
-  out.array(6).uint(usage.uptime_ms).uint(usage.reads).uint(usage.writes).uint(usage.errors);
+  out.array(9).uint(usage.uptime_ms).uint(usage.reads).uint(usage.writes).uint(usage.errors);
   out.array(usage.latency.size());
   for (const std::uint64_t requests : usage.latency) out.uint(requests);
   out.array(members.size());
-  for (const MemberStatus& member : members)
-    out.array(3).uint(member.usage.keys).uint(member.usage.bytes).uint(member.usage.backed_up_ms);
+  for (const MemberStatus& member : members) {
+    const ShardUsage& shard = member.usage;
+    out.array(7).uint(shard.keys).uint(shard.bytes).uint(shard.backed_up_ms);
+    out.uint(shard.live_bytes).uint(shard.allocated_bytes).uint(shard.log_bytes).boolean(shard.is_compacting);
+  }
+  out.uint(usage.memory_budget).uint(usage.memory_used).boolean(usage.is_exposed);
 }
 
 void read_usage(Unpacker& in, NodeStatus& status) {
   NodeUsage& usage = status.usage.emplace();
-  in.array(6);
+  in.array(9);
   usage.uptime_ms = in.uint();
   usage.reads = in.uint();
   usage.writes = in.uint();
@@ -142,11 +146,18 @@ void read_usage(Unpacker& in, NodeStatus& status) {
   for (std::size_t i = 0; i < buckets && in.ok(); ++i) usage.latency.push_back(in.uint());
   in.array(status.members.size());
   for (MemberStatus& member : status.members) {
-    in.array(3);
+    in.array(7);
     member.usage.keys = in.uint();
     member.usage.bytes = in.uint();
     member.usage.backed_up_ms = in.uint();
+    member.usage.live_bytes = in.uint();
+    member.usage.allocated_bytes = in.uint();
+    member.usage.log_bytes = in.uint();
+    member.usage.is_compacting = in.boolean();
   }
+  usage.memory_budget = in.uint();
+  usage.memory_used = in.uint();
+  usage.is_exposed = in.boolean();
 }
 
 void pack_body(Packer& out, const NodeStatus& status) {
