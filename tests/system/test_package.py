@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+from manual import Page
 from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
 from system_test import SystemTest
 
@@ -51,6 +52,12 @@ class Package(SystemTest):
         for page, (program, *command) in (("man8/distrikvd.8", ["distrikvd"]), ("man1/distrikv.1", ["distrikv", "node", "move"])):
             options = set(re.findall(r"--[a-z-]+", output(PROGRAMS / program, *command, "--help")))
             self.assertLessEqual(options, set(re.findall(r"--[a-z-]+", self.read(f"usr/share/man/{page}.gz").replace("\\-", "-"))))
+
+    def test_the_links_of_the_installed_manual_lead_to_installed_files(self) -> None:
+        pages = (self.tree / "usr/share/doc/distrikv").rglob("*.md")
+        self.assertEqual([f"{page.name}: {link}" for page in pages for link in Page(page).broken_links()], [])
+        self.assertIn("data folder (`gateway/node/README.md` in the sources)",
+                      self.read("usr/share/doc/distrikv/docs/configuration.md"))
 
     def test_the_wheel_works_without_the_sources(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"])
