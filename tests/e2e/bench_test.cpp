@@ -248,6 +248,22 @@ TEST_F(Bench, BackupComparesWithExportAndRestoreWithFill) {
   expect_ratio(followed["ratio"], followed, size["clients"]["alone"]);
 }
 
+TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
+  const Finished done = quick({"bench", "large", "--baseline", DKV_PROGRAMS});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json rows = found()["rows"];
+  ASSERT_EQ(keys_of(rows), (Names{"get", "latency", "scan", "export", "memory", "delete"}));
+  const Json& gets = rows["get"];
+  EXPECT_GT(gets["frames of 64"]["ops_per_second"], 0.0);
+  if (gets["fio"].is_object()) expect_ratio(gets["frames of 64"]["ratio"], gets["frames of 64"], gets["fio"]);
+  expect_ratio(rows["latency"]["busy"]["ratio"], rows["latency"]["busy"], rows["latency"]["idle"], "p99_ms");
+  expect_ratio(rows["scan"]["count"]["ratio"], rows["scan"]["count"], rows["scan"]["file"]);
+  expect_ratio(rows["export"]["this build"]["ratio"], rows["export"]["this build"],
+               rows["export"]["baseline"]);
+  EXPECT_GT(rows["delete"]["before"]["disk_bytes"], 5'000'000);
+  EXPECT_GT(rows["delete"]["after"]["memory_bytes"], 100'000);
+}
+
 TEST_F(Bench, RebalanceAddsAShardUnderLoad) {
   const Finished done = quick({"bench", "rebalance", "--keys", "5000"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;

@@ -1,9 +1,12 @@
 // Operations for a load: of random keys, uniform or Zipfian, or of all keys in order.
 #pragma once
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <numeric>
 #include <optional>
+#include <random>
 #include <span>
 #include <string>
 #include <string_view>
@@ -66,10 +69,17 @@ class Feed {
     return operations_;
   }
 
+  /// Makes in_order() use a random order.
+  void shuffle() {
+    order_.resize(space_.keys);
+    std::iota(order_.begin(), order_.end(), 0U);
+    std::shuffle(order_.begin(), order_.end(), std::mt19937_64(random_.next()));
+  }
+
   /// The next keys in order; nothing after the last.
   std::span<const Operation> in_order() {
     const auto count = std::min<std::uint64_t>(operations_.size(), space_.keys - next_);
-    for (std::size_t i = 0; i < count; ++i) set(i, next_++);
+    for (std::size_t i = 0; i < count; ++i, ++next_) set(i, order_.empty() ? next_ : order_[next_]);
     return std::span(operations_).first(count);
   }
 
@@ -89,6 +99,7 @@ class Feed {
   std::optional<Zipfian> zipfian_;
   std::string keys_;
   std::vector<Operation> operations_;
+  std::vector<std::uint32_t> order_;  // empty: ascending
   std::uint64_t next_ = 0;
 };
 

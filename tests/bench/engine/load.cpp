@@ -119,7 +119,10 @@ Result<Outcome> run_shared(const Load& load, const std::atomic<bool>& stop) {
   Feed feed(load.space, load.mix, load.batch, std::random_device{}());
   Driver driver(load.endpoint, load.ack, load.exactly_once, load.mix, load.space.value_bytes);
   if (load.until_input_ends) driver.keep_course();
-  return driver.run(load.callers, [&] { return stop ? std::span<const Operation>{} : feed.random(); });
+  std::uint64_t batches = 0;
+  return driver.run(load.callers, [&] {
+    return stop || batches++ * load.batch >= load.operations ? std::span<const Operation>{} : feed.random();
+  });
 }
 
 /// A client for each caller, until `stop`. It waits for them in turn, as replies come in about that order.
@@ -143,7 +146,7 @@ Result<Outcome> run_separate(const Load& load, const std::atomic<bool>& stop) {
   }
   Outcome outcome;
   for (bool more = true; more;) {
-    more = !stop;
+    more = !stop && outcome.ops < load.operations;
     for (Caller& caller : callers) {
       const auto done = caller.client.wait(caller.ticket);
       if (!done) return done.error();
@@ -182,15 +185,15 @@ class CheckpointWatch {
   std::uint64_t count_ = 0;
 };
 
-/// Waits until the load has lasted long enough, or a caller has failed. Returns the checkpoints seen.
-std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& failed) {
+/// Waits until the load has lasted long enough, or the callers have ended. Returns the checkpoints seen.
+std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& ended) {
   const auto start = Clock::now();
   const auto passed = [&](double seconds) {
     return Clock::now() - start >= std::chrono::duration<double>(seconds);
   };
   CheckpointWatch watch(load.endpoint);
   std::uint64_t seen = 0;
-  while (!failed) {
+  while (!ended) {
     if (load.until_input_ends) {
       if (input_has_ended()) break;
       std::this_thread::sleep_for(kPoll);
@@ -207,25 +210,26 @@ std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& failed) {
 
 Result<Outcome> run_load(const Load& load) {
   std::atomic<bool> stop = false;
-  std::atomic<bool> failed = false;
+  std::atomic<bool> ended = false;
   Result<Outcome> outcome = Outcome{};
   const Meter meter;
   std::thread callers([&] {
     outcome = load.separate ? run_separate(load, stop) : run_shared(load, stop);
-    if (!outcome) failed = true;
+    if (outcome) meter.finish(*outcome);
+    ended = true;
   });
-  const std::uint64_t checkpoints = wait_for_end(load, failed);
+  const std::uint64_t checkpoints = wait_for_end(load, ended);
   stop = true;
   callers.join();
   if (!outcome) return outcome;
-  meter.finish(*outcome);
   outcome->checkpoints = checkpoints;
   return outcome;
 }
 
-Result<Outcome> fill(const std::string& endpoint, const KeySpace& space) {
+Result<Outcome> fill(const std::string& endpoint, const KeySpace& space, bool shuffled) {
   Driver driver(endpoint, AckMode::committed, false, Mix::puts, space.value_bytes);
   Feed feed(space, Mix::puts, kFillBatch, 1);
+  if (shuffled) feed.shuffle();
   const Meter meter;
   auto outcome = driver.run(kFillCallers, [&] { return feed.in_order(); });
   if (!outcome) return outcome;

@@ -22,6 +22,7 @@ struct Load {
   std::size_t callers = 32;
   std::size_t batch = 1;  // operations in a frame
   double seconds = 60;
+  std::uint64_t operations = UINT64_MAX;  // ends earlier, after about so many
   /// Goes on until standard input ends instead, and keeps its course. Not with `separate`.
   bool until_input_ends = false;
   std::uint64_t checkpoints = 0;  // goes on until it has seen so many, but not longer than kMostTimes
@@ -33,8 +34,8 @@ inline constexpr double kMostTimes = 4;
 /// Errors: the first operation that was not answered with ok, or a get with a value of another length.
 Result<Outcome> run_load(const Load& load);
 
-/// Writes every key once, in order. Then waits until the node has finished no checkpoint for a second, or for
-/// as long as the writes took if that is shorter.
-Result<Outcome> fill(const std::string& endpoint, const KeySpace& space);
+/// Writes every key once, in ascending or random order. Then waits until the node has finished no checkpoint
+/// for a second, or for as long as the writes took if that is shorter.
+Result<Outcome> fill(const std::string& endpoint, const KeySpace& space, bool shuffled);
 
 }  // namespace dkv::bench

@@ -45,6 +45,7 @@ struct Arguments {
   EtcdLoad etcd;
   RedisLoad redis;
   bool fills = false;
+  bool shuffled = false;
   std::string folder;
   int code = 0;
 };
@@ -92,6 +93,7 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
   add_count(loads, "--callers", load.callers, "Concurrent callers");
   add_count(loads, "--batch", load.batch, "Operations per call");
   add_seconds(loads, load.seconds);
+  loads.add_option("--operations", load.operations, "End earlier, after about this many operations");
   loads
       .add_flag("--until-input-ends", load.until_input_ends,
                 "Run until standard input ends, and report every 0.1 s interval")
@@ -100,9 +102,9 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
                    "Run up to four times as long, until this many checkpoints have finished");
   loads.callback([&] { given.code = report(run_load(load)); });
 
-  add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space).callback([&] {
-    given.code = report(fill(load.endpoint, load.space));
-  });
+  CLI::App& fills = add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space);
+  fills.add_flag("--shuffled", given.shuffled, "In random order instead");
+  fills.callback([&] { given.code = report(fill(load.endpoint, load.space, given.shuffled)); });
 
   CLI::App& trickles = *app.add_subcommand(
       "trickle", "Write to one shard at a fixed rate until standard input ends, and report new primaries");
