@@ -215,6 +215,19 @@ TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
   }
 }
 
+TEST_F(Bench, IdempotentComparesWithPlainWritesBeforeAndAfter) {
+  const Finished done = quick({"bench", "idempotent"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json phases = found()["phases"];
+  EXPECT_EQ(keys_of(phases), (Names{"before", "idempotent", "after"}));
+  for (const Json& phase : phases) {
+    for (const char* name : {"ops_per_second", "p999_ms", "longest_ms", "disk_bytes"})
+      EXPECT_GT(phase.at(name).get<double>(), 0) << name;
+    EXPECT_EQ(phase.at("minutes").size(), 1U);
+  }
+  EXPECT_NE(done.out.find("No outcome expired"), std::string::npos) << done.out;
+}
+
 TEST_F(Bench, HttpComparesTheApiWithAnEmptyHandler) {
   const Finished done = quick({"bench", "http"});
   if (done.err.find("wrk is not installed") != std::string::npos) GTEST_SKIP() << done.err;
