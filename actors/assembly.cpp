@@ -11,6 +11,7 @@
 #include "actors/steward/steward_actor.hpp"
 #include "actors/store/checkpoint_actor.hpp"
 #include "actors/store/memory_store.hpp"
+#include "actors/store/reader_actor.hpp"
 #include "actors/watch/watch_actor.hpp"
 
 namespace dkv {
@@ -49,6 +50,9 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   NodeOptions limits = is_volatile ? volatile_limits(options) : options;
   limits.copy.clock = storage->clock;
   limits.copy.measures = options.measures->of(shard.name);
+  // Here, because the search may read from the disk, and the main thread must not.
+  limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));
+  storage->store->end_batch();
   const Address member{node, Role::member, shard.id};
   const Address log{node, Role::log, shard.id};
   const Address checkpoint{node, Role::checkpoint, shard.id};
@@ -94,6 +98,9 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
     if (!copy) return copy.error();
     std::move(copy->begin(), copy->end(), std::back_inserter(actors));
   }
+  for (std::uint32_t i = 0; options.copy.has_readers && i < kReaders; ++i)
+    actors.push_back(
+        {"reader-" + std::to_string(i), reader_address(node, i), std::make_unique<ReaderActor>()});
   const std::vector<Address> listeners{{node, Role::world, {}}, router, watcher, steward};
   if (auto placed = place_register(actors, topology, node, options, listeners, open_keeper); !placed)
     return placed.error();

@@ -115,7 +115,7 @@ void BackupSource::tick(Seq commit, TimePoint now, Effects& out) {
     answer(call, backup::encode(backup::Marked{state_.head, state_.copy.wall_ms(now)}), out);
   }
   marks_.clear();
-  if (!unread_.empty()) read_chunk(out);
+  if (has_chunk_to_read()) read_chunk(out);
   std::erase_if(unsent_, [&](UnsentChunk& chunk) {
     if (chunk.at > commit) return false;
     answer(chunk.call, std::move(chunk.answer), out);
@@ -127,10 +127,13 @@ void BackupSource::tick(Seq commit, TimePoint now, Effects& out) {
 // ---- chunks
 
 void BackupSource::read_chunk(Effects& out) {
-  Call call = std::move(unread_.front());
+  Call& next = unread_.front();
+  const auto& wanted = std::get<backup::ChunkQuery>(next.query.step);
+  const auto chunk =
+      read_record_chunk(state_.copy, wanted.from_key, wanted.max_bytes, next.disk, wanted.stubs_upto);
+  if (next.disk.is_pending()) return;
+  Call call = std::move(next);
   unread_.pop_front();
-  const auto& wanted = std::get<backup::ChunkQuery>(call.query.step);
-  const auto chunk = read_record_chunk(state_.copy, wanted.from_key, wanted.max_bytes, wanted.stubs_upto);
   if (!chunk) return refuse(call, chunk.error(), out);
   std::string bytes = backup::encode(backup::Chunk{state_.head, chunk->next_key, chunk->records});
   unsent_.push_back({std::move(call), state_.head.seq, std::move(bytes)});

@@ -41,7 +41,7 @@ class BackupSource {
   /// After the commit: sets marks, reads one chunk and sends the committed ones. Requires that the head ends
   /// a frame.
   void tick(Seq commit, TimePoint now, Effects& out);
-  TimePoint wake_at() const { return unread_.empty() ? pauses_.wake_at() : TimePoint{}; }
+  TimePoint wake_at() const { return has_chunk_to_read() ? TimePoint{} : pauses_.wake_at(); }
 
   void on_checkpoint(Seq applied);
   /// The log after this event is about to be read. A slow backup holds back only a few checkpoints' worth.
@@ -54,6 +54,7 @@ class BackupSource {
     Asker asker;
     std::uint64_t request_id = 0;
     backup::Query query;
+    DiskWait disk{};
   };
   struct UnsentChunk {
     Call call;
@@ -68,6 +69,7 @@ class BackupSource {
   bool admit(std::uint64_t run, TimePoint now);
   void ask_for_frames(Call call, Position committed, Effects& out);
   const char* objection_to(const backup::CheckQuery& check, const Revealed& revealed) const;
+  bool has_chunk_to_read() const { return !unread_.empty() && !unread_.front().disk.is_pending(); }
   void read_chunk(Effects& out);
   void answer(Call& call, std::string bytes, Effects& out) const;
   void refuse(Call& call, Error error, Effects& out) const;

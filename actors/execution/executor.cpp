@@ -46,10 +46,11 @@ std::optional<rpc::Reply> Executor::refuse_batch(const rpc::Request& request, Ti
 }
 
 /// A page also shows which keys are missing, so it depends on every earlier event.
-Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out) {
+Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait) {
   std::vector<std::string> expired;
-  auto page =
-      scan_page(state_.copy, *request.scan, now, &expired, records_of(*state_.topology, state_.self.shard));
+  auto page = scan_page(state_.copy, *request.scan, now, &expired,
+                        records_of(*state_.topology, state_.self.shard), wait);
+  if (wait != nullptr && wait->is_pending()) return {};
   if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
   Response response{.reply = {request.request_id, {}}, .bytes = kReplyBytes};
   if (page) {
@@ -66,7 +67,6 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
 }
 
 Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
-  state_.copy.prefetch(request.operations);
   const Seq head_before = state_.head.seq;
   records_.begin(now);
   Response response{.reply = {request.request_id,

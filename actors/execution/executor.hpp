@@ -43,16 +43,18 @@ class Executor {
   /// The reply to an atomic batch that is refused as a whole: another shard owns it, or there is no room for
   /// its writes. That reply reveals no data, so it can be sent at once. Requires request.atomic.
   std::optional<rpc::Reply> refuse_batch(const rpc::Request& request, TimePoint now);
-  /// Executes a scan, a list of independent operations, or an atomic batch that was not refused.
-  Response execute(const rpc::Request& request, TimePoint now, Effects& out) {
-    return request.type == rpc::Type::scan ? scan(request, now, out) : run_operations(request, now, out);
+  /// Executes a scan, a list of independent operations, or an atomic batch that was not refused. If a scan
+  /// leaves `wait` pending, it has had no effect and its response is void.
+  Response execute(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait = nullptr) {
+    return request.type == rpc::Type::scan ? scan(request, now, out, wait)
+                                           : run_operations(request, now, out);
   }
 
  private:
   using Results = std::vector<OperationResult>;
   using Operations = std::span<const Operation>;
 
-  Response scan(const rpc::Request& request, TimePoint now, Effects& out);
+  Response scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
   Response run_operations(const rpc::Request& request, TimePoint now, Effects& out);
   Results run_each(const rpc::Request& request, TimePoint now, Effects& out);
   Results run_atomically(Operations operations, OnceId id, TimePoint now, Effects& out);

@@ -10,15 +10,17 @@ constexpr Duration kSweepInterval = 100ms;
 }  // namespace
 
 void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
-  if (now < not_before_ || now < state_.copy.next_expiry()) return;
+  if (now < wake_at()) return;
   not_before_ = now + kSweepInterval;
   if (!may_write || journal_.backpressure()) return;
-  const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, [&](std::string_view key) {
+  const auto remove = [&](std::string_view key) {
     const bool is_owned = state_.owns(key);
     if (!is_owned && owner_expires_) return false;
     journal_.append(is_owned ? Event{EventType::remove, key, {}} : state_.foreign_removal(key), out);
     return true;
-  });
+  };
+  const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, remove, disk_);
+  if (!disk_.is_pending()) disk_ = {};
   if (!finished) {
     state_.log(LogLevel::error, "cannot scan for expired records; retrying: " + finished.error().message,
                out);

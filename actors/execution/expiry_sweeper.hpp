@@ -17,13 +17,16 @@ class ExpirySweeper {
 
   /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
   void tick(TimePoint now, bool may_write, Effects& out);
-  TimePoint wake_at() const { return std::max(state_.copy.next_expiry(), not_before_); }
+  TimePoint wake_at() const {
+    return disk_.is_pending() ? kNever : std::max(state_.copy.next_expiry(), not_before_);
+  }
 
  private:
   PrimaryState& state_;
   Journal& journal_;
   SafetyRule owner_expires_;
   TimePoint not_before_{};
+  DiskWait disk_;
 };
 
 }  // namespace dkv

@@ -73,8 +73,8 @@ void MigrationSource::tick(Position committed, TimePoint now, std::uint64_t& nex
     Fetch& fetch = at->second;
     if (fetch.request.wanted != peer::SlotsWanted::records) {
       start_log_read(fetch, committed, next_token, out);
-    } else if (!fetch.chunk && !std::exchange(has_read, true)) {
-      fetch.chunk = read_chunk(fetch.request);
+    } else if (fetch.can_read_chunk() && !std::exchange(has_read, true)) {
+      fetch.chunk = read_chunk(fetch.request, fetch.disk);
     }
     if (fetch.chunk && fetch.chunk->at.seq <= committed.seq) {
       fetch.chunk->time_ms = state_.copy.wall_ms(now);
@@ -125,12 +125,12 @@ bool MigrationSource::is_moving(std::string_view key, ShardId destination) const
 // ---- records
 
 bool MigrationSource::has_chunk_to_read() const {
-  return std::any_of(fetches_.begin(), fetches_.end(), [](const auto& fetch) {
-    return fetch.second.request.wanted == peer::SlotsWanted::records && !fetch.second.chunk;
-  });
+  return std::any_of(fetches_.begin(), fetches_.end(),
+                     [](const auto& fetch) { return fetch.second.can_read_chunk(); });
 }
 
-peer::SlotsReply MigrationSource::read_chunk(const peer::SlotsRequest& request) const {
+std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsRequest& request,
+                                                            DiskWait& disk) const {
   peer::SlotsReply reply = slots_reply(request, peer::PullOutcome::ok);
   reply.at = state_.head;
   FramePacker packer;
@@ -151,8 +151,10 @@ peer::SlotsReply MigrationSource::read_chunk(const peer::SlotsRequest& request) 
     packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
     return true;
   };
-  const auto scanned = state_.copy.scan(request.from_key, ShardCopy::Direction::up, add_record, count_key,
-                                        [&](std::string_view key) { return is_moving(key, request.taker); });
+  const auto scanned = state_.copy.scan(
+      request.from_key, ShardCopy::Direction::up, add_record, count_key,
+      [&](std::string_view key) { return is_moving(key, request.taker); }, &disk);
+  if (disk.is_pending()) return std::nullopt;
   if (!scanned) return slots_reply(request, peer::PullOutcome::refused);
   reply.records = estimate_records(request.taker);
   reply.events = finish_events(packer, reply);

@@ -79,6 +79,11 @@ class MigrationSource {
     peer::SlotsRequest request;
     std::uint64_t token = 0;                // of the log read, once it has started
     std::optional<peer::SlotsReply> chunk;  // read, and waiting for the commit
+    DiskWait disk{};
+
+    bool can_read_chunk() const {
+      return request.wanted == peer::SlotsWanted::records && !chunk && !disk.is_pending();
+    }
   };
   using Fetches = std::map<ShardId, Fetch>;  // by destination
   struct LogPin {
@@ -91,7 +96,8 @@ class MigrationSource {
   bool touches_held_slots(const rpc::Request& request) const;
   const Hold* hold_for(ShardId destination) const;
   Position sendable(Position committed) const { return rules_.committed_only ? committed : state_.head; }
-  peer::SlotsReply read_chunk(const peer::SlotsRequest& request) const;
+  /// Nothing if it leaves `disk` pending.
+  std::optional<peer::SlotsReply> read_chunk(const peer::SlotsRequest& request, DiskWait& disk) const;
   std::uint64_t estimate_records(ShardId destination) const;
   void start_log_read(Fetch& fetch, Position committed, std::uint64_t& next_token, Effects& out) const;
   void pack_changes(const FrameView& frame, const peer::SlotsRequest& request, FramePacker& packer) const;

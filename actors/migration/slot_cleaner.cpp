@@ -29,8 +29,10 @@ void SlotCleaner::restart() {
 }
 
 void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
-  if (is_clean_ || now < next_step_at_) return;
+  if (now < wake_at()) return;
   auto step = find_foreign(source);
+  if (disk_.is_pending()) return;
+  disk_ = {};
   next_step_at_ = now + (step ? kStepInterval : kPauseAfterReadError);
   if (!step) {
     return state_.log(LogLevel::error,
@@ -50,7 +52,7 @@ void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
 }
 
 /// Reads no values. The keys found include some that are already deleted.
-Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) const {
+Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) {
   const Topology& topology = *state_.topology;
   const ShardId self = state_.self.shard;
   const auto stays = [&](std::string_view key) {
@@ -69,8 +71,11 @@ Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) const {
   };
   const auto scanned = state_.copy.scan(
       next_key_, ShardCopy::Direction::up, [](const RecordView&) { return true; }, examine,
-      [](std::string_view) { return false; });
+      [](std::string_view) { return false; }, &disk_);
   if (!scanned) return scanned.error();
+  if (!disk_.is_pending())
+    state_.copy.prepare({}, std::vector<HashedKey>(step.foreign_keys.begin(), step.foreign_keys.end()),
+                        disk_);
   return step;
 }
 

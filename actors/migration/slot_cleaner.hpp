@@ -27,7 +27,7 @@ class SlotCleaner {
   /// Runs one step if it is due. Records that are arriving from `source` stay; ShardId{} means that none are.
   /// Requires room in the journal.
   void tick(ShardId source, TimePoint now, Effects& out);
-  TimePoint wake_at() const { return is_clean_ ? kNever : next_step_at_; }
+  TimePoint wake_at() const { return is_clean_ || disk_.is_pending() ? kNever : next_step_at_; }
 
   /// Makes the note say whether the shard has only records of its own slots. Repeated calls cost nothing.
   void write_note(bool has_only_own, Effects& out);
@@ -40,7 +40,7 @@ class SlotCleaner {
     std::string next_key;  // empty: the pass is complete
   };
 
-  Result<Step> find_foreign(ShardId source) const;
+  Result<Step> find_foreign(ShardId source);
   std::string hash_of_own_slots() const;
   bool is_noted_clean() const;
 
@@ -50,6 +50,7 @@ class SlotCleaner {
   bool is_clean_;
   std::string next_key_;
   TimePoint next_step_at_{};
+  DiskWait disk_;
   std::optional<bool> noted_;  // the argument of the last write_note()
 };
 

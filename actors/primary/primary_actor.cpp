@@ -31,12 +31,12 @@ PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions
 }
 
 /// The hash covers uncommitted events, so the reply waits for their commit.
-Response verify_range(PrimaryState& state, const rpc::Request& request) {
+Response verify_range(PrimaryState& state, const rpc::Request& request, DiskWait& disk) {
   const auto query = verify::decode_query(request.maintenance->query);
   if (!query) return {.reply = {request.request_id, query.error()}};
   if (query->step != verify::Step::read)
     return {.reply = {request.request_id, Error{Errc::unavailable, "this node is now the shard's primary"}}};
-  const auto answer = verify::hash_range(state.copy, *query);
+  const auto answer = verify::hash_range(state.copy, *query, &disk);
   if (!answer) return {.reply = {request.request_id, answer.error()}};
   std::string encoded = verify::encode(*answer);
   const std::size_t bytes = encoded.size();
@@ -51,6 +51,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
     : options_(options),
       state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
+      waiting_(self.node, options.max_owed_bytes, options.connection_order),
       replies_(self.node),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
@@ -106,6 +107,7 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
 }
 
 void PrimaryActor::abandon_pending(const std::string& reason, Effects& out) {
+  waiting_.refuse_all(reason, out);
   snapshots_.refuse_all(out);
   backups_.abandon(reason, out);
   changes_.refuse_all(out);
@@ -131,6 +133,7 @@ void PrimaryActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 }
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
+  if (waiting_.may_resume()) resume_waiting(now, out);
   if (is_serving()) write_in_background(now, out);
   if (is_leading()) {
     const Seq limit =
@@ -164,7 +167,7 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
 
 /// Snapshots, backups, watches and migration. Requires that the head ends a frame.
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
-  if (snapshots_.has_requests() && !is_overloaded())
+  if (snapshots_.has_chunk_to_read() && !is_overloaded())
     snapshots_.read_chunk(state_.copy, state_.head, state_.epoch, out);
   snapshots_.send_committed(commits_.commit(), out);
   backups_.tick(commits_.commit(), now, out);
@@ -178,7 +181,8 @@ TimePoint PrimaryActor::wake_at() const {
   if (is_leading()) wake = std::min(wake, heartbeats_.wake_at());
   if (!is_serving()) return wake;
   // Chunks are read one per turn, so the next turn is due at once.
-  if ((snapshots_.has_requests() && !is_overloaded()) || migration_source_.has_chunk_to_read()) return {};
+  if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
+    return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
   return std::min({wake, changes_.wake_at(), migrator_.wake_at(), backups_.wake_at()});
 }
@@ -186,41 +190,72 @@ TimePoint PrimaryActor::wake_at() const {
 // ---- requests
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
-  serve(std::move(message.origin), message.request, now, out);
+  const std::string connection = message.origin.connection;
+  serve(std::move(message.origin), message.request, connection, now, out);
 }
 
 void PrimaryActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
-  serve(message.token, message.request, now, out);
+  serve(message.token, message.request, message.connection, now, out);
 }
 
-void PrimaryActor::serve(Asker&& asker, rpc::Request& request, TimePoint now, Effects& out) {
+void PrimaryActor::serve(Asker&& asker, rpc::Request& request, const std::string& connection, TimePoint now,
+                         Effects& out) {
+  DiskWait disk;
+  const bool is_cached = !is_serving() || state_.copy.prepare(request, disk);
+  if (is_cached && !waiting_.blocks(connection) && try_to_run(asker, request, disk, now, out)) return;
+  waiting_.add(connection, {std::move(asker), std::move(request), std::move(disk), now}, out);
+}
+
+/// A request that has waited is checked again from the start, because anything may have changed.
+void PrimaryActor::resume_waiting(TimePoint now, Effects& out) {
+  if (handing_over_) return waiting_.refuse_all("the shard is changing its primary; retry", out);
+  const auto run = [&](WaitingRequests::Request& waiting) {
+    return state_.copy.prepare(waiting.request, waiting.disk) &&
+           try_to_run(waiting.asker, waiting.request, waiting.disk, now, out);
+  };
+  waiting_.resume(now, run, out);
+}
+
+bool PrimaryActor::try_to_run(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now,
+                              Effects& out) {
+  const auto answer = [&](rpc::Reply reply) {
+    send_reply(state_.self.node, std::move(asker), std::move(reply), out);
+    return true;
+  };
   const auto refuse = [&](Errc code, std::string text) {
-    send_reply(state_.self.node, std::move(asker), {request.request_id, Error{code, std::move(text)}}, out);
+    return answer({request.request_id, Error{code, std::move(text)}});
   };
   if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
   if (is_overloaded()) return refuse(Errc::overloaded, "too many replies are pending; retry shortly");
-  if (request.maintenance) return maintain(std::move(asker), request, now, out);
-  if (migration_source_.must_hold(request))
-    return migration_source_.hold(std::move(asker), std::move(request));
+  if (request.maintenance && request.maintenance->service == rpc::Service::backup) {
+    backups_.on_query(std::move(asker), request.request_id, request.maintenance->query, commits_.visible(),
+                      now, out);
+    return true;
+  }
+  if (!request.maintenance && migration_source_.must_hold(request)) {
+    migration_source_.hold(std::move(asker), std::move(request));
+    return true;
+  }
   if (request.atomic) {
-    if (auto refusal = executor_.refuse_batch(request, now))
-      return send_reply(state_.self.node, std::move(asker), std::move(*refusal), out);
+    if (auto refusal = executor_.refuse_batch(request, now)) return answer(std::move(*refusal));
   }
-  commits_.enqueue({std::move(asker), executor_.execute(request, now, out)});
+  Response response =
+      request.maintenance ? verify_range(state_, request, disk) : executor_.execute(request, now, out, &disk);
+  if (disk.is_pending()) return false;
+  commits_.enqueue({std::move(asker), std::move(response)});
+  return true;
 }
 
-void PrimaryActor::maintain(Asker&& asker, const rpc::Request& request, TimePoint now, Effects& out) {
-  if (request.maintenance->service == rpc::Service::backup) {
-    return backups_.on_query(std::move(asker), request.request_id, request.maintenance->query,
-                             commits_.visible(), now, out);
-  }
-  commits_.enqueue({std::move(asker), verify_range(state_, request)});
-}
-
+/// Held operations had their pages cached a moment ago, and are older than all that wait for the disk. So
+/// they run at once. Only a scan may have to wait.
 void PrimaryActor::release_hold(TimePoint now, Effects& out) {
   migration_source_.end_hold();
-  while (auto held = migration_source_.pop_held()) serve(std::move(held->asker), held->request, now, out);
+  while (auto held = migration_source_.pop_held()) {
+    DiskWait disk;
+    if (try_to_run(held->asker, held->request, disk, now, out)) continue;
+    waiting_.add({}, {std::move(held->asker), std::move(held->request), std::move(disk), now}, out);
+  }
 }
 
 bool PrimaryActor::is_overloaded() const {
@@ -254,6 +289,11 @@ void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Eff
     state_.log(LogLevel::error, "cannot read the log for a replica or a watch: " + message.error.message,
                out);
   problem_ = message.error.message;
+}
+
+void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effects&) {
+  state_.copy.handle(message);
+  waiting_.on_pages_loaded();
 }
 
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {

@@ -1,9 +1,9 @@
 // A shard's primary. It routes messages to its components, and runs them in order at the end of each turn.
 //
-// Requests are executed on arrival and never wait for a disk. A reply is sent once the event that it depends
-// on is committed (R1), which gives group commit, pipelining and linearizable reads at once. Nothing is
-// served before the first event of the epoch is committed (R6). Its member says which replicas count, and how
-// long the lease lasts. A log failure stops it for good.
+// Requests are executed on arrival, or once their pages are cached. A reply is sent once the event that it
+// depends on is committed (R1), which gives group commit, pipelining and linearizable reads at once. Nothing
+// is served before the first event of the epoch is committed (R6). Its member says which replicas count, and
+// how long the lease lasts. A log failure stops it for good.
 #pragma once
 
 #include <optional>
@@ -25,6 +25,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/snapshot/snapshot_source.hpp"
 #include "actors/store/inheritance.hpp"
+#include "actors/store/waiting_requests.hpp"
 
 namespace dkv {
 
@@ -95,6 +96,7 @@ class PrimaryActor : public Actor {
   void handle(LogFailed& message, const Address& from, TimePoint now, Effects& out);
   void handle(CheckpointWritten& message, const Address& from, TimePoint now, Effects& out);
   void handle(CheckpointFailed& message, const Address& from, TimePoint now, Effects& out);
+  void handle(PagesLoaded& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::ReplicaAck& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::ReplicaRoom& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::PullRequest& message, const Address& from, TimePoint now, Effects& out);
@@ -114,8 +116,11 @@ class PrimaryActor : public Actor {
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);
 
-  void serve(Asker&& asker, rpc::Request& request, TimePoint now, Effects& out);
-  void maintain(Asker&& asker, const rpc::Request& request, TimePoint now, Effects& out);
+  void serve(Asker&& asker, rpc::Request& request, const std::string& connection, TimePoint now,
+             Effects& out);
+  /// False if the request must wait for `disk`. Then nothing has changed, not even `asker`.
+  bool try_to_run(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now, Effects& out);
+  void resume_waiting(TimePoint now, Effects& out);
   void release_hold(TimePoint now, Effects& out);
   /// Replies, held requests and snapshot chunks have reached their memory limit.
   bool is_overloaded() const;
@@ -137,6 +142,7 @@ class PrimaryActor : public Actor {
   std::string remark_;            // shown in the status while there is no problem
   std::uint64_t next_token_ = 1;  // of a log read
 
+  WaitingRequests waiting_;
   ReplyQueue replies_;
   ChangeFeed changes_;
   CommitQueue commits_;

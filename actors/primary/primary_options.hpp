@@ -32,6 +32,7 @@ struct PrimaryOptions {
   SafetyRule outcomes_of_all{};  // R19: a failed idempotent write leaves an outcome too
   SafetyRule ack_of_process{};   // R24: an acknowledgement counts only for the process that sent it
   SafetyRule enough_copies{};    // a write is acknowledged only if min_in_sync copies have it
+  SafetyRule connection_order{};  // R26: no request overtakes one of its connection that waits for the disk
   MoveRules moves{};
   CutRules cuts{};
 };

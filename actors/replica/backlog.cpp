@@ -6,6 +6,7 @@ namespace dkv {
 
 namespace {
 constexpr Duration kBacklogInterval = 1s;
+constexpr Duration kBacklogDiskPause = 100ms;
 // A smaller gain does not justify a snapshot, and may be lost to partly filled pages.
 constexpr std::int64_t kLeastGainBytes = std::int64_t{4} << 20;
 // About 40 MiB of memory. Each event of a further key counts as if it were that key's first.
@@ -27,16 +28,27 @@ peer::PullRequest Backlog::ask(ShardId shard, std::uint64_t process, std::uint64
 
 void Backlog::take(const peer::PullReply& reply, ShardCopy& copy, TimePoint now) {
   request_ = 0;
+  bool is_cached = true;
   for (std::string_view rest = reply.frames; !rest.empty();) {
     const std::string_view bytes = rest.substr(0, peek_frame_size(rest, reply.shard));
     const auto frame = decode_frame(bytes);
     if (!frame || frame->last().seq > reply.commit) break;
     rest.remove_prefix(bytes.size());
-    if (frame->prev != read_upto_) continue;
+    if (is_cached && frame->prev != read_upto_) continue;
+    // After a miss, the other frames only request their pages, for the next attempt.
+    std::vector<HashedKey> keys;
+    for (const Event& event : frame->events) {
+      if (event.type != EventType::epoch_start) keys.emplace_back(event.key);
+    }
+    DiskWait unawaited;
+    is_cached = copy.prepare({}, keys, is_cached ? disk_ : unawaited) && is_cached;
+    if (!is_cached) continue;
+    disk_ = {};
     for (const Event& event : frame->events) count(event, copy);
     read_upto_ = frame->last();
     due_at_ = now;
   }
+  if (!is_cached) due_at_ = now + kBacklogDiskPause;
   is_complete_ = read_upto_.seq >= reply.commit;
   if (is_complete_) due_at_ = now + kBacklogInterval;
 }

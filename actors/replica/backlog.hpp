@@ -27,6 +27,7 @@ class Backlog {
 
   Position read_upto_;
   TimePoint due_at_;
+  DiskWait disk_;
   std::uint64_t request_ = 0;  // the unanswered one, or 0
   bool is_complete_ = false;
   std::int64_t growth_bytes_ = 0;

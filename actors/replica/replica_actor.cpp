@@ -105,6 +105,7 @@ Inheritance ReplicaActor::hand_over(Effects& out) {
     send_reply(self_.node, std::move(parked.asker), {parked.request.request_id, refusal}, out);
   }
   parked_.clear();
+  waiting_.refuse_all("the shard is changing its primary; retry", out);
   Inheritance all{std::move(copy_), head_, durable_, commit_, {}, topology_};
   for (Unapplied& one : unapplied_) all.unapplied.push_back(std::move(one.bytes));
   state_ = State::failed;
@@ -431,6 +432,7 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   }
   if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
     snapshot_.end_turn(primary_, now, out);
+  if (waiting_.may_resume()) resume_waiting(now, out);
   if (!parked_.empty()) answer_parked(now, out);
   open_ranges_.expire(now);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.

@@ -18,11 +18,12 @@
 
 #include "actors/replica/backlog.hpp"
 #include "actors/replica/recovery_progress.hpp"
-#include "actors/snapshot/snapshot_destination.hpp"
 #include "actors/reply.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
+#include "actors/snapshot/snapshot_destination.hpp"
 #include "actors/store/inheritance.hpp"
+#include "actors/store/waiting_requests.hpp"
 #include "actors/verify/open_ranges.hpp"
 #include "messages/limits.hpp"
 
@@ -92,6 +93,7 @@ class ReplicaActor : public Actor {
   std::uint64_t gaps_repaired() const { return gaps_repaired_; }
 
  private:
+  static constexpr std::size_t kMaxWaitingBytes = std::size_t{8} << 20;  // of reads that wait for the disk
   enum class State { waiting, opening, following, resetting, cutting, diverged, failed };
 
   void handle(TopologyChanged message, const Address& from, TimePoint now, Effects& out);
@@ -107,6 +109,7 @@ class ReplicaActor : public Actor {
   void handle(LogFailed message, const Address& from, TimePoint now, Effects& out);
   void handle(CheckpointWritten message, const Address& from, TimePoint now, Effects& out);
   void handle(CheckpointFailed message, const Address& from, TimePoint now, Effects& out);
+  void handle(PagesLoaded message, const Address& from, TimePoint now, Effects& out);
   void handle(EventFrame message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::PullReply message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SnapshotReply message, const Address& from, TimePoint now, Effects& out);
@@ -132,14 +135,18 @@ class ReplicaActor : public Actor {
     TimePoint until;
   };
   // In replica_requests.cpp.
-  void answer_or_park(Asker asker, rpc::Request request, TimePoint now, Effects& out);
+  void serve(Asker asker, rpc::Request request, const std::string& connection, TimePoint now, Effects& out);
+  /// False if the request must wait for `disk`. Then nothing has changed, not even `asker`.
+  bool answer_or_park(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now, Effects& out);
+  void resume_waiting(TimePoint now, Effects& out);
   bool is_ahead(const Seen& seen) const;
   bool knows_slots() const;
   void answer_parked(TimePoint now, Effects& out);
-  rpc::Reply answer(const rpc::Request& request, TimePoint now);
+  rpc::Reply answer(const rpc::Request& request, DiskWait& disk, TimePoint now);
   rpc::Reply send_to_primary(const rpc::Request& request) const;
   std::optional<Error> refusal_to_read() const;
-  Result<verify::Answer> maintain(const rpc::Maintenance& request, TimePoint now, Effects& out);
+  Result<verify::Answer> maintain(const rpc::Maintenance& request, DiskWait& disk, TimePoint now,
+                                  Effects& out);
 
   void take_live(FrameBytes bytes, const FrameView& frame, Effects& out);
   void append(FrameBytes bytes, const FrameView& frame, Effects& out);
@@ -245,6 +252,7 @@ class ReplicaActor : public Actor {
   bool is_repeated_ = false;
   bool acknowledge_wanted_ = false;
   std::deque<Parked> parked_;  // the one that has waited longest first
+  WaitingRequests waiting_{self_.node, kMaxWaitingBytes};
   std::uint64_t gaps_repaired_ = 0;
   verify::OpenRanges open_ranges_;
 };

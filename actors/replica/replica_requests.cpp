@@ -18,28 +18,55 @@ constexpr std::size_t kMaxParked = 1024;
 }  // namespace
 
 void ReplicaActor::handle(ClientRequest message, const Address&, TimePoint now, Effects& out) {
-  if (const auto& asked = message.request.maintenance) {
-    rpc::Reply reply{message.request.request_id, {}};
-    const auto done = maintain(*asked, now, out);
-    done ? reply.body = rpc::MaintenanceReply{verify::encode(*done)} : reply.body = done.error();
-    return send_reply(self_.node, std::move(message.origin), std::move(reply), out);
-  }
-  answer_or_park(std::move(message.origin), std::move(message.request), now, out);
+  const std::string connection = message.origin.connection;
+  serve(std::move(message.origin), std::move(message.request), connection, now, out);
 }
 
 void ReplicaActor::handle(PartRequest message, const Address&, TimePoint now, Effects& out) {
-  answer_or_park(message.token, std::move(message.request), now, out);
+  serve(message.token, std::move(message.request), message.connection, now, out);
+}
+
+void ReplicaActor::handle(PagesLoaded message, const Address&, TimePoint, Effects&) {
+  copy_.handle(message);
+  waiting_.on_pages_loaded();
+}
+
+void ReplicaActor::serve(Asker asker, rpc::Request request, const std::string& connection, TimePoint now,
+                         Effects& out) {
+  DiskWait disk;
+  const bool is_cached = !answers_reads() || copy_.prepare(request, disk);
+  if (is_cached && !waiting_.blocks(connection) && answer_or_park(asker, request, disk, now, out)) return;
+  waiting_.add(connection, {std::move(asker), std::move(request), std::move(disk), now}, out);
+}
+
+void ReplicaActor::resume_waiting(TimePoint now, Effects& out) {
+  const auto run = [&](WaitingRequests::Request& waiting) {
+    return (!answers_reads() || copy_.prepare(waiting.request, waiting.disk)) &&
+           answer_or_park(waiting.asker, waiting.request, waiting.disk, now, out);
+  };
+  waiting_.resume(now, run, out);
 }
 
 /// A session sees nothing older than it has seen: it waits briefly, and then it is for the primary.
-void ReplicaActor::answer_or_park(Asker asker, rpc::Request request, TimePoint now, Effects& out) {
+bool ReplicaActor::answer_or_park(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now,
+                                  Effects& out) {
   const Seen seen =
       request.session ? Seen{request.session->topology_version, request.session->of(self_.shard)} : Seen{};
-  if (!answers_reads() || (!is_ahead(seen) && knows_slots()))
-    return send_reply(self_.node, std::move(asker), answer(request, now), out);
-  if (parked_.size() >= kMaxParked)
-    return send_reply(self_.node, std::move(asker), send_to_primary(request), out);
-  parked_.push_back({std::move(asker), std::move(request), seen, now + kSessionPatience});
+  rpc::Reply reply{request.request_id, {}};
+  if (request.maintenance) {
+    const auto done = maintain(*request.maintenance, disk, now, out);
+    done ? reply.body = rpc::MaintenanceReply{verify::encode(*done)} : reply.body = done.error();
+  } else if (!answers_reads() || (!is_ahead(seen) && knows_slots())) {
+    reply = answer(request, disk, now);
+  } else if (parked_.size() >= kMaxParked) {
+    reply = send_to_primary(request);
+  } else {
+    parked_.push_back({std::move(asker), std::move(request), seen, now + kSessionPatience});
+    return true;
+  }
+  if (disk.is_pending()) return false;
+  send_reply(self_.node, std::move(asker), std::move(reply), out);
+  return true;
 }
 
 /// A session has seen what this copy, or this node's topology, has not come to.
@@ -59,7 +86,7 @@ bool ReplicaActor::knows_slots() const {
 void ReplicaActor::answer_parked(TimePoint now, Effects& out) {
   for (Parked& parked : std::exchange(parked_, {})) {
     if (!answers_reads() || (!is_ahead(parked.seen) && knows_slots())) {
-      send_reply(self_.node, std::move(parked.asker), answer(parked.request, now), out);
+      serve(std::move(parked.asker), std::move(parked.request), {}, now, out);
     } else if (now >= parked.until) {
       send_reply(self_.node, std::move(parked.asker), send_to_primary(parked.request), out);
     } else {
@@ -83,7 +110,7 @@ std::optional<Error> ReplicaActor::refusal_to_read() const {
                                                    : "this replica is unavailable: " + problem_};
 }
 
-rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
+rpc::Reply ReplicaActor::answer(const rpc::Request& request, DiskWait& disk, TimePoint now) {
   if (auto refusal = refusal_to_read()) return {request.request_id, std::move(*refusal)};
   rpc::Reply reply{request.request_id, {}};
   if (request.session) {
@@ -91,11 +118,10 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
         std::make_shared<const Session>(Session{topology_->version, {{self_.shard, copy_.last()}}});
   }
   if (request.type == rpc::Type::scan) {
-    auto page = scan_page(copy_, *request.scan, now, nullptr, records_of(*topology_, self_.shard));
+    auto page = scan_page(copy_, *request.scan, now, nullptr, records_of(*topology_, self_.shard), &disk);
     page ? reply.body = std::move(*page) : reply.body = page.error();
     return reply;
   }
-  copy_.prefetch(request.operations);
   std::vector<OperationResult> results;
   results.reserve(request.operations.size());
   std::size_t room = kMaxReplyValueBytes;
@@ -107,7 +133,8 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, TimePoint now) {
   return reply;
 }
 
-Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, TimePoint now, Effects& out) {
+Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, DiskWait& disk, TimePoint now,
+                                              Effects& out) {
   if (request.service != rpc::Service::verify)
     return Error{Errc::unavailable, "this node is not the shard's primary"};
   auto query = verify::decode_query(request.query);
@@ -116,7 +143,7 @@ Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, T
   if (snapshot_.active()) return Error{Errc::unavailable, "this replica is waiting for a snapshot"};
   switch (query->step) {
     case verify::Step::open:
-      return open_ranges_.open(copy_, std::move(*query), now);
+      return open_ranges_.open(copy_, std::move(*query), now, &disk);
     case verify::Step::finish:
       return open_ranges_.finish(*query, now);
     case verify::Step::rebuild:

@@ -7,13 +7,13 @@
 namespace dkv {
 
 Result<RecordChunk> read_record_chunk(ShardCopy& copy, std::string_view from_key, std::uint64_t max_bytes,
-                                      Position stubs_upto) {
+                                      DiskWait& wait, Position stubs_upto) {
   constexpr std::size_t kRecordBytes = 24;  // about, apart from the key and the value
   const std::size_t limit = std::min<std::size_t>(max_bytes, kSnapshotChunkBytes);
   RecordChunk chunk;
   RecordPacker packer;
   std::size_t left_out = 0;
-  const auto scanned = copy.scan(from_key, [&](RecordView record) {
+  const auto add = [&](RecordView record) {
     const std::size_t bytes = record.key.size() + record.value.size() + kRecordBytes;
     if (packer.count() > 0 && packer.size() + left_out + bytes > limit) {
       chunk.next_key = record.key;
@@ -25,7 +25,8 @@ Result<RecordChunk> read_record_chunk(ShardCopy& copy, std::string_view from_key
     }
     packer.add(record);
     return true;
-  });
+  };
+  const auto scanned = copy.scan(from_key, add, &wait);
   if (!scanned) return scanned.error();
   chunk.records = packer.finish();
   return chunk;

@@ -34,12 +34,14 @@ void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest reque
 }
 
 void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out) {
+  Request& next = requests_.front();
+  auto scanned = read_record_chunk(copy, next.request.from_key, next.request.max_bytes, next.disk);
+  if (next.disk.is_pending()) return;
   const Request oldest = std::move(requests_.front());
   requests_.pop_front();
   Chunk chunk{oldest.from, snapshot_reply(oldest.request, peer::SnapshotOutcome::ok)};
   chunk.reply.epoch = epoch;
   chunk.reply.at = head;
-  auto scanned = read_record_chunk(copy, oldest.request.from_key, oldest.request.max_bytes);
   if (!scanned) {
     out.log(LogLevel::error,
             "cannot read a snapshot chunk for a replica; check this node's disk: " + scanned.error().message);

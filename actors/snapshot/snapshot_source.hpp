@@ -16,8 +16,8 @@ class SnapshotSource {
   /// Ignores a repeat, and lets any other request replace the sender's unread one. Refuses requests beyond
   /// the limit.
   void on_request(const Address& from, peer::SnapshotRequest request, Effects& out);
-  bool has_requests() const { return !requests_.empty(); }
-  /// Reads the chunk for the oldest request. Requires has_requests(), and that `head`, the last event in
+  bool has_chunk_to_read() const { return !requests_.empty() && !requests_.front().disk.is_pending(); }
+  /// Reads the chunk for the oldest request. Requires has_chunk_to_read(), and that `head`, the last event in
   /// `copy`, ends a frame.
   void read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out);
   void send_committed(Seq commit, Effects& out);
@@ -32,6 +32,7 @@ class SnapshotSource {
   struct Request {
     Address from;
     peer::SnapshotRequest request;
+    DiskWait disk{};
   };
   struct Chunk {
     Address to;

@@ -34,15 +34,42 @@ inline constexpr std::size_t kVersionAt = 20;
 inline constexpr std::size_t kPageBytesAt = 40;  // the first word of the tree of free pages
 inline constexpr std::size_t kFormatBytes = 44;  // enough to recognize the format
 // In a node.
+inline constexpr std::size_t kNodeFlagsAt = 4;
+inline constexpr std::uint16_t kOnOverflowPages = 1;  // a flag of a leaf's node
 inline constexpr std::size_t kKeySizeAt = 6;
 inline constexpr std::size_t kNodeHeaderBytes = 8;
 // In the description of a tree.
+inline constexpr std::size_t kDepthAt = 6;
 inline constexpr std::size_t kRootAt = 40;
 inline constexpr std::size_t kTreeBytes = 48;
 
 inline std::uint16_t u16(std::string_view bytes, std::size_t at) {
   return static_cast<std::uint16_t>(static_cast<unsigned char>(bytes[at]) |
                                     static_cast<unsigned char>(bytes[at + 1]) << 8);
+}
+
+/// Of a branch or a leaf. 0 for any other page.
+inline std::size_t node_count(std::string_view page) {
+  const std::uint16_t flags = u16(page, kFlagsAt);
+  const std::size_t lower = u16(page, kLowerAt);
+  if ((flags != kLeafPage && flags != kBranchPage) || lower < kPageHeaderBytes || lower > page.size())
+    return 0;
+  return (lower - kPageHeaderBytes) / 2;
+}
+
+/// The node and the rest of its page; empty if its offset is damaged. Requires index < node_count(page).
+inline std::string_view node_at(std::string_view page, std::size_t index) {
+  const std::size_t at = u16(page, kPageHeaderBytes + 2 * index);
+  return at + kNodeHeaderBytes > page.size() ? std::string_view() : page.substr(at);
+}
+
+inline std::string_view key_of(std::string_view node) {
+  return node.empty() ? node : node.substr(kNodeHeaderBytes, u16(node, kKeySizeAt));
+}
+
+/// The page below a branch's node, which must not be empty.
+inline std::uint32_t child_of(std::string_view node) {
+  return u16(node, 0) | std::uint32_t{u16(node, 2)} << 16;
 }
 
 /// A build of LMDB. Its pages use the machine's word size and byte order.

@@ -45,7 +45,14 @@ std::optional<MappedTree> Map::tree(std::string_view entry) const {
     return std::nullopt;
   return MappedTree{{bytes_.data(), (info.me_last_pgno + 1) * page_bytes_},
                     page_bytes_,
-                    get_little_endian<std::uint32_t>(entry, lmdb_layout::kRootAt)};
+                    get_little_endian<std::uint32_t>(entry, lmdb_layout::kRootAt),
+                    lmdb_layout::u16(entry, lmdb_layout::kDepthAt)};
+}
+
+PageCache Map::page_cache() const {
+  mdb_filehandle_t file = -1;
+  if (env_ != nullptr) mdb_env_get_fd(env_, &file);
+  return {bytes_, file};
 }
 
 ReadAhead::ReadAhead(std::span<char> map) : map_(map) { advise(MADV_NORMAL); }

@@ -31,6 +31,8 @@ class Map {
   std::optional<std::uint64_t> offset_of(std::string_view value) const;
   /// The tree of a named database, given its entry in the main database. Nothing if bytes() is empty.
   std::optional<MappedTree> tree(std::string_view entry) const;
+  /// A new view of which pages are cached, for one thread.
+  PageCache page_cache() const;
 
  private:
   MDB_env* env_ = nullptr;  // null if turned off

@@ -4,6 +4,8 @@
 #include <array>
 
 #include "actors/store/lmdb_layout.hpp"
+#include "actors/store/store_format.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 
@@ -23,11 +25,31 @@ void fetch(std::string_view bytes) {
   if (!bytes.empty()) __builtin_prefetch(&bytes.back());
 }
 
-/// Empty where the file has none of that number.
-std::string_view page_in(const MappedTree& tree, std::uint32_t number) {
-  const std::size_t at = number * tree.page_bytes;
-  return at + tree.page_bytes <= tree.file.size() ? tree.file.substr(at, tree.page_bytes)
-                                                  : std::string_view{};
+bool is_cached(const ByteRange& range, const CacheCheck& check) {
+  if (check.cache.has(range)) return true;
+  check.missing.needed.push_back(range);
+  return false;
+}
+
+/// Empty where the file has none of that number, or where it fails the check.
+std::string_view page_in(const MappedTree& tree, std::uint32_t number, const CacheCheck* check) {
+  const ByteRange range = tree.range_of(number);
+  if (range.size == 0 || (check != nullptr && !is_cached(range, *check))) return {};
+  return tree.file.substr(range.offset, range.size);
+}
+
+/// `room`: the bytes of values that a reply can still take. Larger values are not read.
+void check_large_value(const MappedTree& tree, const ByteRange& value, bool is_whole, std::size_t& room,
+                       const CacheCheck& check) {
+  const ByteRange header{value.offset, std::min<std::uint64_t>(value.size, kRecordHeaderBytes)};
+  if (!is_whole || value.size > room) {
+    // An expired record's checksum is verified before it is deleted.
+    if (!is_cached(header, check) || head_in(tree.file.substr(value.offset, value.size)).expires_ms == 0)
+      return;
+  }
+  if (value.size > room) return;
+  room -= value.size;
+  is_cached(value, check);
 }
 
 /// One key's way down the tree. It compares with the same nodes as LMDB does. Each step reads what the step
@@ -39,18 +61,16 @@ class KeySearch {
 
   /// Empty when the search is over.
   std::string_view page() const { return page_; }
-  bool has_found() const { return has_found_; }
+  /// The key's node and the rest of its page; empty if it was not found.
+  std::string_view found() const { return found_; }
 
   void open_page() {
     if (page_.empty()) return;
-    const std::uint16_t flags = u16(page_, kFlagsAt);
-    const std::size_t lower = u16(page_, kLowerAt);
-    is_leaf_ = flags == kLeafPage;
-    if ((!is_leaf_ && flags != kBranchPage) || lower <= kPageHeaderBytes || lower > page_.size())
-      return end();
-    fetch(page_.substr(0, lower));
+    end_ = node_count(page_);
+    if (end_ == 0) return end();
+    fetch(page_.substr(0, kPageHeaderBytes + 2 * end_));
+    is_leaf_ = u16(page_, kFlagsAt) == kLeafPage;
     low_ = is_leaf_ ? 0 : 1;  // a branch's first node has no key
-    end_ = (lower - kPageHeaderBytes) / 2;
   }
 
   /// False when nothing is left to do on this page.
@@ -65,9 +85,9 @@ class KeySearch {
   }
 
   /// False when the search is over.
-  bool descend(const MappedTree& tree) {
+  bool descend(const MappedTree& tree, const CacheCheck* check) {
     const bool goes_on = !page_.empty() && !is_leaf_ && go_to_node(low_ - 1);
-    page_ = goes_on ? page_in(tree, u16(node_, 0) | std::uint32_t{u16(node_, 2)} << 16) : std::string_view{};
+    page_ = goes_on ? page_in(tree, child_of(node_), check) : std::string_view{};
     node_ = {};
     return !page_.empty();
   }
@@ -80,18 +100,16 @@ class KeySearch {
     const std::size_t at = middle();
     low_ += (at + 1 - low_) * static_cast<std::size_t>(order >= 0);
     end_ -= (end_ - at) * static_cast<std::size_t>(order <= 0);
-    has_found_ = order == 0 && is_leaf_;
-    if (has_found_) fetch(node_.substr(kNodeHeaderBytes + key.size(), u16(node_, 0)));
+    if (order != 0 || !is_leaf_) return;
+    found_ = node_;
+    fetch(node_.substr(kNodeHeaderBytes + key.size(), u16(node_, 0)));
   }
 
   bool go_to_node(std::size_t number) {
-    const std::size_t at = u16(page_, kPageHeaderBytes + 2 * number);
-    if (at + kNodeHeaderBytes > page_.size()) {
-      end();
-      return false;
-    }
-    node_ = page_.substr(at);
-    return true;
+    node_ = node_at(page_, number);
+    if (!node_.empty()) return true;
+    end();
+    return false;
   }
 
   void end() { *this = {}; }
@@ -103,11 +121,11 @@ class KeySearch {
   std::size_t low_ = 0;    // the nodes that are left
   std::size_t end_ = 0;
   bool is_leaf_ = false;
-  bool has_found_ = false;
+  std::string_view found_;
 };
 
 /// Takes all one level down. False when all are over.
-bool search_level(const MappedTree& tree, std::span<KeySearch> searches) {
+bool search_level(const MappedTree& tree, std::span<KeySearch> searches, const CacheCheck* check) {
   // A loop of its own: only so does the processor look up where several pages are at a time.
   for (const KeySearch& search : searches) __builtin_prefetch(search.page().data());
   for (KeySearch& search : searches) search.open_page();
@@ -116,24 +134,49 @@ bool search_level(const MappedTree& tree, std::span<KeySearch> searches) {
     for (KeySearch& search : searches) any |= search.step();
   }
   bool any = false;
-  for (KeySearch& search : searches) any |= search.descend(tree);
+  for (KeySearch& search : searches) any |= search.descend(tree, check);
   return any;
+}
+
+/// `Count` is the size of the array of searches. Clearing a large one would double the cost of a single key.
+template <std::size_t Count>
+[[gnu::flatten]] std::size_t search_all(const MappedTree& tree, std::span<const std::string_view> keys,
+                                        const CacheCheck* check) {
+  std::array<KeySearch, Count> all;
+  const std::string_view root = page_in(tree, tree.root, check);
+  std::size_t found = 0;
+  std::size_t value_room = kMaxReplyValueBytes + kMaxValueBytes;  // with the record headers, and a write's
+  for (std::size_t first = 0; first < keys.size(); first += Count) {
+    const std::span searches(all.data(), std::min(Count, keys.size() - first));
+    for (std::size_t i = 0; i < searches.size(); ++i) searches[i] = {keys[first + i], root};
+    for (int depth = 0; depth < kMaxDepth && search_level(tree, searches, check);) ++depth;
+    for (std::size_t i = 0; i < searches.size(); ++i) {
+      found += searches[i].found().empty() ? 0U : 1U;
+      const ByteRange value = check != nullptr ? tree.large_value_of(searches[i].found()) : ByteRange{};
+      if (value.size != 0)
+        check_large_value(tree, value, first + i < check->whole_records, value_room, *check);
+    }
+  }
+  return found;
 }
 
 }  // namespace
 
-[[gnu::flatten]] std::size_t prefetch_records(const MappedTree& tree,
-                                              std::span<const std::string_view> keys) {
-  std::array<KeySearch, kSearchesAtOnce> room;
-  const std::string_view root = page_in(tree, tree.root);
-  std::size_t found = 0;
-  while (!keys.empty()) {
-    const std::span searches(room.data(), std::min(room.size(), keys.size()));
-    for (std::size_t i = 0; i < searches.size(); ++i) searches[i] = {keys[i], root};
-    keys = keys.subspan(searches.size());
-    for (int depth = 0; depth < kMaxDepth && search_level(tree, searches);) ++depth;
-    for (const KeySearch& search : searches) found += search.has_found() ? 1U : 0U;
-  }
+ByteRange MappedTree::large_value_of(std::string_view node) const {
+  if (node.empty() || (u16(node, kNodeFlagsAt) & kOnOverflowPages) == 0) return {};
+  const std::size_t number_at = kNodeHeaderBytes + key_of(node).size();
+  if (number_at + sizeof(std::uint64_t) > node.size()) return {};
+  const ByteRange first = range_of(get_little_endian<std::uint32_t>(node, number_at));
+  const ByteRange value{first.offset + kPageHeaderBytes, get_little_endian<std::uint32_t>(node, 0)};
+  return first.size != 0 && value.offset + value.size <= file.size() ? value : ByteRange{};
+}
+
+std::size_t prefetch_records(const MappedTree& tree, std::span<const std::string_view> keys,
+                             const CacheCheck* check) {
+  if (check != nullptr) check->cache.begin_batch();
+  const std::size_t found =
+      keys.size() == 1 ? search_all<1>(tree, keys, check) : search_all<kSearchesAtOnce>(tree, keys, check);
+  if (check != nullptr && !check->missing.empty()) check->missing.file = check->cache.file();
   return found;
 }
 

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cstring>
 
 #include "actors/store/lmdb_environment.hpp"
 #include "actors/store/lmdb_handles.hpp"
 #include "actors/store/lmdb_map.hpp"
+#include "actors/store/lmdb_record_writer.hpp"
+#include "actors/store/lmdb_scan_guard.hpp"
+#include "actors/store/lmdb_write_loader.hpp"
 #include "actors/store/store_format.hpp"
 
 namespace dkv {
@@ -31,6 +33,8 @@ struct LmdbStore::Databases {
   const lmdb_layout::Library library;
   lmdb::Environment env;
   lmdb::Map map;
+  PageCache cache = map.page_cache();  // the reader's
+  ScanStreams scan_streams;            // likewise
   MDB_dbi names = 0;  // describes the others
   MDB_dbi records = 0;
   MDB_dbi expiry = 0;
@@ -56,9 +60,11 @@ struct LmdbStore::Databases {
   Result<void> check_meta(MDB_txn* txn);
   void locate_map();
   Error misread(std::string_view stored, const Error& error) const;
-  std::optional<MappedTree> records_in(MDB_txn* txn) const;
+  std::optional<MappedTree> tree_in(MDB_txn* txn, std::string_view name) const;
+  std::optional<lmdb::ScanGuard> guard_for(MDB_txn* txn, std::string_view name, bool is_up,
+                                           Uncached* missing);
   lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
-  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes);
+  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, lmdb::WriteLoader& loader, std::size_t bytes);
   Result<void> write_all(MDB_txn* txn, const std::vector<RecordView>& all);
   int put_position(MDB_txn* txn, std::string_view name, Position position) const;
   Result<void> commit(lmdb::Transaction& txn, Position new_applied, std::optional<Import> new_import);
@@ -67,75 +73,25 @@ struct LmdbStore::Databases {
   Result<void> add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key, Position at);
 };
 
-/// Writes records, best in their order, and keeps "expiry" true. Must be gone before its transaction is
-/// committed.
-class LmdbStore::RecordWriter {
- public:
-  RecordWriter(MDB_txn* txn, const Databases& databases)
-      : txn_(txn), expiry_(databases.expiry), records_(txn, databases.records), code_(records_.code()) {
-    MDB_stat about{};
-    if (code_ == 0) code_ = mdb_stat(txn, expiry_, &about);
-    any_expire_ = about.ms_entries > 0;
-  }
-  int code() const { return code_; }
-
-  int put(const RecordView& record) {
-    if (const int code = forget_expiry(record.key); code != 0) return code;
-    MDB_val key = to_val(record.key);
-    MDB_val value{kRecordHeaderBytes + record.value.size(), nullptr};
-    if (const int code = mdb_cursor_put(records_.get(), &key, &value, MDB_RESERVE); code != 0) return code;
-    auto* const bytes = static_cast<char*>(value.mv_data);
-    fill_record_header(bytes, record);
-    std::memcpy(bytes + kRecordHeaderBytes, record.value.data(), record.value.size());
-    if (record.expires_ms == 0) return 0;
-    any_expire_ = true;
-    const std::string expiry = encode_expiry(record.expires_ms, record.key);
-    MDB_val name = to_val(expiry);
-    MDB_val nothing{};
-    return mdb_put(txn_, expiry_, &name, &nothing, 0);
-  }
-
-  int remove(std::string_view key_bytes) {
-    if (const int code = forget_expiry(key_bytes); code != 0) return code;
-    MDB_val key = to_val(key_bytes);
-    const int code = mdb_cursor_get(records_.get(), &key, nullptr, MDB_SET);
-    if (code != 0) return code == MDB_NOTFOUND ? 0 : code;
-    return mdb_cursor_del(records_.get(), 0);
-  }
-
- private:
-  /// Of the key's present record. Where none expires nothing is looked up.
-  int forget_expiry(std::string_view key_bytes) {
-    if (!any_expire_) return 0;
-    MDB_val key = to_val(key_bytes);
-    MDB_val value;
-    const int found = mdb_cursor_get(records_.get(), &key, &value, MDB_SET_KEY);
-    if (found != 0) return found == MDB_NOTFOUND ? 0 : found;
-    const std::uint64_t expires_ms = head_in(to_view(value)).expires_ms;
-    if (expires_ms == 0) return 0;
-    const std::string expiry = encode_expiry(expires_ms, key_bytes);
-    MDB_val name = to_val(expiry);
-    const int code = mdb_del(txn_, expiry_, &name, nullptr);
-    return code == MDB_NOTFOUND ? 0 : code;
-  }
-
-  MDB_txn* txn_;
-  MDB_dbi expiry_;
-  lmdb::Cursor records_;
-  int code_;
-  bool any_expire_ = false;
-};
-
 Error LmdbStore::Databases::misread(std::string_view stored, const Error& error) const {
   const auto offset = map.offset_of(stored);
   const std::string place = offset ? " at offset " + std::to_string(*offset) : "";
   return {error.code, "store: data.mdb" + place + ": " + error.message};
 }
 
-std::optional<MappedTree> LmdbStore::Databases::records_in(MDB_txn* txn) const {
-  MDB_val name = to_val("records");
+/// In a write transaction, it is the tree as last committed.
+std::optional<MappedTree> LmdbStore::Databases::tree_in(MDB_txn* txn, std::string_view name) const {
+  MDB_val key = to_val(name);
   MDB_val entry;
-  return mdb_get(txn, names, &name, &entry) == 0 ? map.tree(to_view(entry)) : std::nullopt;
+  return mdb_get(txn, names, &key, &entry) == 0 ? map.tree(to_view(entry)) : std::nullopt;
+}
+
+/// Nothing if the scan may wait for the disk, or the page format is unknown.
+std::optional<lmdb::ScanGuard> LmdbStore::Databases::guard_for(MDB_txn* txn, std::string_view name,
+                                                               bool is_up, Uncached* missing) {
+  const auto tree = missing != nullptr ? tree_in(txn, name) : std::nullopt;
+  if (!tree) return std::nullopt;
+  return std::optional<lmdb::ScanGuard>(std::in_place, *tree, is_up, cache, scan_streams, *missing);
 }
 
 void LmdbStore::Databases::locate_map() {
@@ -148,6 +104,7 @@ void LmdbStore::Databases::locate_map() {
   if (txn.code() == 0 && mdb_get(txn.get(), meta, &format_key, &format) == 0 &&
       mdb_get(txn.get(), names, &records_key, &entry) == 0)
     map.locate(to_view(format), to_view(entry));
+  cache = map.page_cache();
 }
 
 /// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
@@ -270,33 +227,40 @@ Result<std::string_view> LmdbStore::find(std::string_view key) {
   return to_view(found);
 }
 
-std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys) {
+std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
+                                Uncached* missing) {
   const auto txn = databases_->env.read();
-  const auto tree = txn ? databases_->records_in(*txn) : std::nullopt;
-  return tree ? prefetch_records(*tree, keys) : 0;
+  const auto tree = txn ? databases_->tree_in(*txn, "records") : std::nullopt;
+  if (!tree) return 0;
+  if (missing == nullptr) return prefetch_records(*tree, keys);
+  const CacheCheck check{databases_->cache, *missing, whole_records};
+  return prefetch_records(*tree, keys, &check);
 }
 
 void LmdbStore::end_batch() { databases_->env.end_reading(); }
 
 Result<void> LmdbStore::scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
-  return scan(from, from.empty() ? MDB_FIRST : MDB_SET_RANGE, MDB_NEXT, choose, visit);
+  return scan_cached(from, true, choose, visit, nullptr);
 }
 
 Result<void> LmdbStore::scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) {
-  return scan(before, before.empty() ? MDB_LAST : MDB_SET_RANGE, MDB_PREV, choose, visit);
+  return scan_cached(before, false, choose, visit, nullptr);
 }
 
-Result<void> LmdbStore::scan(std::string_view from, int first, int next, const Chooser& choose,
-                             const Visitor& visit) {
-  const auto position = [](int operation) { return static_cast<MDB_cursor_op>(operation); };
+Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
+                                    const Visitor& visit, Uncached* missing) {
+  const MDB_cursor_op first = !from.empty() ? MDB_SET_RANGE : is_up ? MDB_FIRST : MDB_LAST;
+  const MDB_cursor_op next = is_up ? MDB_NEXT : MDB_PREV;
   end_batch();
   const auto txn = databases_->env.read();
   if (!txn) return txn.error();
   const lmdb::Cursor cursor(*txn, databases_->records);
   if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
+  auto guard = databases_->guard_for(*txn, "records", is_up, missing);
+  if (guard && !guard->seek(from)) return {};
   MDB_val key = to_val(from);
   MDB_val value;
-  int code = mdb_cursor_get(cursor.get(), &key, &value, position(first));
+  int code = mdb_cursor_get(cursor.get(), &key, &value, first);
   // Downwards it stands on what is not before `from` any more, or behind the last record.
   const bool overshot = next == MDB_PREV && first == MDB_SET_RANGE && (code == 0 || code == MDB_NOTFOUND);
   if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
@@ -304,11 +268,13 @@ Result<void> LmdbStore::scan(std::string_view from, int first, int next, const C
     const Step step = choose(to_view(key));
     if (step == Step::stop) return {};
     if (step == Step::show) {
+      if (guard && !guard->read()) return {};
       const auto record = decode_record(to_view(key), to_view(value));
       if (!record) return databases_->misread(to_view(value), record.error());
       if (!visit(*record)) return {};
     }
-    code = mdb_cursor_get(cursor.get(), &key, &value, position(next));
+    if (guard && !guard->step()) return {};
+    code = mdb_cursor_get(cursor.get(), &key, &value, next);
   }
   if (code != MDB_NOTFOUND) return failure("cannot scan", code);
   return {};
@@ -318,17 +284,24 @@ Position LmdbStore::applied() const { return databases_->applied(); }
 Position LmdbStore::reached() const { return databases_->reached; }
 
 Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit) {
+  return scan_cached_expiries(after, visit, nullptr);
+}
+
+Result<void> LmdbStore::scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                             Uncached* missing) {
   const auto txn = databases_->env.read();
   if (!txn) return txn.error();
   const lmdb::Cursor cursor(*txn, databases_->expiry);
   if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
   const std::string last = encode_expiry(after.at_ms, after.key);
+  auto guard = databases_->guard_for(*txn, "expiry", true, missing);
+  if (guard && !guard->seek(last)) return {};
   MDB_val key = to_val(last);
   int code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_SET_RANGE);
-  if (code == 0 && to_view(key) == last) code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_NEXT);
   for (; code == 0; code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_NEXT)) {
-    const auto at_ms = expiry_in(to_view(key));
+    const auto at_ms = to_view(key) == last ? std::nullopt : expiry_in(to_view(key));
     if (at_ms && !visit(*at_ms, to_view(key).substr(kExpiryBytes))) return {};
+    if (guard && !guard->step()) return {};
   }
   if (code != MDB_NOTFOUND) return failure("cannot scan", code);
   return {};
@@ -359,11 +332,14 @@ Result<void> LmdbStore::Databases::commit(lmdb::Transaction& txn, Position new_a
 }
 
 /// Writes records until so many bytes are dirty.
-Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at, std::size_t bytes) {
-  RecordWriter writer(txn, *this);
+Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at, lmdb::WriteLoader& loader,
+                                              std::size_t bytes) {
+  lmdb::RecordWriter writer(txn, records, expiry);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = env.page_bytes();
+  const auto committed = tree_in(txn, "records");
   for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
+    if (committed) loader.before_write(*committed, at);
     const Record& record = at.record();
     const int code = record.removed ? writer.remove(at.key())
                                     : writer.put({at.key(), record.version, record.value, record.expires_ms});
@@ -374,7 +350,7 @@ Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at
 }
 
 Result<void> LmdbStore::Databases::write_all(MDB_txn* txn, const std::vector<RecordView>& all) {
-  RecordWriter writer(txn, *this);
+  lmdb::RecordWriter writer(txn, records, expiry);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   for (const RecordView& record : all) {
     if (const int code = writer.put(record); code != 0)
@@ -385,12 +361,13 @@ Result<void> LmdbStore::Databases::write_all(MDB_txn* txn, const std::vector<Rec
 
 Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto, std::size_t bytes) {
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
+  lmdb::WriteLoader loader(map.page_cache());
   auto at = memtable.seek();
   do {
     lmdb::Transaction txn(env.get(), 0);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
     const std::uint64_t fits = env.transaction_room();
-    if (auto written = write_some(txn.get(), at, std::min(bytes, fits)); !written) return written;
+    if (auto written = write_some(txn.get(), at, loader, std::min(bytes, fits)); !written) return written;
     if (!at.at_end() && reached < upto) {
       if (const int code = put_position(txn.get(), "reached", upto); code != 0)
         return env.write_failure("cannot write a record", code);

@@ -38,12 +38,17 @@ class LmdbStore : public Store {
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
-  std::size_t prefetch(std::span<const std::string_view> keys) override;
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole_records = 0,
+                       Uncached* missing = nullptr) override;
   void end_batch() override;
   using Store::scan;
   Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override;
   Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) override;
   Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) override;
+  Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
+                           Uncached* missing) override;
+  Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                    Uncached* missing) override;
   Position applied() const override;
   Position reached() const override;
   Result<void> write(const Memtable& memtable, Position applied) override;
@@ -59,12 +64,10 @@ class LmdbStore : public Store {
 
  private:
   struct Databases;
-  class RecordWriter;
   LmdbStore(std::unique_ptr<Databases> databases, LmdbOptions options);
 
   /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
   Result<std::string_view> find(std::string_view key);
-  Result<void> scan(std::string_view from, int first, int next, const Chooser& choose, const Visitor& visit);
 
   std::unique_ptr<Databases> databases_;
   LmdbOptions options_;

@@ -5,8 +5,6 @@
 
 namespace dkv {
 
-namespace {
-
 /// Content types sort first in their slot, so each slot that has reserved records costs one seek.
 bool may_hold_types(Store& store) {
   bool found = false;
@@ -22,12 +20,19 @@ bool may_hold_types(Store& store) {
   return found;
 }
 
-}  // namespace
+ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<bool> has_types)
+    : has_types_(has_types ? std::move(has_types) : std::make_shared<bool>(may_hold_types(store))) {
+  load_note(store);
+}
 
 void ReservedSummary::load(Store& store) {
+  load_note(store);
+  *has_types_ = *has_types_ || may_hold_types(store);
+}
+
+void ReservedSummary::load_note(Store& store) {
   if (const auto note = store.get(kSlotsKey); note && *note)
     raise_moved_by(SlotsNote::of((*note)->value).moved_by);
-  has_types_ = has_types_ || may_hold_types(store);
 }
 
 void ReservedSummary::observe_reserved_put(const Event& event) {
@@ -36,7 +41,7 @@ void ReservedSummary::observe_reserved_put(const Event& event) {
       raise_moved_by(SlotsNote::of(event.value).moved_by);
       break;
     case RecordKind::content_type:
-      has_types_ = true;
+      *has_types_ = true;
       break;
     case RecordKind::user:
     case RecordKind::outcome:

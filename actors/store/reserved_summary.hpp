@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 
 #include "actors/store/store.hpp"
 #include "messages/frame.hpp"
@@ -10,10 +11,16 @@
 
 namespace dkv {
 
+/// True also if the store cannot be scanned. It may read thousands of pages.
+bool may_hold_types(Store& store);
+
 /// Both facts only grow until the process restarts.
 class ReservedSummary {
  public:
-  /// Adds what the store holds. If the store cannot be scanned, it is assumed to have content types.
+  /// `has_types` starts as may_hold_types(), and outlives the summary. If it is null, the store is searched.
+  ReservedSummary(Store& store, std::shared_ptr<bool> has_types);
+
+  /// Adds what the store holds.
   void load(Store& store);
 
   /// Adds an event that is being applied.
@@ -28,16 +35,17 @@ class ReservedSummary {
   /// See SlotsNote::moved_by.
   std::uint64_t moved_by() const { return moved_by_; }
   /// False only if no record has a content type.
-  bool has_types() const { return has_types_; }
+  bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
-  void expect_types() { has_types_ = true; }
+  void expect_types() { *has_types_ = true; }
 
  private:
+  void load_note(Store& store);
   void observe_reserved_put(const Event& event);
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
-  bool has_types_ = false;
+  std::shared_ptr<bool> has_types_;
 };
 
 }  // namespace dkv

@@ -115,10 +115,19 @@ class Page {
   bool has_left_group_ = false;
 };
 
+bool prepare_types(ShardCopy& copy, const rpc::ScanReply& page, DiskWait& wait) {
+  std::vector<std::string> keys;
+  for (const rpc::ScanItem& item : page.items) {
+    if (!item.is_group()) keys.push_back(type_key(slot_of(item.key).value, item.key));
+  }
+  return copy.prepare(std::vector<HashedKey>(keys.begin(), keys.end()), {}, wait);
+}
+
 }  // namespace
 
 Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoint now,
-                                 std::vector<std::string>* expired, const ShardCopy::Passer& is_here) {
+                                 std::vector<std::string>* expired, const ShardCopy::Passer& is_here,
+                                 DiskWait* wait) {
   Page page(scan, copy, now, expired);
   const auto direction = scan.down ? ShardCopy::Direction::down : ShardCopy::Direction::up;
   const auto is_wanted = [&](std::string_view key) {
@@ -129,11 +138,13 @@ Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoi
     const auto scanned = copy.scan(
         from, direction, [&](const RecordView& record) { return page.visit(record); },
         [&](std::string_view key) { return page.pass(key); },
-        scan.grouping.delimiter.empty() ? is_here : ShardCopy::Passer(is_wanted));
+        scan.grouping.delimiter.empty() ? is_here : ShardCopy::Passer(is_wanted), wait);
     if (!scanned) return scanned.error();
+    if (wait != nullptr && wait->is_pending()) return rpc::ScanReply{};
   } while (page.goes_on(from));
   rpc::ScanReply reply = page.finish();
   if (!scan.with_types || !copy.has_types()) return reply;
+  if (wait != nullptr && !prepare_types(copy, reply, *wait)) return rpc::ScanReply{};
   for (rpc::ScanItem& item : reply.items) {
     if (item.is_group()) continue;
     const auto type = copy.type_of(item.key, item.version);

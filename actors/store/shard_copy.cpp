@@ -37,10 +37,12 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       options_(options),
       spare_(std::make_shared<SpareMemory>(options.freeze_bytes * options.most_growth)),
       active_(std::make_unique<Memtable>(spare_)),
+      disk_reads_(self.node, options.has_readers),
       store_applied_(store_->applied()),
       store_reached_(store_->reached()),
-      last_(store_applied_) {
-  read_note();
+      last_(store_applied_),
+      reserved_(*store_, options.has_types) {
+  grow();
 }
 
 /// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So a memtable grows until it is
@@ -57,23 +59,38 @@ void ShardCopy::read_note() {
 }
 
 /// Keys are all over the memory: looked up one after the other, each would wait for it.
-void ShardCopy::prefetch(std::span<const Operation> operations) {
-  if (operations.size() < 2) return;
-  to_read_.clear();
-  for (const Operation& operation : operations)
-    (is_blind_put(operation) ? to_write_ : to_read_).emplace_back(operation.key);
-  prefetch(to_read_);
-  prefetch_writes();
+bool ShardCopy::prepare(const rpc::Request& request, DiskWait& wait) {
+  read_set_.assign(request, has_types());
+  if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
+  if (read_set_.blind_puts.size() > 1) prefetch_writes(read_set_.blind_puts);
+  return true;
 }
 
-/// Of to_write_, which it empties.
-void ShardCopy::prefetch_writes() {
-  for (const HashedKey& key : to_write_) active_->prefetch_slot(key);
-  for (const HashedKey& key : to_write_) active_->prefetch_entry(key);
-  to_write_.clear();
+void ShardCopy::prefetch_writes(std::span<const HashedKey> keys) {
+  for (const HashedKey& key : keys) active_->prefetch_slot(key);
+  for (const HashedKey& key : keys) active_->prefetch_entry(key);
 }
 
-void ShardCopy::prefetch(std::span<const HashedKey> keys) {
+bool ShardCopy::prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads,
+                        DiskWait& wait) {
+  sought_in_store_.clear();
+  add_unless_in_memory(records);
+  const std::size_t whole_records = sought_in_store_.size();
+  add_unless_in_memory(heads);
+  if (sought_in_store_.empty()) return true;
+  if (disk_reads_.may_wait(&wait)) {
+    Uncached missing;
+    store_->prefetch(sought_in_store_, whole_records, &missing);
+    return !await(std::move(missing), wait);
+  }
+  if (sought_in_store_.size() >= kFewestPrefetched && store_pages_ >= kLeastPrefetchedStoreBytes)
+    store_->prefetch(sought_in_store_);
+  return true;
+}
+
+/// To sought_in_store_.
+void ShardCopy::add_unless_in_memory(std::span<const HashedKey> keys) {
+  if (keys.empty()) return;
   sought_.clear();
   for (const HashedKey& key : keys) sought_.push_back(&key);
   for (const Memtable* table : {active_.get(), frozen_.get(), written_.get()}) {
@@ -81,10 +98,15 @@ void ShardCopy::prefetch(std::span<const HashedKey> keys) {
     for (const HashedKey* key : sought_) table->prefetch_slot(*key);
     std::erase_if(sought_, [&](const HashedKey* key) { return table->prefetch_entry(*key); });
   }
-  if (sought_.size() < kFewestPrefetched || store_pages_ < kLeastPrefetchedStoreBytes) return;
-  sought_in_store_.clear();
   for (const HashedKey* key : sought_) sought_in_store_.push_back(key->key);
-  store_->prefetch(sought_in_store_);
+}
+
+/// Returns whether any pages are missing.
+bool ShardCopy::await(Uncached&& missing, DiskWait& wait) {
+  if (missing.empty()) return false;
+  measures().disk_waits.add();
+  disk_reads_.request(std::move(missing), wait);
+  return true;
 }
 
 const Record* ShardCopy::find(const HashedKey& key) const {
@@ -208,8 +230,9 @@ void ShardCopy::apply(const FrameView& frame) {
   for (std::span<const Event> left = frame.events; !left.empty();) {
     const auto events = left.first(std::min(left.size(), kEventsPrefetched));
     left = left.subspan(events.size());
+    to_write_.clear();
     for (const Event& event : events) to_write_.emplace_back(event.key);
-    prefetch_writes();
+    prefetch_writes(to_write_);
     for (const Event& event : events) {
       ++seq.value;
       apply(event, {frame.epoch, seq});
@@ -255,12 +278,13 @@ class Overlay {
 };
 }  // namespace
 
-Result<void> ShardCopy::scan(std::string_view from, const Visitor& visit) {
-  return scan(from, Direction::up, visit, [](std::string_view) { return true; });
+Result<void> ShardCopy::scan(std::string_view from, const Visitor& visit, DiskWait* wait) {
+  return scan(
+      from, Direction::up, visit, [](std::string_view) { return true; }, {}, wait);
 }
 
 Result<void> ShardCopy::scan(std::string_view from, Direction direction, const Visitor& visit,
-                             const Passer& pass, const Passer& wants) {
+                             const Passer& pass, const Passer& wants, DiskWait* wait) {
   const bool is_up = direction == Direction::up;
   Overlay above(is_up ? active_->seek(from) : active_->seek_down(from),
                 !frozen_ ? Memtable::Cursor{}
@@ -288,102 +312,24 @@ Result<void> ShardCopy::scan(std::string_view from, Direction direction, const V
     return wanted ? Store::Step::skip : Store::Step::stop;
   };
   const auto visit_stored = [&](const RecordView& record) { return wanted = visit(record); };
+  Uncached missing;
   const auto scanned =
-      is_up ? store_->scan(from, choose, visit_stored) : store_->scan_down(from, choose, visit_stored);
-  if (!scanned) return scanned;
+      store_->scan_cached(from, is_up, choose, visit_stored, disk_reads_.may_wait(wait) ? &missing : nullptr);
+  if (!scanned || (wait != nullptr && await(std::move(missing), *wait))) return scanned;
   while (wanted && !above.at_end()) visit_above();
   return {};
 }
 
 ShardUsage ShardCopy::usage(const SlotMap& slots, ShardId shard) {
-  ShardUsage estimate =
-      dropped_ ? ShardUsage{} : estimate_usage(*active_, frozen_.get(), *store_, slots, shard);
+  Uncached missing;
+  DiskWait unawaited;
+  ShardUsage estimate = dropped_ ? ShardUsage{}
+                                 : estimate_usage(*active_, frozen_.get(), *store_, slots, shard,
+                                                  disk_reads_.may_wait(&unawaited) ? &missing : nullptr);
+  if (!missing.empty()) disk_reads_.request(std::move(missing), unawaited);
   store_->end_batch();
   estimate.backed_up_ms = measures().backed_up_ms.value();
   return estimate;
-}
-
-// ---- expiry
-
-std::uint64_t ShardCopy::wall_ms(TimePoint now) const { return in_ms(options_.clock->at(now)); }
-
-std::uint64_t ShardCopy::ttl_ms(std::uint64_t expires_ms, TimePoint now) const {
-  if (expires_ms == 0) return 0;
-  const std::uint64_t wall = wall_ms(now);
-  return expires_ms > wall ? expires_ms - wall : 1;
-}
-
-Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Taker& take) {
-  std::size_t left = most;
-  take_due(active_due_, active_kept_, *active_, now, left, take);
-  if (frozen_) take_due(frozen_due_, frozen_kept_, *frozen_, now, left, take);
-  const std::uint64_t wall = wall_ms(now);
-  if (left == 0 || stored_due_ > wall) return left > 0;
-  stored_due_ = UINT64_MAX;
-  std::vector<std::string> over;
-  const auto scanned = store_->scan_expiries(swept_, [&](std::uint64_t at_ms, std::string_view key) {
-    stored_due_ = at_ms;
-    if (at_ms > wall || left == 0) return false;
-    --left;
-    swept_.at_ms = at_ms;
-    swept_.key = key;
-    stored_due_ = UINT64_MAX;
-    // What a memtable has is newer, and in its queue if it expires.
-    if (find(HashedKey(key)) == nullptr) over.emplace_back(key);
-    return true;
-  });
-  if (!scanned) {
-    stored_due_ = 0;
-    return scanned.error();
-  }
-  for (const std::string& key : over) {
-    // Nothing is removed by an index, or by a record, that is damaged.
-    const auto head = store_->head_of(key, Store::Check::record);
-    if (head && *head && is_over((*head)->expires_ms, now)) take(key);
-  }
-  return left > 0;
-}
-
-void ShardCopy::take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now,
-                         std::size_t& left, const Taker& take) {
-  const std::uint64_t wall = wall_ms(now);
-  for (; left > 0 && !queue.empty() && queue.top().at_ms <= wall; --left) {
-    const Due due = queue.top();
-    queue.pop();
-    const HashedKey key(due.key);
-    const Record* record = find(key);
-    if (record->removed || record->expires_ms == 0) continue;
-    if (record->expires_ms <= wall) {
-      if (!take(due.key)) kept.push_back(due);
-    } else if (table.find(key) == record) {  // else the other's queue has it
-      queue.push({record->expires_ms, due.key});
-    }
-  }
-}
-
-void ShardCopy::review_expiries() {
-  for (const Due& due : std::exchange(active_kept_, {})) active_due_.push(due);
-  for (const Due& due : std::exchange(frozen_kept_, {})) frozen_due_.push(due);
-  swept_ = {};
-  stored_due_ = 0;
-}
-
-TimePoint ShardCopy::next_expiry() const {
-  std::uint64_t next = stored_due_;
-  for (const Queue* queue : {&active_due_, &frozen_due_}) {
-    if (!queue->empty()) next = std::min(next, queue->top().at_ms);
-  }
-  if (next > kMaxTimeMs) return kNever;
-  return options_.clock->when(std::chrono::milliseconds(next));
-}
-
-void ShardCopy::forget_expiries() {
-  active_kept_.clear();
-  frozen_kept_.clear();
-  active_due_ = {};
-  frozen_due_ = {};
-  swept_ = {};
-  stored_due_ = 0;
 }
 
 std::size_t ShardCopy::bytes_of(const Memtable& table, const Queue& queue) {
@@ -473,6 +419,7 @@ std::uint64_t ShardCopy::room_for_moves() const {
 
 void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_please) {
   store_->end_batch();
+  disk_reads_.end_turn(out);
   if (dropped_) return;
   if (!frozen_ && frozen_at_ != kNever) {  // its checkpoint has come through in this turn
     checkpoint_per_byte_ = (now - frozen_at_) / std::max(1.0, static_cast<double>(written_->bytes()));

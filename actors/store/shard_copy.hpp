@@ -14,7 +14,9 @@
 
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/store/disk_reads.hpp"
 #include "actors/store/memtable.hpp"
+#include "actors/store/read_set.hpp"
 #include "actors/store/reserved_summary.hpp"
 #include "actors/store/store.hpp"
 #include "topology/topology.hpp"
@@ -35,6 +37,10 @@ struct CopyOptions {
   /// By which records expire.
   std::shared_ptr<ShardClock> clock = std::make_shared<ShardClock>();
   std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>();
+  /// The node has reader actors. Without them, reads wait for the disk on the member's thread.
+  bool has_readers = false;
+  /// See ReservedSummary.
+  std::shared_ptr<bool> has_types{};
 };
 
 /// A user record as the layers above the store see it.
@@ -46,10 +52,12 @@ class ShardCopy {
  public:
   ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options);
 
-  /// Fetches the memory that these operations will need, all at once. Changes nothing else.
-  void prefetch(std::span<const Operation> operations);
-  /// The same for look-ups of these keys.
-  void prefetch(std::span<const HashedKey> keys);
+  /// Whether the request's keys can be looked up now without the disk. If not, `wait` is pending: ask again
+  /// once it is over. It also has the processor fetch their memory, all at once.
+  bool prepare(const rpc::Request& request, DiskWait& wait);
+  /// The same for get() of `records`, and Check::header of `heads`.
+  bool prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads, DiskWait& wait);
+  void handle(const PagesLoaded& message) { disk_reads_.on_loaded(message); }
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX);
@@ -82,14 +90,16 @@ class ShardCopy {
   /// Calls `visit` with every record from `from` on, in key order, until it returns false: the newest state.
   /// Errors as get(); `visit` may have been called before.
   using Visitor = Store::Visitor;
-  Result<void> scan(std::string_view from, const Visitor& visit);
+  /// With `wait`, a scan that lacks a page ends early and leaves it pending. Then discard what was visited,
+  /// and scan again once it is over.
+  Result<void> scan(std::string_view from, const Visitor& visit, DiskWait* wait = nullptr);
   /// The same, up from `from`, or down from before it (from the end when it is empty), and with the keys too
   /// that are passed over because they have been removed, of which there may be any number: until `pass`
   /// returns false. Where `wants` is given, those that it does not want are passed over too, unread.
   enum class Direction : std::uint8_t { up, down };
   using Passer = std::function<bool(std::string_view key)>;
   Result<void> scan(std::string_view from, Direction direction, const Visitor& visit, const Passer& pass,
-                    const Passer& wants = {});
+                    const Passer& wants = {}, DiskWait* wait = nullptr);
 
   /// How many there are, about: those that are still in memory only are left out.
   std::uint64_t records() { return store_->records(); }
@@ -106,8 +116,9 @@ class ShardCopy {
   /// Calls `take` with each key whose newest record's time is over, which it removes; looks at `most` at
   /// most, and returns whether that were all. Errors as get().
   /// If `take` returns false the record stays, and may not be offered again before review_expiries().
+  /// It leaves `wait` pending if it lacks pages.
   using Taker = std::function<bool(std::string_view key)>;
-  Result<bool> take_expired(TimePoint now, std::size_t most, const Taker& take);
+  Result<bool> take_expired(TimePoint now, std::size_t most, const Taker& take, DiskWait& wait);
   void review_expiries();
   /// When that may find something, at the earliest.
   TimePoint next_expiry() const;
@@ -183,7 +194,9 @@ class ShardCopy {
   std::size_t freeze_bytes() const { return options_.freeze_bytes * growth_; }
   std::size_t max_bytes() const { return options_.max_bytes * growth_; }
 
-  void prefetch_writes();
+  void prefetch_writes(std::span<const HashedKey> keys);
+  void add_unless_in_memory(std::span<const HashedKey> keys);
+  bool await(Uncached&& missing, DiskWait& wait);
   void grow();
   void look_for_room(TimePoint now);
   bool is_short_of_room() const { return unwritten_bytes() >= room_; }
@@ -203,8 +216,9 @@ class ShardCopy {
   // store has not, and answers faster.
   std::shared_ptr<Memtable> written_;
   std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last grow()
-  // Of prefetch(); kept for their memory.
-  std::vector<HashedKey> to_read_;
+  DiskReads disk_reads_;
+  // Of prepare() and apply(); kept for their memory.
+  ReadSet read_set_;
   std::vector<HashedKey> to_write_;
   std::vector<const HashedKey*> sought_;
   std::vector<std::string_view> sought_in_store_;

@@ -15,6 +15,7 @@
 
 #include "actors/runtime/import.hpp"
 #include "actors/store/memtable.hpp"
+#include "actors/store/uncached.hpp"
 #include "messages/ids.hpp"
 #include "messages/peer/records.hpp"
 #include "messages/result.hpp"
@@ -61,7 +62,13 @@ class Store {
   virtual Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) = 0;
   /// These keys will be read next: a store may fetch their memory all at once. Nothing but speed depends on
   /// it. Returns how many records it has fetched.
-  virtual std::size_t prefetch(std::span<const std::string_view> /*keys*/) { return 0; }
+  ///
+  /// With `missing`, here and below, the store does not wait for the disk, but adds the pages that it lacks.
+  /// The first `whole_records` keys are for get() or Check::record, the others for Check::header.
+  virtual std::size_t prefetch(std::span<const std::string_view> /*keys*/, std::size_t /*whole_records*/ = 0,
+                               Uncached* /*missing*/ = nullptr) {
+    return 0;
+  }
   /// The reader has finished a batch: give up the snapshot that its reads shared, so that its pages can
   /// be used again. Until then the writer cannot open the store anew, which an error may take.
   virtual void end_batch() {}
@@ -74,6 +81,11 @@ class Store {
   virtual Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) = 0;
   /// The same downwards, of the records before `before`, or of all when that is empty.
   virtual Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) = 0;
+  /// scan() or scan_down(). It ends early, and without an error, if it adds to `missing`.
+  virtual Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose,
+                                   const Visitor& visit, Uncached* /*missing*/) {
+    return is_up ? scan(from, choose, visit) : scan_down(from, choose, visit);
+  }
   /// Shows all.
   Result<void> scan(std::string_view from, const Visitor& visit) {
     return scan(
@@ -84,6 +96,11 @@ class Store {
   /// until it returns false. Errors: io_error.
   using ExpiryVisitor = std::function<bool(std::uint64_t at_ms, std::string_view key)>;
   virtual Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) = 0;
+  /// The same, but it ends early like scan_cached().
+  virtual Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                            Uncached* /*missing*/) {
+    return scan_expiries(after, visit);
+  }
 
   /// The last event that the store contains; it contains all before it too.
   virtual Position applied() const = 0;

@@ -9,8 +9,8 @@ namespace dkv {
 
 namespace {
 
-// These limits keep an estimate near one millisecond. A lookup may read from disk, but the next estimate
-// samples mostly the same keys.
+// These limits keep an estimate near one millisecond. The next estimate samples mostly the same keys, so it
+// gains from the pages that this one has missed.
 constexpr std::size_t kSampledRecords = 4096;
 constexpr std::size_t kSampledLookups = 128;
 constexpr std::size_t kCountedReservedRecords = 4096;
@@ -23,12 +23,14 @@ struct Unwritten {
 };
 
 /// Skips the keys that `newer` also has.
-void add_memtable(const Memtable& table, const Memtable* newer, Store& store, Unwritten& sum) {
+void add_memtable(const Memtable& table, const Memtable* newer, Store& store, Uncached* missing,
+                  Unwritten& sum) {
   const auto sample = table.sample(kSampledRecords);
   if (sample.empty()) return;
   const double weight = static_cast<double>(table.size()) / static_cast<double>(sample.size());
   const bool has_stored = store.records() > 0;
   double seen = 0;
+  std::size_t tried = 0;
   double looked_up = 0;
   double stored = 0;
   for (const auto& [key, record] : sample) {
@@ -38,7 +40,12 @@ void add_memtable(const Memtable& table, const Memtable* newer, Store& store, Un
       sum.keys += weight;
       sum.bytes += weight * static_cast<double>(key.size() + record->value.size());
     }
-    if (!has_stored || looked_up >= kSampledLookups) continue;
+    if (!has_stored || tried++ >= kSampledLookups) continue;
+    if (missing != nullptr) {
+      const std::size_t before = missing->needed.size();
+      store.prefetch({&key, 1}, 0, missing);
+      if (missing->needed.size() != before) continue;
+    }
     ++looked_up;
     if (const auto head = store.head_of(key, Store::Check::header); head && *head) ++stored;
   }
@@ -46,7 +53,8 @@ void add_memtable(const Memtable& table, const Memtable* newer, Store& store, Un
 }
 
 /// Reserved keys sort by slot. If there are many, the first slots stand for all.
-double stored_reserved_records(Store& store, const SlotMap& slots, ShardId shard) {
+double stored_reserved_records(Store& store, const SlotMap& slots, ShardId shard, Uncached* missing) {
+  const std::size_t missed = missing != nullptr ? missing->needed.size() : 0;
   std::size_t count = 0;
   std::uint16_t last_slot = 0;
   const auto choose = [&](std::string_view key) {
@@ -54,8 +62,11 @@ double stored_reserved_records(Store& store, const SlotMap& slots, ShardId shard
     last_slot = slot_in(key);
     return ++count < kCountedReservedRecords ? Store::Step::skip : Store::Step::stop;
   };
-  if (!store.scan(kReservedPrefix, choose, [](const RecordView&) { return true; })) return 0;
-  if (count < kCountedReservedRecords) return static_cast<double>(count);
+  if (!store.scan_cached(
+          kReservedPrefix, true, choose, [](const RecordView&) { return true; }, missing))
+    return 0;
+  const bool is_cut_short = missing != nullptr && missing->needed.size() != missed;
+  if (count < kCountedReservedRecords && !is_cut_short) return static_cast<double>(count);
   const auto passed =
       std::count(slots.begin(), slots.begin() + std::min<std::size_t>(last_slot, slots.size()), shard);
   const auto owned = std::count(slots.begin(), slots.end(), shard);
@@ -67,12 +78,12 @@ double stored_reserved_records(Store& store, const SlotMap& slots, ShardId shard
 }  // namespace
 
 ShardUsage estimate_usage(const Memtable& active, const Memtable* frozen, Store& store, const SlotMap& slots,
-                          ShardId shard) {
+                          ShardId shard, Uncached* missing) {
   Unwritten unwritten;
-  add_memtable(active, nullptr, store, unwritten);
-  if (frozen != nullptr) add_memtable(*frozen, &active, store, unwritten);
-  const double stored =
-      std::max(0.0, static_cast<double>(store.records()) - stored_reserved_records(store, slots, shard));
+  add_memtable(active, nullptr, store, missing, unwritten);
+  if (frozen != nullptr) add_memtable(*frozen, &active, store, missing, unwritten);
+  const double stored = std::max(
+      0.0, static_cast<double>(store.records()) - stored_reserved_records(store, slots, shard, missing));
   const double kept = std::max(0.0, stored - unwritten.replaced_keys);
   const double kept_bytes = stored > 0 ? static_cast<double>(store.bytes()) * kept / stored : 0;
   return {.keys = static_cast<std::uint64_t>(std::llround(kept + unwritten.keys)),

@@ -11,8 +11,9 @@ namespace dkv {
 
 /// Sets `keys` and `bytes`. Reserved records are not counted as keys. `frozen` may be null. The key count is
 /// exact for small memtables, and for memtables that hold only new keys or only stored ones. Takes a few
-/// hundred store lookups at most. Call it on the reader's thread.
+/// hundred store lookups at most. Call it on the reader's thread. With `missing`, the sample leaves out what
+/// is not cached.
 ShardUsage estimate_usage(const Memtable& active, const Memtable* frozen, Store& store, const SlotMap& slots,
-                          ShardId shard);
+                          ShardId shard, Uncached* missing);
 
 }  // namespace dkv

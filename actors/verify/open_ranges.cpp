@@ -18,13 +18,13 @@ constexpr std::size_t kMaxTrackedChanges = std::size_t{1} << 18;
 constexpr Duration kOpenRangeLifetime = 5s;
 }  // namespace
 
-Result<Answer> OpenRanges::open(ShardCopy& copy, Query query, TimePoint now) {
+Result<Answer> OpenRanges::open(ShardCopy& copy, Query query, TimePoint now, DiskWait* wait) {
   ranges_.erase(query.run);
   if (ranges_.size() >= kMaxOpenRanges)
     return Error{Errc::overloaded, "too many verify commands are running; retry later"};
   query.lists_keys = true;
-  auto answer = hash_range(copy, query);
-  if (!answer) return answer;
+  auto answer = hash_range(copy, query, wait);
+  if (!answer || (wait != nullptr && wait->is_pending())) return answer;
   Range& range = ranges_[query.run];
   range.from = std::move(query.from);
   range.to = answer->end;

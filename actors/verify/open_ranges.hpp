@@ -17,7 +17,7 @@ namespace dkv::verify {
 class OpenRanges {
  public:
   /// Replaces the run's earlier range. Errors: those of hash_range(); overloaded if too many runs are active.
-  Result<Answer> open(ShardCopy& copy, Query query, TimePoint now);
+  Result<Answer> open(ShardCopy& copy, Query query, TimePoint now, DiskWait* wait = nullptr);
   /// Closes the range, unless the copy has not reached query.at yet. Errors: unavailable if the range must be
   /// opened again.
   Result<Answer> finish(const Query& query, TimePoint now);

@@ -19,13 +19,13 @@ class RangeHasher {
   explicit RangeHasher(const Query& query) : query_(query), next_(query.from) { answer_.end = query.to; }
 
   /// The store stops at a damaged record. So the scan is repeated, and skips the records known to be damaged.
-  Result<Answer> run(ShardCopy& copy) {
+  Result<Answer> run(ShardCopy& copy, DiskWait* wait) {
     while (true) {
       const auto scanned = copy.scan(
           std::string(next_), ShardCopy::Direction::up,
           [this](const RecordView& record) { return visit(record); },
           [this](std::string_view key) { return is_damaged(key) || pass(key); },
-          [this](std::string_view key) { return wants(key); });
+          [this](std::string_view key) { return wants(key); }, wait);
       if (scanned) break;
       if (scanned.error().code != Errc::corrupt || reading_.empty()) return scanned.error();
       answer_.damaged.push_back(std::exchange(reading_, {}));
@@ -92,6 +92,8 @@ std::uint64_t hash_record(const RecordView& record) {
   return XXH3_64bits_withSeed(record.value.data(), record.value.size(), hash);
 }
 
-Result<Answer> hash_range(ShardCopy& copy, const Query& query) { return RangeHasher(query).run(copy); }
+Result<Answer> hash_range(ShardCopy& copy, const Query& query, DiskWait* wait) {
+  return RangeHasher(query).run(copy, wait);
+}
 
 }  // namespace dkv::verify

@@ -16,7 +16,7 @@ std::uint64_t hash_record(const RecordView& record);
 inline bool is_below(std::string_view key, std::string_view bound) { return bound.empty() || key < bound; }
 
 /// Hashes the records from query.from on, as of copy.last(), up to query.to or a limit. Errors: io_error;
-/// corrupt if the scan cannot get past the damage.
-Result<Answer> hash_range(ShardCopy& copy, const Query& query);
+/// corrupt if the scan cannot get past the damage. If it leaves `wait` pending, the answer is void.
+Result<Answer> hash_range(ShardCopy& copy, const Query& query, DiskWait* wait = nullptr);
 
 }  // namespace dkv::verify

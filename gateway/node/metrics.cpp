@@ -131,6 +131,8 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_led_total", "counter", "Times this node became the shard's primary.", &ShardMeasures::led);
   family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",
          &ShardMeasures::memory_bytes);
+  family("distrikv_disk_waits_total", "counter", "Times a read waited for pages from the disk.",
+         &ShardMeasures::disk_waits);
   family("distrikv_checkpoints_total", "counter", "Checkpoints written.", &ShardMeasures::checkpoints);
   family("distrikv_checkpoint_failures_total", "counter", "Checkpoints that failed.",
          &ShardMeasures::checkpoints_failed);

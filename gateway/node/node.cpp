@@ -360,6 +360,7 @@ class Node::Impl {
     options.process = random_number();
     options.timing = timing_of(setup_.topology->failover);
     options.machine = machine_time();
+    options.copy.has_readers = true;
     options.user_policy = setup_.security.user_policy();
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {

@@ -74,12 +74,19 @@ TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
 }
 
 struct ForewarnedStore : LargeStore {
-  std::size_t prefetch(std::span<const std::string_view> keys) override {
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*) override {
     for (const std::string_view key : keys) told += key;
     return 0;
   }
   std::string told;
 };
+
+void prepare(ShardCopy& copy, std::span<const Operation> operations) {
+  rpc::Request request;
+  request.operations.assign(operations.begin(), operations.end());
+  DiskWait wait;
+  EXPECT_TRUE(copy.prepare(request, wait));
+}
 
 TEST(ShardCopy, PrefetchesFromTheStoreOnlyWhatWillBeReadThere) {
   const auto store = std::make_shared<ForewarnedStore>();
@@ -90,12 +97,12 @@ TEST(ShardCopy, PrefetchesFromTheStoreOnlyWhatWillBeReadThere) {
   const std::vector<Operation> operations = {
       {OpCode::get, "a", {}},    {OpCode::put, "blind", "value"},   {OpCode::get, "in memory", {}},
       {OpCode::remove, "b", {}}, {OpCode::put, "c", "value", true}, {OpCode::increment, "d", {}}};
-  above_small.prefetch(operations);
+  prepare(above_small, operations);
   EXPECT_EQ(store->told, "");
-  copy.prefetch(std::span(operations).first(3));
+  prepare(copy, std::span(operations).first(3));
   EXPECT_EQ(store->told, "");  // one is too few
-  copy.prefetch(operations);
-  EXPECT_EQ(store->told, "abcd");
+  prepare(copy, operations);
+  EXPECT_EQ(store->told, "adbc");
 }
 
 TEST(ShardCopy, PrefetchesFromAStoreThatHasJustBeenCopied) {
@@ -103,7 +110,7 @@ TEST(ShardCopy, PrefetchesFromAStoreThatHasJustBeenCopied) {
   ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, {});
   store->pages = std::uint64_t{1} << 30;
   copy.read_note();
-  copy.prefetch(std::vector<Operation>(4, {OpCode::get, "a", {}}));
+  prepare(copy, std::vector<Operation>(4, {OpCode::get, "a", {}}));
   EXPECT_EQ(store->told, "aaaa");
 }
 

@@ -1,0 +1,39 @@
+#include "actors/store/lmdb_write_loader.hpp"
+
+#include <string_view>
+#include <sys/resource.h>
+#include <utility>
+#include <vector>
+
+namespace dkv::lmdb {
+
+namespace {
+constexpr std::size_t kRecordsPerLoad = 512;
+
+long major_faults_of_thread() {
+  rusage usage{};
+  ::getrusage(RUSAGE_THREAD, &usage);
+  return usage.ru_majflt;
+}
+}  // namespace
+
+WriteLoader::WriteLoader(PageCache cache) : cache_(std::move(cache)), faults_(major_faults_of_thread()) {}
+
+void WriteLoader::load_next(const MappedTree& tree, const Memtable::Cursor& from) {
+  left_ = kRecordsPerLoad;
+  const long faults = major_faults_of_thread();
+  if (faults == faults_) return;
+  std::vector<std::string_view> keys;
+  for (Memtable::Cursor at = from; !at.at_end() && keys.size() < kRecordsPerLoad; at.next())
+    keys.push_back(at.key());
+  // Each round reaches one level further down. After an error, LMDB's own read reports it.
+  for (std::size_t round = 0; round <= tree.depth; ++round) {
+    Uncached missing;
+    const CacheCheck check{cache_, missing};
+    prefetch_records(tree, keys, &check);
+    if (missing.empty() && round == 0) faults_ = faults;
+    if (missing.empty() || !missing.load()) return;
+  }
+}
+
+}  // namespace dkv::lmdb

@@ -1,0 +1,129 @@
+#include "actors/store/page_cache.hpp"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
+#include <ctime>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "actors/runtime/descriptor.hpp"
+
+namespace dkv {
+
+namespace {
+
+// How long an answer of the kernel is trusted. The long time keeps system calls off cached reads. The short
+// one applies for kColdPeriodMs after a miss, since a small cache can be replaced whole within a second.
+constexpr std::uint32_t kWarmTrustMs = 1000;
+constexpr std::uint32_t kColdTrustMs = 20;
+constexpr std::uint32_t kColdPeriodMs = 1000;
+// 1 MiB, for 16 GiB of the file. Beyond that, chunks share entries.
+constexpr std::uint64_t kMaxRememberedChunks = std::uint64_t{1} << 16;
+// The kernel may cut a longer request for readahead short.
+constexpr std::uint64_t kLoadPieceBytes = std::uint64_t{128} << 10;
+// MADV_POPULATE_READ of Linux 5.14, which older C libraries do not define.
+constexpr int kPopulateRead = 22;
+
+class MappedFileLoader : public CachedFile {
+ public:
+  MappedFileLoader(char* map, int descriptor, int page_shift)
+      : map_(map),
+        file_(::fcntl(descriptor, F_DUPFD_CLOEXEC, 0)),
+        page_bytes_(std::uint64_t{1} << page_shift) {}
+
+  void start_loading(std::span<const ByteRange> ranges) override {
+    for (const ByteRange& range : ranges) {
+      for (std::uint64_t done = 0; done < range.size; done += kLoadPieceBytes) {
+        ::posix_fadvise(file_.get(), static_cast<off_t>(range.offset + done),
+                        static_cast<off_t>(std::min(kLoadPieceBytes, range.size - done)),
+                        POSIX_FADV_WILLNEED);
+      }
+    }
+  }
+
+  bool finish_loading(std::span<const ByteRange> ranges) override {
+    return std::all_of(ranges.begin(), ranges.end(),
+                       [this](const ByteRange& range) { return finish(range); });
+  }
+
+ private:
+  /// Populating also maps the pages, which spares the main thread a minor fault. It changes no memory, and
+  /// reports errors instead of raising signals, so it is safe for an address that is no longer the file's.
+  bool finish(const ByteRange& range) const {
+    const std::uint64_t start = range.offset / page_bytes_ * page_bytes_;
+    const std::uint64_t end = range.offset + range.size;
+    if (::madvise(map_ + start, end - start, kPopulateRead) == 0) return true;
+    if (errno == EFAULT) return false;
+    for (std::uint64_t at = start; at < end; at += page_bytes_) {
+      char byte = 0;
+      if (::pread(file_.get(), &byte, 1, static_cast<off_t>(at)) != 1) return false;
+    }
+    return true;
+  }
+
+  char* const map_;
+  const Descriptor file_;
+  const std::uint64_t page_bytes_;
+};
+
+}  // namespace
+
+PageCache::PageCache(std::span<char> map, int descriptor)
+    : map_(map),
+      descriptor_(descriptor),
+      page_shift_(std::countr_zero(static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)))) {}
+
+void PageCache::begin_batch() {
+  timespec time{};
+  ::clock_gettime(CLOCK_MONOTONIC_COARSE, &time);
+  now_ms_ = static_cast<std::uint32_t>(std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000);
+  is_cold_ = is_cold_ && now_ms_ - missed_ms_ < kColdPeriodMs;
+  trust_ms_ = is_cold_ ? kColdTrustMs : kWarmTrustMs;
+}
+
+bool PageCache::has(const ByteRange& range) {
+  const std::uint64_t end = range.offset + range.size;
+  for (std::uint64_t page = range.offset >> page_shift_; page << page_shift_ < end; ++page) {
+    if (!has(page << page_shift_)) return false;
+  }
+  return true;
+}
+
+/// While the file is cold, the answers for a page's neighbors would expire unused. So it asks for one page.
+bool PageCache::ask_kernel(std::uint64_t page) {
+  const std::uint64_t number = page / kChunkPages;
+  if (number >= chunks_.size() && chunks_.size() < kMaxRememberedChunks)
+    chunks_.assign(std::min(std::bit_ceil(number + 1), kMaxRememberedChunks), {});
+  Chunk& chunk = chunks_[number & (chunks_.size() - 1)];
+  if (!is_current(chunk, page)) chunk = {0, static_cast<std::uint32_t>(number), now_ms_};
+  const std::uint64_t place = page % kChunkPages;
+  chunk.cached |= is_cold_ ? cached_among(page, 1) << place : cached_among(page - place, kChunkPages);
+  if (((chunk.cached >> place) & 1) != 0) return true;
+  is_cold_ = true;
+  missed_ms_ = now_ms_;
+  trust_ms_ = kColdTrustMs;
+  return false;
+}
+
+/// A bit per page. Pages that the kernel cannot tell about count as cached.
+std::uint64_t PageCache::cached_among(std::uint64_t first_page, std::uint64_t pages) const {
+  const std::uint64_t start = first_page << page_shift_;
+  const std::uint64_t all = ~std::uint64_t{0} >> (kChunkPages - pages);
+  std::array<unsigned char, kChunkPages> states{};
+  if (start >= map_.size() ||
+      ::mincore(&map_[start], std::min(pages << page_shift_, map_.size() - start), states.data()) != 0)
+    return all;
+  std::uint64_t cached = 0;
+  for (std::uint64_t i = 0; i < pages; ++i) cached |= std::uint64_t{states[i] & 1U} << i;
+  return cached;
+}
+
+const std::shared_ptr<CachedFile>& PageCache::file() {
+  if (!file_) file_ = std::make_shared<MappedFileLoader>(map_.data(), descriptor_, page_shift_);
+  return file_;
+}
+
+}  // namespace dkv

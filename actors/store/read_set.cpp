@@ -1,0 +1,41 @@
+#include "actors/store/read_set.hpp"
+
+#include "messages/once.hpp"
+#include "messages/reserved/keys.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+namespace {
+/// It needs to know only whether the key exists.
+bool ignores_old_value(const Operation& operation) {
+  return (operation.code == OpCode::put || operation.code == OpCode::remove) &&
+         operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
+}
+}  // namespace
+
+void ReadSet::assign(const rpc::Request& request, bool has_types) {
+  records.clear();
+  heads.clear();
+  blind_puts.clear();
+  reserved_keys_.clear();
+  const auto add_outcome = [&](const Operation& operation, OnceId id) {
+    if (id) records.emplace_back(reserved_keys_.emplace_back(outcome_key(slot_of(operation.key).value, id)));
+  };
+  if (request.atomic && !request.operations.empty())
+    add_outcome(request.operations.front(), {request.client_id, request.number});
+  for (const Operation& operation : request.operations) {
+    const OnceId id{request.client_id, request.atomic || !writes(operation) ? 0 : operation.number};
+    add_outcome(operation, id);
+    if (is_blind_put(operation) && !request.atomic && !id) {
+      blind_puts.emplace_back(operation.key);
+    } else {
+      (ignores_old_value(operation) ? heads : records).emplace_back(operation.key);
+    }
+    if (has_types && (writes(operation) || operation.tells_type))
+      records.emplace_back(
+          reserved_keys_.emplace_back(type_key(slot_of(operation.key).value, operation.key)));
+  }
+}
+
+}  // namespace dkv

@@ -1,0 +1,27 @@
+// The keys that a request will look up, so that their pages can be fetched before it runs. It mirrors
+// actors/execution. A key that it misses may block the main thread, but changes no result.
+#pragma once
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "actors/store/memtable.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv {
+
+class ReadSet {
+ public:
+  /// Replaces the contents. They are valid as long as the request.
+  void assign(const rpc::Request& request, bool has_types);
+
+  std::vector<HashedKey> records;     // read whole
+  std::vector<HashedKey> heads;       // only the version and the expiry time are read
+  std::vector<HashedKey> blind_puts;  // not looked up
+
+ private:
+  std::deque<std::string> reserved_keys_;
+};
+
+}  // namespace dkv

@@ -1,0 +1,57 @@
+#include "actors/store/waiting_requests.hpp"
+
+namespace dkv {
+
+namespace {
+// The gateway gives up after this time, so the client may have moved on.
+constexpr Duration kMaxDiskWait = 5s;
+
+std::size_t bytes_while_waiting(const rpc::Request& request) {
+  constexpr std::size_t kFixedBytes = 1024;
+  std::size_t bytes = kFixedBytes + request.operations.size() * sizeof(Operation);
+  for (const Operation& operation : request.operations)
+    bytes += operation.key.size() + operation.value.size();
+  return bytes;
+}
+}  // namespace
+
+void WaitingRequests::add(std::string connection, Request waiting, Effects& out) {
+  if (bytes_ >= max_bytes_)
+    return refuse(waiting, {Errc::overloaded, "too many requests are waiting for the disk; retry shortly"},
+                  out);
+  const std::size_t bytes = bytes_while_waiting(waiting.request);
+  bytes_ += bytes;
+  const std::uint64_t number = connection.empty() || !keeps_order_ ? ++last_number_ : 0;
+  queues_[{std::move(connection), number}].emplace_back(std::move(waiting), bytes);
+}
+
+void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>& run, Effects& out) {
+  may_resume_ = false;
+  for (auto at = queues_.begin(); at != queues_.end();) {
+    auto& queue = at->second;
+    for (; !queue.empty() && !queue.front().first.disk.is_pending(); queue.pop_front()) {
+      auto& [waiting, bytes] = queue.front();
+      if (now - waiting.since >= kMaxDiskWait) {
+        refuse(waiting, {Errc::unavailable, "the request waited more than 5 s for the disk; retry"}, out);
+      } else if (!run(waiting)) {
+        break;
+      }
+      bytes_ -= bytes;
+    }
+    at = queue.empty() ? queues_.erase(at) : std::next(at);
+  }
+}
+
+void WaitingRequests::refuse_all(const std::string& reason, Effects& out) {
+  for (auto& [name, queue] : queues_) {
+    for (auto& [waiting, bytes] : queue) refuse(waiting, {Errc::unavailable, reason}, out);
+  }
+  queues_.clear();
+  bytes_ = 0;
+}
+
+void WaitingRequests::refuse(Request& waiting, Error error, Effects& out) const {
+  send_reply(node_, std::move(waiting.asker), {waiting.request.request_id, std::move(error)}, out);
+}
+
+}  // namespace dkv
