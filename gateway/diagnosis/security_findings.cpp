@@ -29,10 +29,21 @@ std::string expiry_problem(const std::string& node, std::int64_t expires, std::i
          "credentials rotate --help";
 }
 
-/// A node listens on the host of its peer port. Its status does not report --listen.
-bool is_exposed(const NodeInfo& node) {
+bool has_outside_address(const NodeInfo& node) {
   const auto endpoint = parse_endpoint(node.peer);
   return endpoint && !is_loopback_host(endpoint->host);
+}
+
+/// How other machines can reach the cluster; empty if they cannot. Older releases do not report --listen.
+std::string exposure_of(const ClusterView& view) {
+  if (std::any_of(view.topology->nodes.begin(), view.topology->nodes.end(), has_outside_address))
+    return "has addresses beyond loopback";
+  std::vector<std::string> nodes;
+  for (const Answer& answer : view.answers) {
+    if (answer.status && answer.status->usage && answer.status->usage->is_exposed)
+      nodes.push_back(answer.node->name);
+  }
+  return nodes.empty() ? "" : "listens beyond loopback on " + list(nodes) + " (--listen)";
 }
 
 std::string open_nodes_warning(const SecurityStatus& status, const std::vector<std::string>& nodes) {
@@ -76,10 +87,11 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
   }
   if (first_expiry <= now) findings.summary.clear();
   if (by_mode.size() == 1 && by_mode.contains("off")) {
-    if (std::any_of(view.topology->nodes.begin(), view.topology->nodes.end(), is_exposed))
-      findings.warnings.emplace_back(
-          "The cluster is open and has addresses beyond loopback: anybody who reaches a port can read and "
-          "delete all data. To secure it, start with distrikv credentials new.");
+    if (const std::string exposure = exposure_of(view); !exposure.empty()) {
+      findings.warnings.push_back("The cluster is open and " + exposure +
+                                  ": anybody who reaches a port can read and delete all data. To secure it, "
+                                  "start with distrikv credentials new.");
+    }
     return findings;
   }
   for (const auto& [mode, group] : by_mode) {

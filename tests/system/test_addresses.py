@@ -174,6 +174,7 @@ class AddressesTest(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a")
         self.succeeds(cluster.cli("set", "key", "value"))
+        self.assertNotIn("The cluster is open", cluster.cli("status").stdout)
         cluster.stop("a")
         self.assertNotIn(OPEN_WARNING, cluster.log("a"))
 
@@ -182,6 +183,9 @@ class AddressesTest(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a")
         self.assertIn(OPEN_WARNING, cluster.log("a"))
+        exposed = "The cluster is open and listens beyond loopback on a (--listen)"
+        eventually(lambda: exposed in cluster.cli("status").stdout, "status warns")
+        eventually(lambda: exposed.encode() in cluster.http("a", "GET", "/v1/cluster").body, "the dashboard warns")
         self.assertEqual(request("10.78.0.1:8080", "GET", "/readyz").status, 200)
         self.assertEqual(self.client(cluster, "a").get("key"), b"value")
 

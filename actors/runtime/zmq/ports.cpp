@@ -2,6 +2,7 @@
 
 #include "actors/runtime/node_usage.hpp"
 #include "topology/access/access_control.hpp"
+#include "topology/endpoint.hpp"
 
 namespace dkv::runtime {
 
@@ -74,7 +75,11 @@ void Ports::reply(ClientReply reply) {
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);
   if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
     if (status->security && shared_.options.access) status->security = shared_.options.access->status();
-    if (status->usage) status->usage = node_usage_of(measures, boot_now() - started_at_);
+    if (status->usage) {
+      status->usage = node_usage_of(measures, boot_now() - started_at_);
+      status->usage->is_exposed =
+          !shared_.options.listen.empty() && !is_loopback_host(shared_.options.listen);
+    }
   }
   if (reply.origin.door == kRpcDoor) {
     rpc_.reply(std::move(reply));

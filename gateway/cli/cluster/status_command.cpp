@@ -138,7 +138,7 @@ class StatusCommand final : public Command {
     auto made = client_options(options);
     if (!made) return report(made.error(), options.json);
     Observer client(*made);
-    const auto view = look_at_cluster(client);
+    const auto view = look_at_cluster(client, StatusDetail::usage);
     if (!view) return report(view.error(), options.json);
     Diagnosis diagnosis = diagnose(*view);
     const auto credentials = read_client_credentials(credentials_path(options));
