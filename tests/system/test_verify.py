@@ -122,7 +122,9 @@ class Verify(SystemTest):
         text = cluster.cli("verify", "s").stdout
         self.assertRegex(text, r"replica b: 3 keys differ and 1 record is damaged\n +changed +key-0007a\n")
         self.assertIn(shard["repair"][0], text)
+        self.assertNotIn("sent: verify", cluster.log("a") + cluster.log("b"))
         self.assertIn("All is well: 1 replica compared", self.run_as_printed(shard["repair"][0]))
+        self.assertRegex(cluster.log("b"), r'audit: user admin at \S+ sent: verify --repair "s"')
         self.lead(cluster, "b")
         self.assertEqual(self.succeeds(cluster.cli("get", key(7))).strip(), VALUE.decode())
 

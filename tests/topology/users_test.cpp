@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "messages/backup.hpp"
 #include "tests/actors/conversation.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
@@ -109,6 +110,22 @@ TEST_F(Authentication, TheAuditLogIsBoundedAndEscapesItsArguments) {
   command.user = user_named("app", UserRole::user, {{"a\n\"", Access::write}});
   access_.log_command(*access_.by_token("token of admin"), "127.0.0.1", command);
   EXPECT_EQ(lines_.back(), R"(audit: user admin at 127.0.0.1 sent: user add "app" write "a\x0a\x22")");
+}
+
+TEST_F(Authentication, TheAuditLogHasEachBackupAndCompactionOnce) {
+  const Caller admin = *access_.by_token("token of admin");
+  const auto ask = [&](std::uint64_t run) {
+    const rpc::Maintenance request{ShardId{1}, rpc::Service::backup, backup::encode(backup::Query{run})};
+    access_.log_maintenance(admin, "127.0.0.1", request, "s");
+  };
+  for (std::uint64_t i = 0; i < 100; ++i) ask(i % 2);
+  EXPECT_EQ(lines_, std::vector<std::string>(2, "audit: user admin at 127.0.0.1 sent: backup"));
+  for (int i = 0; i < 100; ++i)
+    access_.log_maintenance(admin, "127.0.0.1", {ShardId{1}, rpc::Service::compact, "\x91\x07"}, "s");
+  EXPECT_EQ(lines_.size(), 3U);
+  EXPECT_EQ(lines_.back(), R"(audit: user admin at 127.0.0.1 sent: compact "s")");
+  for (std::uint64_t run = 0; run < 1'000; ++run) ask(run);
+  EXPECT_LE(lines_.size(), 40U);
 }
 
 TEST(ClientIds, BelongToTheirUser) {

@@ -4,12 +4,17 @@
 #include <array>
 #include <utility>
 
+#include "messages/backup.hpp"
+#include "messages/verify.hpp"
+
 namespace dkv {
 
 namespace {
 
 constexpr std::size_t kAuditLinesPerPeriod = 20;
 constexpr std::chrono::seconds kAuditPeriod{10};
+/// A command that is still running after so many later ones is logged again.
+constexpr std::size_t kAuditedRuns = 256;
 
 constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastControlAction)> kCommandNames{
     "failover",         "promote",           "promote --give-up-missing",
@@ -49,6 +54,13 @@ std::string command_line_of(const rpc::Control& command) {
     line += ' ' + quoted_for_log(grant.prefix);
   }
   return line;
+}
+
+std::string audit_line_of(const Caller& caller, std::string_view address, const std::string& command) {
+  const std::string who = caller == nullptr ? "an unauthenticated caller"
+                          : is_node(caller) ? "a holder of the node key"
+                                            : "user " + caller->name;
+  return "audit: " + who + " at " + std::string(address) + " sent: " + command;
 }
 
 }  // namespace
@@ -148,11 +160,38 @@ void AccessControl::log_refusal(std::string_view port, std::string_view address,
 
 void AccessControl::log_command(const Caller& caller, std::string_view address, const rpc::Control& command) {
   if (command.only_tells || command.action == rpc::ControlAction::await_moves) return;
-  const std::string who = caller == nullptr ? "an unauthenticated caller"
-                          : is_node(caller) ? "a holder of the node key"
-                                            : "user " + caller->name;
-  log(commands_, false,
-      "audit: " + who + " at " + std::string(address) + " sent: " + command_line_of(command));
+  log(commands_, false, audit_line_of(caller, address, command_line_of(command)));
+}
+
+void AccessControl::log_maintenance(const Caller& caller, std::string_view address,
+                                    const rpc::Maintenance& request, std::string_view shard) {
+  const auto sent = [&](std::uint64_t run, const std::string& command) {
+    log_once(run, audit_line_of(caller, address, command));
+  };
+  switch (request.service) {
+    case rpc::Service::backup:
+      if (const auto query = backup::decode_query(request.query)) sent(query->run, "backup");
+      break;
+    case rpc::Service::verify:
+      if (const auto query = verify::decode_query(request.query);
+          query && query->step == verify::Step::rebuild)
+        sent(query->run, "verify --repair " + quoted_for_log(shard));
+      break;
+    case rpc::Service::compact:  // a run repeats the same query until it is done
+      sent(std::hash<std::string>{}(request.query), "compact " + quoted_for_log(shard));
+      break;
+  }
+}
+
+void AccessControl::log_once(std::uint64_t run, const std::string& line) {
+  {
+    const std::lock_guard lock(mutex_);
+    const auto is_same = [&](const auto& logged) { return logged.first == run && logged.second == line; };
+    if (std::any_of(logged_runs_.rbegin(), logged_runs_.rend(), is_same)) return;
+    if (logged_runs_.size() == kAuditedRuns) logged_runs_.pop_front();
+    logged_runs_.emplace_back(run, line);
+  }
+  log(maintenance_, false, line);
 }
 
 void AccessControl::log(LogBudget& budget, bool is_refusal, std::string line) {

@@ -5,12 +5,14 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "messages/rpc.hpp"
@@ -60,6 +62,9 @@ class AccessControl {
   /// The audit log. Each function writes at most 20 lines in 10 s, and counts the rest.
   void log_refusal(std::string_view port, std::string_view address, std::string_view why);
   void log_command(const Caller& caller, std::string_view address, const rpc::Control& command);
+  /// Logs the first request of each backup, repair and compaction. `shard` is its name.
+  void log_maintenance(const Caller& caller, std::string_view address, const rpc::Maintenance& request,
+                       std::string_view shard);
 
   /// What status() reports as problems.
   void set_problems(std::vector<std::string> problems);
@@ -76,6 +81,8 @@ class AccessControl {
   /// REQUIRES: the mutex.
   void index_callers();
   Result<Caller> find(const Callers& callers, std::string_view secret, const char* refusal) const;
+  /// Logs `line` unless this run of the command has logged it.
+  void log_once(std::uint64_t run, const std::string& line);
   void log(LogBudget& budget, bool is_refusal, std::string line);
 
   const SecurityMode mode_;
@@ -90,6 +97,8 @@ class AccessControl {
   Callers by_public_key_;
   LogBudget refusals_;
   LogBudget commands_;
+  LogBudget maintenance_;
+  std::deque<std::pair<std::uint64_t, std::string>> logged_runs_;  // with their lines, the newest last
 };
 
 }  // namespace dkv

@@ -58,6 +58,12 @@ RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared)
 
 Result<void> RpcDoor::bind() { return bind_socket(socket_, shared_.self().rpc, "rpc"); }
 
+void RpcDoor::learn(const Topology& topology) {
+  scans_.learn(topology);
+  shard_names_.clear();
+  for (const ShardInfo& shard : topology.shards) shard_names_.emplace(shard.id, shard.name);
+}
+
 void RpcDoor::drain(std::vector<Envelope>& arrived) {
   const TimePoint now = boot_now();
   reader_.read_burst([&](MessageParts parts) { take(parts, now, arrived); });
@@ -129,6 +135,11 @@ Result<void> RpcDoor::identify(const zmq::message_t& body, rpc::Request& request
     refused(allowed.error());
     if (!access.is_current())
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
+  } else if (request.type == rpc::Type::maintenance) {
+    const auto known = shard_names_.find(request.maintenance->shard);
+    access.log_maintenance(
+        request.caller, peer_address_of(body), *request.maintenance,
+        known != shard_names_.end() ? known->second : std::to_string(request.maintenance->shard.value));
   }
   return {};
 }

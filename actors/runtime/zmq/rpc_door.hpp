@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,7 @@ class RpcDoor {
 
   Result<void> bind();
   Awaited& awaited() { return reader_.awaited(); }
-  void learn(const Topology& topology) { scans_.learn(topology); }
+  void learn(const Topology& topology);
 
   /// One burst of requests, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
@@ -58,6 +59,7 @@ class RpcDoor {
   zmq::socket_t socket_;
   PortGuard* guard_;  // null if the port is open
   MessageReader reader_;
+  std::map<ShardId, std::string> shard_names_;  // for the audit log
   ReplyBudget budget_;
   std::vector<QueuedReply> replies_;
   ScanGuard scans_;
