@@ -531,6 +531,11 @@ Result<Topology> understand(const toml::table& root, const std::string& file_nam
 
 Result<Topology> parse_topology(std::string_view text, const std::string& file_name) {
   if (text.size() > kMaxTopologyFileBytes) return too_large(file_name);
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    Mistakes mistakes(file_name);
+    mistakes.add({1, 1}, "the file is UTF-16; save it as UTF-8");
+    return mistakes.error();
+  }
   if (std::count(text.begin(), text.end(), '.') > kMaxDots) {
     Mistakes mistakes(file_name);
     mistakes.add({1, 1}, "the file has more than " + std::to_string(kMaxDots) +

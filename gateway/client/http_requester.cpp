@@ -1,23 +1,20 @@
 #include "gateway/client/http_requester.hpp"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
+
+#include "topology/access/pem.hpp"
 
 namespace dkv::client {
 
 namespace {
 
-/// False if `pem` holds no certificate.
-bool trust(SSL_CTX* context, const std::string& pem) {
-  if (pem.empty()) return SSL_CTX_set_default_verify_paths(context) == 1;
-  const std::unique_ptr<BIO, decltype(&BIO_free)> reader(
-      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+/// False if `ca` holds no certificate.
+bool trust(SSL_CTX* context, const std::string& ca) {
+  if (ca.empty()) return SSL_CTX_set_default_verify_paths(context) == 1;
   bool has_any = false;
-  while (X509* certificate = PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr)) {
-    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1 || has_any;
-    X509_free(certificate);
-  }
+  for (const pem::Certificate& certificate : pem::certificates(ca))
+    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get()) == 1 || has_any;
   return has_any;
 }
 

@@ -9,17 +9,16 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sstream>
+
+#include "topology/access/pem.hpp"
 
 namespace dkv {
 
 namespace {
 
 constexpr std::size_t kMaxCredentialsBytes = std::size_t{1} << 20;
-
-using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
 
 Error invalid_file(const std::string& path, const std::string& why) {
   return {Errc::bad_request, "credentials: " + path + ": " + why};
@@ -45,29 +44,15 @@ std::vector<std::string> words_of(const std::string& text) {
   return words;
 }
 
-auto memory_reader(const std::string& text) {
-  return std::unique_ptr<BIO, decltype(&BIO_free)>(
-      BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
-}
-
-std::vector<Certificate> certificates_in(const std::string& pem) {
-  const auto reader = memory_reader(pem);
-  std::vector<Certificate> certificates;
-  while (X509* one = PEM_read_bio_X509(reader.get(), nullptr, nullptr, nullptr))
-    certificates.emplace_back(one, X509_free);
-  ERR_clear_error();
-  return certificates;
-}
-
-std::int64_t expiry_of(const Certificate& certificate) {
+std::int64_t expiry_of(const pem::Certificate& certificate) {
   std::tm time{};
   return ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &time) == 1 ? ::timegm(&time) : 0;
 }
 
 /// A node does not need the CA, so a missing file is no error.
 std::string optional_ca(const std::string& folder) {
-  const auto pem = read_credentials_file(file_in(folder, kCaFile));
-  return pem ? *pem : std::string();
+  const auto text = read_credentials_file(file_in(folder, kCaFile));
+  return text ? *text : std::string();
 }
 
 Result<void> read_certificate(const std::string& folder, NodeCredentials& credentials) {
@@ -77,19 +62,18 @@ Result<void> read_certificate(const std::string& folder, NodeCredentials& creden
   if (!certificate_pem) return certificate_pem.error();
   auto key_pem = read_secret_file(key_path);
   if (!key_pem) return key_pem.error();
-  const auto chain = certificates_in(*certificate_pem);
-  if (chain.empty()) return invalid_file(certificate_path, "it holds no certificate in PEM format");
-  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
-  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-      PEM_read_bio_PrivateKey(memory_reader(*key_pem).get(), nullptr, no_passphrase, nullptr), EVP_PKEY_free);
-  const bool matches = key && X509_check_private_key(chain.front().get(), key.get()) == 1;
+  if (const auto intact = pem::check_certificates(*certificate_pem); !intact)
+    return invalid_file(certificate_path, intact.error().message);
+  const auto chain = pem::certificates(*certificate_pem);
+  const auto key = pem::private_key(*key_pem);
+  if (!key) return invalid_file(key_path, key.error().message);
+  const bool matches = X509_check_private_key(chain.front().get(), key->get()) == 1;
   ERR_clear_error();
-  if (!key) return invalid_file(key_path, "it holds no private key in PEM format without a passphrase");
   if (!matches) return invalid_file(key_path, "it is not the key of the first certificate in cert.pem");
 
   std::int64_t expires = INT64_MAX;
-  for (const Certificate& one : chain) expires = std::min(expires, expiry_of(one));
-  for (const Certificate& ca : certificates_in(optional_ca(folder))) {
+  for (const pem::Certificate& one : chain) expires = std::min(expires, expiry_of(one));
+  for (const pem::Certificate& ca : pem::certificates(optional_ca(folder))) {
     if (X509_check_issued(ca.get(), chain.back().get()) == X509_V_OK)
       expires = std::min(expires, expiry_of(ca));
   }
@@ -125,6 +109,22 @@ Result<ClientCredentials> read_node_as_client(const std::string& folder) {
   return credentials;
 }
 
+/// The parser's own message would quote the text, and so the token.
+Result<nlohmann::json::object_t> parse_credentials_json(const std::string& text) {
+  std::string problem = "expected a credentials file in JSON and UTF-8, such as admin.json";
+  try {
+    auto fields = nlohmann::json::parse(text);
+    if (fields.is_object()) return std::move(fields.get_ref<nlohmann::json::object_t&>());
+  } catch (const nlohmann::json::parse_error& error) {
+    const std::string_view before = std::string_view(text).substr(0, error.byte - 1);
+    problem += ". Line " + std::to_string(std::count(before.begin(), before.end(), '\n') + 1) +
+               " has a syntax error; JSON allows no comments or trailing commas";
+  } catch (const nlohmann::json::out_of_range&) {
+    problem += ". A number is too large";
+  }
+  return Error{Errc::bad_request, problem};
+}
+
 Result<void> read_field(const std::string& name, const nlohmann::json& value, ClientCredentials& into) {
   const auto is_key = [](const nlohmann::json& key) {
     return key.is_string() && is_curve_key(key.get<std::string>());
@@ -158,6 +158,14 @@ Result<std::string> read_credentials_file(const std::string& path) {
   }
   if (std::ferror(file.get()) != 0) return invalid_file(path, std::strerror(errno));
   if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);
+  if (text.find_first_not_of(" \t\r\n") == std::string::npos) return invalid_file(path, "it is empty");
+  if (text.find('\0') != std::string::npos)
+    return invalid_file(path,
+                        "it is UTF-16 or binary; save text as UTF-8, and convert DER or PKCS #12 to PEM");
+  // OpenSSL does not take a lone CR for the end of a line.
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '\r' && text[i + 1] != '\n') text[i] = '\n';
+  }
   return text;
 }
 
@@ -190,7 +198,7 @@ Result<NodeCredentials> read_node_credentials(const std::string& folder) {
 }
 
 bool certifies_host(const std::string& chain_pem, const std::string& host) {
-  const auto chain = certificates_in(chain_pem);
+  const auto chain = pem::certificates(chain_pem);
   const bool certifies =
       !chain.empty() && (X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1 ||
                          X509_check_host(chain.front().get(), host.data(), host.size(), 0, nullptr) == 1);
@@ -199,15 +207,15 @@ bool certifies_host(const std::string& chain_pem, const std::string& host) {
 }
 
 bool is_issued_by(const std::string& chain_pem, const std::string& ca_pem) {
-  const auto chain = certificates_in(chain_pem);
+  const auto chain = pem::certificates(chain_pem);
   const auto free_list = [](STACK_OF(X509) * list) { sk_X509_free(list); };
   const std::unique_ptr<STACK_OF(X509), decltype(free_list)> untrusted(sk_X509_new_null(), free_list);
   const std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> trusted(X509_STORE_new(), X509_STORE_free);
   const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> check(X509_STORE_CTX_new(),
                                                                               X509_STORE_CTX_free);
   if (chain.empty() || !untrusted || !trusted || !check) return false;
-  for (const Certificate& one : chain) sk_X509_push(untrusted.get(), one.get());
-  for (const Certificate& ca : certificates_in(ca_pem)) X509_STORE_add_cert(trusted.get(), ca.get());
+  for (const pem::Certificate& one : chain) sk_X509_push(untrusted.get(), one.get());
+  for (const pem::Certificate& ca : pem::certificates(ca_pem)) X509_STORE_add_cert(trusted.get(), ca.get());
   X509_STORE_set_flags(trusted.get(), X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_PARTIAL_CHAIN);
   const bool is_issued =
       X509_STORE_CTX_init(check.get(), trusted.get(), chain.front().get(), untrusted.get()) == 1 &&
@@ -221,11 +229,10 @@ Result<ClientCredentials> read_client_credentials(const std::string& path) {
   if (std::filesystem::is_directory(path, ignored)) return read_node_as_client(path);
   const auto text = read_credentials_file(path);
   if (!text) return text.error();
-  const auto fields = nlohmann::json::parse(*text, nullptr, false);
-  if (!fields.is_object())
-    return invalid_file(path, "expected a credentials file in JSON and UTF-8, such as admin.json");
+  const auto fields = parse_credentials_json(*text);
+  if (!fields) return invalid_file(path, fields.error().message);
   ClientCredentials credentials;
-  for (const auto& [name, value] : fields.items()) {
+  for (const auto& [name, value] : *fields) {
     if (auto read = read_field(name, value, credentials); !read)
       return invalid_file(path, read.error().message);
   }

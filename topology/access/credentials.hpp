@@ -62,7 +62,7 @@ std::string format_first_admin(std::string_view token);
 Result<std::vector<KeyPair>> read_node_keys(const std::string& path);
 std::string format_node_keys(const std::vector<KeyPair>& keys);
 
-/// A file of at most 1 MiB, without a byte order mark.
+/// A text file of at most 1 MiB that is not blank. Drops a byte order mark, and turns a lone CR into LF.
 Result<std::string> read_credentials_file(const std::string& path);
 
 }  // namespace dkv

@@ -8,6 +8,7 @@
 #include <openssl/x509v3.h>
 
 #include "topology/access/keys.hpp"
+#include "topology/access/pem.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv::cli {
@@ -36,25 +37,6 @@ using Owned = std::unique_ptr<Object, OpenSslFree>;
 
 /// In the syntax of x509v3_config(5).
 using Extensions = std::vector<std::pair<int, std::string>>;
-
-Owned<BIO> pem_source(const std::string& text) {
-  return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-}
-
-std::vector<Owned<X509>> parse_certificates(const std::string& text) {
-  std::vector<Owned<X509>> parsed;
-  const auto source = pem_source(text);
-  while (X509* next = PEM_read_bio_X509(source.get(), nullptr, nullptr, nullptr)) parsed.emplace_back(next);
-  ERR_clear_error();
-  return parsed;
-}
-
-Result<Owned<EVP_PKEY>> parse_key(const std::string& text) {
-  const auto never_ask = [](char*, int, int, void*) { return -1; };
-  Owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(pem_source(text).get(), nullptr, never_ask, nullptr));
-  if (!key) return Error{Errc::bad_request, "expected a private key in PEM format without a passphrase"};
-  return key;
-}
 
 template <class Write>
 std::string written_by(const Write& write) {
@@ -122,13 +104,13 @@ Result<Identity> make_identity(const std::string& name, int days, Extensions ext
 }
 
 /// Returns an X509_V_ code. REQUIRES: `chain` is not empty.
-int verify_chain(const std::vector<Owned<X509>>& chain, const std::string& ca, unsigned long flags) {
+int verify_chain(const std::vector<pem::Certificate>& chain, const std::string& ca, unsigned long flags) {
   const Owned<X509_STORE> store(X509_STORE_new());
   const Owned<STACK_OF(X509)> intermediates(sk_X509_new_null());
   const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
   DKV_ASSERT(store && intermediates && context);
   if (ca.empty()) X509_STORE_set_default_paths(store.get());
-  for (const auto& trusted : parse_certificates(ca)) X509_STORE_add_cert(store.get(), trusted.get());
+  for (const auto& trusted : pem::certificates(ca)) X509_STORE_add_cert(store.get(), trusted.get());
   for (const auto& link : chain) sk_X509_push(intermediates.get(), link.get());
   DKV_ASSERT(X509_STORE_CTX_init(context.get(), store.get(), chain.front().get(), intermediates.get()) == 1);
   X509_STORE_CTX_set_purpose(context.get(), X509_PURPOSE_SSL_SERVER);
@@ -164,9 +146,9 @@ Result<Identity> new_authority() {
 }
 
 Result<Identity> find_authority(const std::string& certificates, const std::string& key) {
-  const auto parsed = parse_key(key);
+  const auto parsed = pem::private_key(key);
   if (!parsed) return parsed.error();
-  for (const auto& candidate : parse_certificates(certificates)) {
+  for (const auto& candidate : pem::certificates(certificates)) {
     if (X509_check_private_key(candidate.get(), parsed->get()) == 1)
       return Identity{pem_of(candidate.get()), key};
   }
@@ -175,8 +157,8 @@ Result<Identity> find_authority(const std::string& certificates, const std::stri
 
 Result<Identity> issue_certificate(const Identity& authority, const std::string& node,
                                    const std::vector<std::string>& hosts, std::uint32_t days) {
-  const auto issuer = parse_certificates(authority.certificates);
-  const auto issuer_key = parse_key(authority.key);
+  const auto issuer = pem::certificates(authority.certificates);
+  const auto issuer_key = pem::private_key(authority.key);
   DKV_ASSERT(!issuer.empty() && issuer_key);
   std::string names;
   for (const std::string& host : hosts) {
@@ -193,7 +175,7 @@ Result<Identity> issue_certificate(const Identity& authority, const std::string&
 }
 
 std::vector<std::string> hosts_of(const std::string& certificates) {
-  const auto chain = parse_certificates(certificates);
+  const auto chain = pem::certificates(certificates);
   if (chain.empty()) return {};
   const Owned<GENERAL_NAMES> names(static_cast<GENERAL_NAMES*>(
       X509_get_ext_d2i(chain.front().get(), NID_subject_alt_name, nullptr, nullptr)));
@@ -206,7 +188,7 @@ std::vector<std::string> hosts_of(const std::string& certificates) {
 }
 
 bool covers_host(const std::string& certificates, const std::string& host) {
-  const auto chain = parse_certificates(certificates);
+  const auto chain = pem::certificates(certificates);
   if (chain.empty()) return false;
   if (parse_address(host)) return X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1;
   return X509_check_host(chain.front().get(), host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT,
@@ -214,9 +196,9 @@ bool covers_host(const std::string& certificates, const std::string& host) {
 }
 
 Result<void> verify_identity(const Identity& identity, const std::string& ca) {
-  const auto chain = parse_certificates(identity.certificates);
+  const auto chain = pem::certificates(identity.certificates);
   if (chain.empty()) return Error{Errc::bad_request, "expected a certificate in PEM format"};
-  const auto key = parse_key(identity.key);
+  const auto key = pem::private_key(identity.key);
   if (!key) return key.error();
   if (X509_check_private_key(chain.front().get(), key->get()) != 1)
     return Error{Errc::bad_request, "the private key does not belong to the first certificate"};
@@ -228,14 +210,14 @@ Result<void> verify_identity(const Identity& identity, const std::string& ca) {
 }
 
 bool is_issued_by(const std::string& certificates, const std::string& ca) {
-  const auto chain = parse_certificates(certificates);
+  const auto chain = pem::certificates(certificates);
   return !chain.empty() && verify_chain(chain, ca, X509_V_FLAG_NO_CHECK_TIME) == X509_V_OK;
 }
 
 std::string only_certificates(const std::string& text) {
   std::string kept;
-  for (const auto& certificate : parse_certificates(text)) {
-    if (const std::string pem = pem_of(certificate.get()); kept.find(pem) == std::string::npos) kept += pem;
+  for (const auto& certificate : pem::certificates(text)) {
+    if (const std::string one = pem_of(certificate.get()); kept.find(one) == std::string::npos) kept += one;
   }
   return kept;
 }

@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <sys/file.h>
 
+#include "topology/access/pem.hpp"
 #include "topology/check.hpp"
 
 namespace dkv::cli {
@@ -40,9 +41,9 @@ std::vector<std::string> node_names_in(const Path& folder) {
 Result<std::string> read_certificates(const Path& path) {
   const auto text = read_credentials_file(path);
   if (!text) return text.error();
-  std::string certificates = only_certificates(*text);
-  if (certificates.empty()) return file_error(path, "expected a certificate in PEM format");
-  return certificates;
+  if (const auto intact = pem::check_certificates(*text); !intact)
+    return file_error(path, intact.error().message);
+  return only_certificates(*text);
 }
 
 Result<std::string> read_token(const Path& path) {

@@ -1,8 +1,9 @@
 #include "gateway/http/server/tls_context.hpp"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
+
+#include "topology/access/pem.hpp"
 
 namespace dkv::http {
 
@@ -14,34 +15,17 @@ constexpr const char* kCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 constexpr const char* kTls13Suites =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
-using PemText = std::unique_ptr<BIO, decltype(&BIO_free)>;
-
-PemText pem_text(const std::string& text) {
-  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free};
+bool use_certificates(SSL_CTX* context, const std::string& text) {
+  const auto chain = pem::certificates(text);
+  bool is_used = !chain.empty() && SSL_CTX_use_certificate(context, chain.front().get()) == 1;
+  for (std::size_t i = 1; is_used && i < chain.size(); ++i)
+    is_used = SSL_CTX_add1_chain_cert(context, chain[i].get()) == 1;
+  return is_used;
 }
 
-/// Without this callback, OpenSSL would prompt on the terminal.
-int no_passphrase(char*, int, int, void*) { return -1; }
-
-bool use_certificates(SSL_CTX* context, const std::string& pem) {
-  const PemText text = pem_text(pem);
-  for (bool is_first = true; text; is_first = false) {
-    const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-        PEM_read_bio_X509(text.get(), nullptr, no_passphrase, nullptr), X509_free);
-    if (!certificate) return !is_first;
-    const long used = is_first ? SSL_CTX_use_certificate(context, certificate.get())
-                               : SSL_CTX_add1_chain_cert(context, certificate.get());
-    if (used != 1) break;
-  }
-  return false;
-}
-
-bool use_private_key(SSL_CTX* context, const std::string& pem) {
-  ERR_clear_error();  // reading the certificates ends with one
-  const PemText text = pem_text(pem);
-  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
-      text ? PEM_read_bio_PrivateKey(text.get(), nullptr, no_passphrase, nullptr) : nullptr, EVP_PKEY_free);
-  return key && SSL_CTX_use_PrivateKey(context, key.get()) == 1 && SSL_CTX_check_private_key(context) == 1;
+bool use_private_key(SSL_CTX* context, const std::string& text) {
+  const auto key = pem::private_key(text);
+  return key && SSL_CTX_use_PrivateKey(context, key->get()) == 1 && SSL_CTX_check_private_key(context) == 1;
 }
 
 bool configure_tls(SSL_CTX* context) {

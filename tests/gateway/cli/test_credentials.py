@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import unittest
 
+import distrikv
 import zmq
 
 PROGRAM = os.path.join(os.environ["DKV_PROGRAMS"], "distrikv")
@@ -96,6 +97,33 @@ class CredentialsTest(unittest.TestCase):
         token.write_text("t" * 40 + "\r\n")
         self.folder = self.new("own", "--token-file", token)
         self.assertEqual(self.admin()["token"], "t" * 40)
+
+    def test_files_as_people_save_them_are_read_or_refused_with_the_cause(self):
+        file, ca, token = self.root / "file", (self.folder / "ca.pem").read_text(), self.admin()["token"]
+        own = ("--topology", self.topology, "--certificates", self.folder / "nodes", "--ca", file)
+        file.write_bytes(ca.replace("\n", "\r").encode())
+        self.credentials("new", self.root / "own", *own)
+        self.assertEqual((self.root / "own/ca.pem").read_text(), ca)
+        for content, cause in ((b"\r\n", "it is empty"), (ca.encode("utf-16"), "UTF-16"), (ssl.PEM_cert_to_DER_cert(ca), "convert DER"),
+                               ((ca + ca[:200]).encode(), "damaged certificate (1 of 2"), ((ca.strip() + ca).encode(), "own lines")):
+            file.write_bytes(content)
+            self.assertIn(cause, self.credentials("new", self.root / "refused", *own, code=2))
+        file.write_bytes(token.encode("utf-16"))
+        self.assertIn("UTF-16", self.credentials("new", self.root / "refused", *own[:2], "--token-file", file, code=2))
+        file.write_bytes(TOPOLOGY.encode("utf-16"))
+        self.assertIn("UTF-16", self.credentials("new", self.root / "refused", "--topology", file, code=2))
+
+    def test_both_clients_say_what_is_wrong_with_a_credentials_file(self):
+        file, token = self.root / "file", self.admin()["token"]
+        for content, cause in ((b"", "it is empty"), (json.dumps(self.admin()).encode("utf-16"), "UTF-16"),
+                               (f'{{\n"token": "{token}"\n// a comment\n}}'.encode(), "Line 3 has a syntax error"),
+                               (b"[1e999]", "expected a credentials file")):
+            file.write_bytes(content)
+            with self.assertRaises(distrikv.Unauthenticated) as raised:
+                distrikv.Client(["127.0.0.2:7001"], credentials=file)
+            for said in str(raised.exception), self.credentials("refresh", self.folder, file, code=2):
+                self.assertIn(cause, said)
+                self.assertNotIn(token, said)
 
     def test_issue_adds_a_node_and_renews_with_the_same_names(self):
         self.assertIn("--host", self.credentials("issue", self.folder, "--node", "c", code=2))

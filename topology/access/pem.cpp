@@ -1,0 +1,51 @@
+#include "topology/access/pem.hpp"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+namespace dkv::pem {
+
+namespace {
+
+std::unique_ptr<BIO, decltype(&BIO_free)> pem_input(const std::string& text) {
+  return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free};
+}
+
+/// Without this callback, OpenSSL would prompt on the terminal.
+int refuse_passphrase(char*, int, int, void*) { return -1; }
+
+}  // namespace
+
+std::vector<Certificate> certificates(const std::string& text) {
+  const auto input = pem_input(text);
+  std::vector<Certificate> found;
+  while (X509* next = PEM_read_bio_X509(input.get(), nullptr, refuse_passphrase, nullptr))
+    found.emplace_back(next, X509_free);
+  ERR_clear_error();
+  return found;
+}
+
+Result<void> check_certificates(const std::string& text) {
+  constexpr const char* kBegin = "-----BEGIN CERTIFICATE-----";
+  std::size_t begun = 0;
+  for (std::size_t at = text.find(kBegin); at != std::string::npos; at = text.find(kBegin, at + 1)) ++begun;
+  const std::size_t intact = certificates(text).size();
+  if (intact < begun) {
+    return Error{Errc::bad_request,
+                 "it holds a truncated or damaged certificate (" + std::to_string(intact) + " of " +
+                     std::to_string(begun) +
+                     " can be read). BEGIN and END need their own lines, without indentation"};
+  }
+  if (intact == 0) return Error{Errc::bad_request, "expected a certificate in PEM format"};
+  return {};
+}
+
+Result<PrivateKey> private_key(const std::string& text) {
+  PrivateKey key(PEM_read_bio_PrivateKey(pem_input(text).get(), nullptr, refuse_passphrase, nullptr),
+                 EVP_PKEY_free);
+  ERR_clear_error();
+  if (!key) return Error{Errc::bad_request, "expected a private key in PEM format without a passphrase"};
+  return key;
+}
+
+}  // namespace dkv::pem

@@ -1,0 +1,23 @@
+// Reads certificates and private keys from PEM text, with OpenSSL. No function leaves an error in its queue.
+#pragma once
+
+#include <memory>
+#include <openssl/types.h>
+#include <string>
+#include <vector>
+
+#include "messages/result.hpp"
+
+namespace dkv::pem {
+
+using Certificate = std::unique_ptr<X509, void (*)(X509*)>;
+using PrivateKey = std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)>;
+
+/// In order, up to the first damaged one. Other blocks, and text between blocks, are skipped.
+std::vector<Certificate> certificates(const std::string& text);
+/// For a user's file. Errors: bad_request, if it has no certificate or a damaged one.
+Result<void> check_certificates(const std::string& text);
+/// Never asks for a passphrase. Errors: bad_request.
+Result<PrivateKey> private_key(const std::string& text);
+
+}  // namespace dkv::pem
