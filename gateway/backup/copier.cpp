@@ -59,6 +59,8 @@ void Copier::set_topology(TopologyPtr topology) {
 
 void Copier::request_cut() { wants_cut_ = true; }
 
+void Copier::request_log() { wants_log_ = true; }
+
 void Copier::renew_bases() {
   for (const auto& [shard, chain] : chains_) chain->renew_base();
 }
@@ -94,7 +96,8 @@ std::vector<rpc::Maintenance> Copier::data_calls() {
       return !failing_.contains(entry.first) && (*entry.second.*holds)();
     });
   };
-  if (!wants_cut_ && failing_.empty() && !any(&ChainReader::is_reading_base)) return {};
+  const bool wants_log = std::exchange(wants_log_, false);
+  if (!wants_cut_ && !wants_log && failing_.empty() && !any(&ChainReader::is_reading_base)) return {};
   // A silent shard delays its whole round, so it waits while others have log to catch up on.
   const bool skips_failing = any(&ChainReader::is_behind);
   auto merging =

@@ -48,10 +48,12 @@ class Copier {
   void set_topology(TopologyPtr topology);
   /// Takes a cut as soon as every shard has a base, and repeats the attempt until one succeeds.
   void request_cut();
+  /// Reads the logs of the next few shards, in one round. That leaves less to read after the next cut.
+  void request_log();
   /// Reads a new base of each shard that has changed, so that its older log can be deleted. Cuts continue.
   void renew_bases();
 
-  /// Empty if there is nothing to do until request_cut() or renew_bases().
+  /// Empty if there is nothing to do until one of the three requests above.
   std::vector<rpc::Maintenance> next_calls();
   /// The primaries hold back commits until the next round arrives, so the caller must not pause before it.
   bool is_urgent() const;
@@ -85,6 +87,7 @@ class Copier {
 
   Phase phase_ = Phase::copying;
   bool wants_cut_ = false;
+  bool wants_log_ = false;
   RestorePoint cut_;
   std::size_t checked_ = 0;  // of its shards
   std::optional<Error> cut_failure_;

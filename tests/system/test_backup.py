@@ -3,8 +3,10 @@
 import json
 import pathlib
 import random
+import re
 import resource
 import signal
+import struct
 import subprocess
 import tempfile
 from collections.abc import Callable
@@ -26,6 +28,16 @@ def points(folder: pathlib.Path) -> list[int]:
 
 def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def block_sizes(file: pathlib.Path) -> list[int]:
+    """Before compression."""
+    data, offset, sizes = file.read_bytes(), 0, []
+    while offset < len(data) - 16:
+        stored, plain = struct.unpack_from("<II", data, offset + 8)
+        sizes.append(plain)
+        offset += 32 + stored
+    return sizes
 
 
 class Backup(SystemTest):
@@ -144,6 +156,21 @@ class Backup(SystemTest):
         process.terminate()
         self.assertEqual(process.wait(PATIENCE_S), 0)
         self.succeeds(offline("verify", self.folder))
+
+    def test_follow_reads_a_busy_log_in_small_pieces_and_is_audited_once(self) -> None:
+        cluster = self.single_node(secure=True)
+        follower = self.start_backup(cluster, "--follow")
+
+        def has_spread_point() -> bool:
+            cluster.http("a", "PUT", "/v1/kv/large", bytes(200_000))
+            return any(sum(200_000 < size < 500_000 for size in block_sizes(file)) >= 3
+                       for file in self.folder.glob("points/*/*.point"))
+
+        eventually(has_spread_point, "the log of one point was read in several rounds")
+        follower.terminate()
+        self.assertEqual(follower.wait(PATIENCE_S), 0)
+        self.succeeds(offline("verify", self.folder))
+        self.assertEqual(len(re.findall(r"audit: user admin at \S+ sent: backup", cluster.log("a"))), 1)
 
     def test_follow_replaces_a_deleted_base(self) -> None:
         cluster = self.single_node()

@@ -30,6 +30,10 @@ constexpr std::chrono::milliseconds kLongestBackupPause{4000};
 constexpr std::size_t kShardsPacedTogether = 4;
 /// On a busy cluster, a pause is this many times as long as the round before it.
 constexpr int kBusyPauseFactor = 6;
+/// With --follow, a round reads about this much log. Reading a whole second's worth at once would stall the
+/// primaries' clients.
+constexpr std::int64_t kLogBytesPerRound = 256 << 10;
+constexpr std::chrono::milliseconds kShortestLogPause{5};
 /// Bounds the delay of the next point.
 constexpr std::size_t kFilesPrunedPerPoint = 1000;
 
@@ -41,6 +45,13 @@ std::uint64_t backup_time_ms() {
 bool ends_backup(const Error& error) {
   return error.code == Errc::forbidden || error.code == Errc::unauthenticated ||
          error.code == Errc::wrong_version || error.code == Errc::bad_request;
+}
+
+/// The time between two rounds that read the log, if it grows by `bytes` from one point to the next.
+std::chrono::milliseconds log_round_pause(std::uint64_t bytes) {
+  const std::int64_t rounds = static_cast<std::int64_t>(bytes) / kLogBytesPerRound + 1;
+  return std::max<std::chrono::milliseconds>(std::chrono::milliseconds(kPointInterval) / rounds,
+                                             kShortestLogPause);
 }
 
 Error backup_interrupted() { return {Errc::unavailable, "interrupted; no restore point was added"}; }
@@ -166,7 +177,7 @@ Result<void> BackupRun::follow() {
     }
     const auto done = step();
     if (!done) return done.error();
-    if (*done == Step::idle) signals_->sleep(next_cut - Steady::now());
+    if (*done == Step::idle) await_log(next_cut);
     if (*done != Step::took_point) continue;
     if (is_last_cut) return {};
     is_cutting = false;
@@ -177,6 +188,14 @@ Result<void> BackupRun::follow() {
   }
   say("stopped without a last restore point; later writes are not in the backup");
   return {};
+}
+
+/// Sleeps until the next cut is due, or until there is enough new log for a round.
+void BackupRun::await_log(Steady::time_point next_cut) {
+  const Steady::duration left = next_cut - Steady::now();
+  const Steady::duration pause = log_round_pause(std::max(last_point_bytes_, next_point_bytes_));
+  signals_->sleep(std::min(left, pause));
+  if (pause < left) copier_->request_log();
 }
 
 Result<BackupRun::Step> BackupRun::step() {
@@ -225,6 +244,8 @@ Result<void> BackupRun::note_restarts(const std::vector<ShardId>& shards) {
 void BackupRun::note_progress(const backup::Copier::Round& round) {
   totals_.records += round.records;
   totals_.received_bytes += round.bytes;
+  next_point_bytes_ += round.bytes;
+  if (round.point) last_point_bytes_ = std::exchange(next_point_bytes_, 0);
   if (round.records > 0 || round.point) last_progress_ = stalled_since_ = Steady::now();
   if (round.records > 0 && !round.setback) link_.sample_usage();
   if (meter_ && totals_.records > 0) {

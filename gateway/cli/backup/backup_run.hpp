@@ -55,6 +55,7 @@ class BackupRun {
   Result<void> start_copier();
   Result<void> take_one_point();
   Result<void> follow();
+  void await_log(Steady::time_point next_cut);
   Error make_room(Error full);
 
   Result<Step> step();
@@ -76,6 +77,8 @@ class BackupRun {
   BackupTotals totals_;
 
   std::uint64_t cut_time_ms_ = 0;
+  std::uint64_t last_point_bytes_ = 0;  // received for the last cut
+  std::uint64_t next_point_bytes_ = 0;  // and since then
   bool must_confirm_cluster_ = false;
   std::map<ShardId, int> restarts_;  // since the last point
   Steady::time_point last_progress_ = Steady::now();
