@@ -1,21 +1,23 @@
 """scripts/bench backup: the speed and memory of backup and restore, and what a backup costs the clients.
 
 Four shards have one node each, and no replicas. A round fills a cluster, copies it and restores it into a new one.
-The first round of each size also measures the clients."""
+The first round of each size also measures the clients: one load runs on while the modes take turns in short windows, so that
+checkpoints and other disturbances fall on all modes alike."""
 
 import argparse
 import json
+import math
 import os
 import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections import Counter
 from pathlib import Path
 
 from rounds import RATE, SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, summarize, turns
-from servers import Failed, Load, Node, machine, run
-from session import conduct, is_quick, parser_of, positive, say
+from servers import STEP_SECONDS, Failed, Load, Node, machine, run
+from session import add_baseline, conduct, is_quick, parser_of, positive, say
 from swarm import Swarm, new_topology
 from tables import aligned, goal_text, verdict
 
@@ -23,8 +25,11 @@ FOLDER = "backup"
 SHARDS = 4
 SIZES, QUICK_SIZES = (1_000_000, 10_000_000), (5_000,)
 CALLERS = 256
-CLIENT_ROUNDS = 3
-# Each speed, what it is compared with, and the goal for the ratio.
+# Each series follows a new backup. In a longer one, the log would pass the 1 GiB at which --follow reads new bases.
+SERIES, ROUNDS_PER_SERIES = 2, 6
+# A window opens this long after its mode has started. A backup needs that time to notice the load.
+SETTLE_SECONDS = {"alone": 0.1, "during a backup": 0.5, "under --follow": 0.1}
+# Each speed, what it is compared with, and the goal for the ratio. That of backup holds for the export of --baseline.
 SPEEDS = {"fill": None, "export": None, "backup": ("export", 4), "restore": ("fill", 0.7)}
 MODES = {"alone": None, "during a backup": 0.8, "under --follow": 0.9}
 GOAL_FOLLOW_P99, GOAL_MIB = 1.5, 256
@@ -44,51 +49,94 @@ def measure_tool(command: list[str], keys: int, output: Path) -> Figures:
     return {RATE: keys / (time.monotonic() - begin), "peak_mib": usage.ru_maxrss / 1024}
 
 
-def measure_load(node: Node, keys: int, meanwhile: Callable[[], object]) -> Figures:
-    with Load(node.bench("load", "--callers", CALLERS, "--keys", keys, "--until-input-ends")) as load:
-        meanwhile()
-        found = load.finish()
-    return {RATE: found["ops"] / found["seconds"], "p99_ms": found["p99_ms"]}
+def window_of(load: Figures, begin: float, seconds: float) -> Figures:
+    """What the clients saw in the first `seconds` of whole steps after `begin`."""
+    first = max(0, math.ceil((begin - load["began_ns"] / 1e9) / STEP_SECONDS))
+    count = max(1, round(seconds / STEP_SECONDS))
+    latencies: Counter[float] = Counter()
+    for step in load["course"][first:first + count]:
+        latencies.update(dict(step["latency_ms"]))
+    if not latencies:  # a stall counts as one write that took the whole window, so that ratios exist
+        return {RATE: 1 / seconds, "p99_ms": 1000 * seconds}
+    ordered = sorted(latencies.elements())
+    return {RATE: len(ordered) / (count * STEP_SECONDS), "p99_ms": ordered[int(0.99 * len(ordered))]}
 
 
-def measure_mode(node: Node, folder: Path, mode: str, keys: int, seconds: float) -> Figures:
+def back_up_for(node: Node, folder: Path, seconds: float) -> None:
     """A backup that ends early is started again, and the last one is killed."""
-    def back_up() -> None:
-        end = time.monotonic() + seconds
-        while (left := end - time.monotonic()) > 0:
-            shutil.rmtree(folder, ignore_errors=True)
-            try:
-                subprocess.run(tool(node, "backup", folder), stdout=subprocess.DEVNULL, timeout=left, check=True)
-            except subprocess.TimeoutExpired:
-                return
-            except subprocess.CalledProcessError as failure:
-                raise Failed(f"distrikv backup exited with {failure.returncode}") from failure
+    end = time.monotonic() + seconds
+    while (left := end - time.monotonic()) > 0:
+        shutil.rmtree(folder, ignore_errors=True)
+        try:
+            subprocess.run(tool(node, "backup", folder), stdout=subprocess.DEVNULL, timeout=left, check=True)
+        except subprocess.TimeoutExpired:
+            return
+        except subprocess.CalledProcessError as failure:
+            raise Failed(f"distrikv backup exited with {failure.returncode}") from failure
 
-    shutil.rmtree(folder, ignore_errors=True)
-    os.sync()  # deleting the previous mode's files must not count for this one
-    if mode != "under --follow":
-        return measure_load(node, keys, back_up if mode == "during a backup" else lambda: time.sleep(seconds))
+
+def follow_for(node: Node, folder: Path, seconds: float) -> float:
+    """Continues the backup in `folder`. Returns when it had caught up with the logs, which is `seconds` before it was stopped."""
     with subprocess.Popen(tool(node, "backup", folder, "--follow", "--json"), stdout=subprocess.PIPE, text=True) as follower:
         try:
-            follower.stdout.readline()  # the bases are complete
-            found = measure_load(node, keys, lambda: time.sleep(seconds))
+            follower.stdout.readline()
+            caught_up = time.monotonic()
+            time.sleep(seconds)
         finally:
             follower.terminate()
         follower.communicate()
         if follower.returncode != 0:
             raise Failed(f"distrikv backup --follow exited with {follower.returncode}")
-    return found
+    return caught_up
+
+
+def run_mode(node: Node, folder: Path, mode: str, seconds: float) -> float:
+    """Keeps up the mode for one window. Returns when that window opened."""
+    begin, lasts = time.monotonic(), SETTLE_SECONDS[mode] + seconds + STEP_SECONDS
+    if mode == "alone":
+        time.sleep(lasts)
+    elif mode == "during a backup":
+        back_up_for(node, folder / "full", lasts)
+    else:
+        begin = follow_for(node, folder / "followed", lasts)
+    return begin + SETTLE_SECONDS[mode]
+
+
+def measure_series(node: Node, folder: Path, keys: int, options: argparse.Namespace) -> list[tuple[str, Figures]]:
+    shutil.rmtree(folder, ignore_errors=True)
+    run(tool(node, "backup", folder / "followed"))
+    os.sync()  # deleting the earlier files must not count for the first window
+    with Load(node.bench("load", "--callers", CALLERS, "--keys", keys, "--until-input-ends")) as load:
+        time.sleep(options.seconds)
+        windows = [(mode, run_mode(node, folder, mode, options.seconds))
+                   for _, mode in turns(MODES, 1 if options.quick else ROUNDS_PER_SERIES)]
+        found = load.finish()
+    return [(mode, window_of(found, begin, options.seconds)) for mode, begin in windows]
 
 
 def measure_clients(node: Node, folder: Path, keys: int, options: argparse.Namespace) -> Figures:
     found: dict[str, list[Figures]] = {mode: [] for mode in MODES}
-    measure_mode(node, folder, "alone", keys, options.seconds)  # until every shard writes checkpoints
-    for label, mode in turns(MODES, 1 if options.quick else CLIENT_ROUNDS):
-        found[mode].append(measure_mode(node, folder, mode, keys, options.seconds))
-        say(f"{label} clients {mode}: {found[mode][-1][RATE]:,.0f}/s")
+    for _ in range(1 if options.quick else SERIES):
+        for mode, window in measure_series(node, folder, keys, options):
+            found[mode].append(window)
+            say(f"clients {mode}: {window[RATE]:,.0f}/s, p99 {window['p99_ms']:.1f} ms")
     modes = {mode: summarize(rounds) for mode, rounds in found.items()}
     return {mode: one | {"ratio": ratio(one, modes["alone"]), "p99_ratio": ratio(one, modes["alone"], "p99_ms")}
             for mode, one in modes.items()}
+
+
+def measure_export(node: Node, keys: int, output: Path) -> Figures:
+    found = measure_tool(tool(node, "export"), keys, output)
+    output.unlink()
+    return found
+
+
+def measure_baseline_export(folder: Path, keys: int, options: argparse.Namespace) -> Figures:
+    """Both the command and the nodes are the baseline's. It needs no distrikv-bench."""
+    with Swarm(folder / "baseline", options.baseline, new_topology(options.baseline, SHARDS, 0)) as swarm:
+        node = swarm.nodes[0]
+        run([str(options.programs / "distrikv-bench"), "fill", "--endpoint", node.endpoint, "--keys", str(keys)])
+        return measure_export(node, keys, folder / "output")
 
 
 def measure_round(folder: Path, keys: int, options: argparse.Namespace, with_clients: bool) -> Figures:
@@ -97,15 +145,17 @@ def measure_round(folder: Path, keys: int, options: argparse.Namespace, with_cli
         node = swarm.nodes[0]
         filled = json.loads(run(node.bench("fill", "--keys", keys)))
         found = {"fill": {RATE: filled["ops"] / filled["seconds"]},
-                 "backup": measure_tool(tool(node, "backup", backup), keys, output),
-                 "export": measure_tool(tool(node, "export"), keys, output)}
-        output.unlink()
+                 "backup": measure_tool(tool(node, "backup", backup), keys, output)}
+        if not options.baseline:
+            found["export"] = measure_export(node, keys, output)
         if with_clients:
             found["clients"] = measure_clients(node, folder / "scratch", keys, options)
     with Swarm(folder / "target", options.programs, topology) as swarm:
         found["restore"] = measure_tool(tool(swarm.nodes[0], "restore", backup, "--json"), keys, output)
     if (restored := json.loads(output.read_bytes())["restored"]) != keys:
         raise Failed(f"{restored:,} of {keys:,} keys were restored")
+    if options.baseline:
+        found["export"] = measure_baseline_export(folder, keys, options)
     shutil.rmtree(folder)
     return found
 
@@ -123,7 +173,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
                 speeds[name]["ratio"] = ratio(speeds[name], speeds[goal[0]])
         sizes.append({"keys": keys, **speeds, "clients": rounds[0]["clients"]})
     return {"bench": "backup", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
-            "machine": machine(), "sizes": sizes}
+            "baseline": bool(options.baseline), "machine": machine(), "sizes": sizes}
 
 
 def table(report: Figures) -> str:
@@ -134,9 +184,11 @@ def table(report: Figures) -> str:
             lines.append((f"{size['keys']:,} keys",))
         for name, goal in SPEEDS.items():
             one = size[name]
-            cells = (goal[0], ratio_text(one["ratio"]), goal_text(one["ratio"], goal[1]), spread_text(one, "peak_mib"),
+            least = goal[1] if goal and (name != "backup" or report["baseline"]) else None
+            cells = (goal[0], ratio_text(one["ratio"]), goal_text(one["ratio"], least), spread_text(one, "peak_mib"),
                      f"< {GOAL_MIB} {verdict(one['peak_mib'] < GOAL_MIB)}") if goal else ()
-            speeds.append((f"  {name}", spread_text(one), *cells))
+            title = "export (baseline)" if name == "export" and report["baseline"] else name
+            speeds.append((f"  {title}", spread_text(one), *cells))
         for mode, goal in MODES.items():
             one = size["clients"][mode]
             p99_goal = f"<= {GOAL_FOLLOW_P99} {verdict(one['p99_ratio']['median'] <= GOAL_FOLLOW_P99)}"
@@ -151,7 +203,8 @@ def key_counts(text: str) -> list[int]:
 
 
 def main(arguments: list[str]) -> int:
-    parser = parser_of("scripts/bench backup", arguments, rounds=(1, 1), seconds=(6, 0.3))
+    parser = parser_of("scripts/bench backup", arguments, rounds=(1, 1), seconds=(1, 0.3))
+    add_baseline(parser)
     parser.add_argument("--keys", type=key_counts, default=QUICK_SIZES if is_quick(arguments) else SIZES, help="numbers of keys")
     options = parser.parse_args(arguments)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)

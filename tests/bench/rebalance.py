@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from rounds import RATE, SPREAD_NOTE, Figures, range_text, ratio, ratio_text, spread_text, summarize
-from servers import Failed, Load, Node, machine, run
+from servers import STEP_SECONDS, Failed, Load, Node, machine, run
 from session import add_keys, conduct, parser_of, say
 from swarm import Swarm, new_topology
 from tables import aligned
@@ -20,7 +20,6 @@ CALLERS = 4096  # enough to saturate the cluster
 SHARD, MEMBERS = "shard-5", ("shard-5", "shard-5-replica")
 PHASES = ("before", "during", "after")
 COMMAND_SECONDS = 3600
-STEP_SECONDS = 0.1  # Course::kStep
 WARM_UP_SECONDS = 15  # by then every shard writes checkpoints
 
 

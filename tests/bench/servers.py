@@ -17,6 +17,7 @@ from typing import Callable
 
 READY_SECONDS = 60
 STOP_SECONDS = 60
+STEP_SECONDS = 0.1  # of the course that a load reports; Course::kStep
 TICKS = os.sysconf("SC_CLK_TCK")
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 

@@ -5,6 +5,8 @@
 #include <array>
 #include <bit>
 #include <cstdint>
+#include <utility>
+#include <vector>
 
 namespace dkv::bench {
 
@@ -23,6 +25,15 @@ class Histogram {
       left -= counts_[i];
     }
     return 0;
+  }
+
+  /// The upper bound in milliseconds, and the count, of each bucket that is not empty.
+  std::vector<std::pair<double, std::uint64_t>> buckets() const {
+    std::vector<std::pair<double, std::uint64_t>> filled;
+    for (std::size_t i = 0; i < counts_.size(); ++i) {
+      if (counts_[i] > 0) filled.emplace_back(static_cast<double>(end_of(i)) / 1e6, counts_[i]);
+    }
+    return filled;
   }
 
  private:

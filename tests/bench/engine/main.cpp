@@ -31,8 +31,9 @@ int report(const Result<Outcome>& outcome) {
   if (outcome->course) {
     json["began_ns"] = outcome->course->began().time_since_epoch() / std::chrono::nanoseconds(1);
     for (const Course::Step& step : outcome->course->steps())
-      json["course"].push_back(
-          {{"ops", step.ops}, {"longest_ms", static_cast<double>(step.longest_ns) / 1e6}});
+      json["course"].push_back({{"ops", step.ops},
+                                {"longest_ms", static_cast<double>(step.longest_ns) / 1e6},
+                                {"latency_ms", step.latency.buckets()}});
   }
   std::printf("%s\n", json.dump().c_str());
   return 0;
