@@ -35,6 +35,7 @@ class Zones(SystemTest):
         cluster.wait_healthy()
         report = cluster.cli("status").stdout
         self.assertIn("Zone north: d.\nZone west: a and b.\n", report)
+        eventually(lambda: re.search(r"\nd .* north\n", cluster.cli("topology", "show").stdout), "topology show has the zone")
         advice = re.findall(r"^Warning: .* run: (.*)", report, re.MULTILINE)
         self.assertEqual(len(advice), 2, report)
         for command in " && ".join(advice).split(" && "):
@@ -55,6 +56,7 @@ class Zones(SystemTest):
         cluster.wait_healthy()
         self.succeeds(cluster.cli("set", "k", "safe", "--timeout=60"))
         cluster.wait_healthy()
+        eventually(lambda: '"min_in_sync": 2' in cluster.cli("topology", "show", "--json").stdout, "topology show has the minimum")
         lost = status(cluster)["shards"][0]["primary"]
         heir = "b" if lost == "a" else "a"
         cluster.kill(lost)

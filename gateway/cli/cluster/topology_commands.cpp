@@ -6,15 +6,30 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/http/json.hpp"
 #include "topology/generate.hpp"
+#include "topology/lineage.hpp"
 #include "topology/toml.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
-Result<TopologyPtr> find_topology(const GlobalOptions& options) {
+/// Zones and min_in_sync are only in the whole topology, which needs the role monitor and a recent release.
+TopologyPtr whole_or_known(const ClientOptions& options, const TopologyPtr& known) {
+  const Observer observer(options);
+  for (const std::string& endpoint : options.seeds) {
+    auto whole = observer.any_topology_of(endpoint);
+    if (!whole && whole.error().code == Errc::forbidden) break;
+    if (whole && whole->version >= known->version &&
+        membership_of(lineage_of(*whole), lineage_of(*known)) != Membership::foreign)
+      return std::make_shared<const Topology>(std::move(*whole));
+  }
+  return known;
+}
+
+Result<TopologyPtr> find_topology(const GlobalOptions& options, bool wants_whole) {
   if (!options.topology_file.empty()) {
     auto loaded = load_topology(options.topology_file);
     if (!loaded) return Error{Errc::bad_request, loaded.error().message};
@@ -22,7 +37,9 @@ Result<TopologyPtr> find_topology(const GlobalOptions& options) {
   }
   auto made = client_options(options);
   if (!made) return made.error();
-  return Client(std::move(*made)).topology();
+  auto known = Client(*made).topology();
+  if (!known || !wants_whole) return known;
+  return whole_or_known(*made, *known);
 }
 
 /// "primary:delhi,replica:mumbai", or "-" for a node without a shard.
@@ -55,12 +72,20 @@ std::string share_of(std::size_t slots) {
 }
 
 void print_tables(const Topology& topology) {
+  std::string settings = topology.failover == Failover::standard ? "" : ", fast failover";
+  if (topology.min_in_sync > 1) settings += ", min_in_sync " + std::to_string(topology.min_in_sync);
   std::printf("cluster %s, topology version %llu, keepers %s%s\n\n", topology.name.c_str(),
               static_cast<unsigned long long>(topology.version), keepers_of(topology).c_str(),
-              topology.failover == Failover::standard ? "" : ", fast failover");
-  Table nodes({"NODE", "HTTP", "RPC", "ROLES"});
+              settings.c_str());
+  std::vector<std::string> headings{"NODE", "HTTP", "RPC", "ROLES"};
+  const bool has_zones = std::any_of(topology.nodes.begin(), topology.nodes.end(),
+                                     [](const NodeInfo& node) { return !node.zone.empty(); });
+  if (has_zones) headings.emplace_back("ZONE");
+  Table nodes(std::move(headings));
   for (const NodeInfo& node : topology.nodes) {
-    nodes.add({{node.name}, {node.http}, {node.rpc}, {roles_of(topology, node.id)}});
+    std::vector<Cell> row{{node.name}, {node.http}, {node.rpc}, {roles_of(topology, node.id)}};
+    if (has_zones) row.push_back({node.zone.empty() ? "-" : node.zone});
+    nodes.add(std::move(row));
   }
   nodes.print();
   std::printf("\n");
@@ -104,7 +129,7 @@ class TopologyShowCommand final : public Command {
   }
 
   int run(const GlobalOptions& options) override {
-    const auto topology = find_topology(options);
+    const auto topology = find_topology(options, options.json || !plain_);
     if (!topology) return report(topology.error(), options.json);
     if (options.json) {
       print(Json::parse(http::topology_json(**topology)));
