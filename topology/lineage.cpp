@@ -42,14 +42,19 @@ Lineage lineage_of(const Topology& topology) {
 
 bool has_register_restarted(const Topology& topology) { return topology.version > kRegisterRestartGap; }
 
+bool share_a_keeper(const Lineage& one, const Lineage& other) {
+  const auto has_same_folder = [](const Keeper& a, const Keeper& b) {
+    return a.incarnation == b.incarnation;
+  };
+  return one.id == other.id &&
+         std::ranges::find_first_of(one.keepers, other.keepers, has_same_folder) != one.keepers.end();
+}
+
 Membership membership_of(const Lineage& other, const Lineage& known) {
   if (other.id != known.id) return Membership::foreign;
   if (known.keepers.empty()) return Membership::confirmed;
   if (other.keepers.empty()) return Membership::unconfirmed;
-  const auto shared = std::find_first_of(
-      other.keepers.begin(), other.keepers.end(), known.keepers.begin(), known.keepers.end(),
-      [](const Keeper& a, const Keeper& b) { return a.incarnation == b.incarnation; });
-  if (shared != other.keepers.end()) return Membership::confirmed;
+  if (share_a_keeper(other, known)) return Membership::confirmed;
   if (other.version > known.version)
     return reaches_back_to(other, known) ? Membership::foreign : Membership::confirmed;
   return reaches_back_to(known, other) ? Membership::foreign : Membership::unconfirmed;

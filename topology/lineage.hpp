@@ -24,6 +24,9 @@ Lineage lineage_of(const Topology& topology);
 /// raises too, so for advice only.
 bool has_register_restarted(const Topology& topology);
 
+/// Proves that both are the same cluster. membership_of() also accepts one that only may be.
+bool share_a_keeper(const Lineage& one, const Lineage& other);
+
 /// Ordered by how far a node can be trusted.
 enum class Membership : std::uint8_t {
   foreign,      ///< it belongs to another cluster

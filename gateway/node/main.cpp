@@ -8,7 +8,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <string>
-#include <sys/resource.h>
 #include <systemd/sd-daemon.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,6 +21,7 @@
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/unreadable_page.hpp"
 #include "gateway/node/zone_announcer.hpp"
+#include "gateway/open_file_limit.hpp"
 #include "gateway/standard_streams.hpp"
 
 namespace dkv {
@@ -47,14 +47,6 @@ sigset_t block_signals() {
   signal(SIGPIPE, SIG_IGN);
   end_on_unreadable_page(kInternalFailure);
   return taken;
-}
-
-/// Connections and sockets are descriptors: take as many as we may have.
-void raise_descriptor_limit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 /// Large values go back to the system when they are freed. Left to itself glibc raises this threshold with
@@ -180,7 +172,7 @@ Result<void> choose_node_name(DaemonOptions& options) {
 int run(DaemonOptions& options) {
   give_large_blocks_back();
   const sigset_t taken = block_signals();
-  raise_descriptor_limit();
+  raise_open_file_limit();
   set_up_logging(options.log_level, options.log_format == "json");
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
   if (auto named = choose_node_name(options); !named)

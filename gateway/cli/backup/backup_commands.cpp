@@ -1,7 +1,6 @@
 // `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
 #include <algorithm>
 #include <cstdio>
-#include <sys/resource.h>
 
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
@@ -10,6 +9,8 @@
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/open_file_limit.hpp"
 
 namespace dkv::cli {
 
@@ -27,18 +28,6 @@ Result<std::uint64_t> parse_retention(const std::string& text) {
   if (text == "forever") return std::uint64_t{0};
   return Error{Errc::bad_request,
                '"' + text + "\" is not a whole number with s, m, h or d, such as 12h or 7d"};
-}
-
-Json restore_point_json(backup::PointInfo point) {
-  return {{"number", point.number}, {"time", backup::utc_text(point.time_ms)}, {"time_ms", point.time_ms}};
-}
-
-/// Each shard has one or two open files.
-void raise_open_file_limit() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 class BackupCommand final : public Command {

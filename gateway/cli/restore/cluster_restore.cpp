@@ -210,7 +210,7 @@ class ClusterRestore {
   int print_dry_run() const {
     if (!job_.options.json)
       return print_message(describe_point(point_->info()) + " can be restored; nothing was written", false);
-    print(point_fields(point_->info()));
+    print(Json{{"point", restore_point_json(point_->info())}});
     return kOk;
   }
 
@@ -221,7 +221,7 @@ class ClusterRestore {
     if (kept != 0)
       warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
     if (job_.options.json) {
-      Json result = point_fields(point_->info());
+      Json result{{"point", restore_point_json(point_->info())}};
       result.update({{"restored", restored},
                      {"kept", kept},
                      {"resumed_after", earlier_},

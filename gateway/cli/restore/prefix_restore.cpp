@@ -198,7 +198,7 @@ class PrefixRestore {
       return print_message(counts_.written == 0 ? "Nothing was written"
                                                 : "Restored " + std::to_string(counts_.written) + " keys",
                            false);
-    Json result = point_fields(point_->info());
+    Json result{{"point", restore_point_json(point_->info())}};
     result.update({{"missing", found_.missing.count},
                    {"differing", found_.differing.count},
                    {"equal", found_.equal},

@@ -1,9 +1,8 @@
 #include "gateway/cli/restore/restore_job.hpp"
 
-#include <algorithm>
-
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv::cli {
 
@@ -25,13 +24,7 @@ Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredP
 }
 
 bool is_backup_source(const Topology& target, const backup::StoredPoint& point) {
-  const Topology& source = *point.point().topology;
-  const auto has_same_folder = [](const Keeper& a, const Keeper& b) {
-    return a.incarnation == b.incarnation;
-  };
-  return source.id == target.id &&
-         std::find_first_of(source.keepers.begin(), source.keepers.end(), target.keepers.begin(),
-                            target.keepers.end(), has_same_folder) != source.keepers.end();
+  return share_a_keeper(lineage_of(*point.point().topology), lineage_of(target));
 }
 
 bool passes_with_time(Errc code) {
@@ -43,10 +36,8 @@ std::string describe_point(const backup::PointInfo& point) {
   return "restore point " + backup::utc_text(point.time_ms);
 }
 
-Json point_fields(const backup::PointInfo& point) {
-  return {
-      {"point",
-       {{"number", point.number}, {"time", backup::utc_text(point.time_ms)}, {"time_ms", point.time_ms}}}};
+Json restore_point_json(const backup::PointInfo& point) {
+  return {{"number", point.number}, {"time", backup::utc_text(point.time_ms)}, {"time_ms", point.time_ms}};
 }
 
 int report_backup_error(const Error& error, bool json) {

@@ -51,8 +51,8 @@ bool passes_with_time(Errc code);
 
 /// "restore point 2026-03-01T09:00:00.250Z".
 std::string describe_point(const backup::PointInfo& point);
-/// The first fields of the JSON result.
-Json point_fields(const backup::PointInfo& point);
+/// Its number and time.
+Json restore_point_json(const backup::PointInfo& point);
 /// Like report(), but a damaged backup has the exit code of `backup verify`.
 int report_backup_error(const Error& error, bool json);
 
