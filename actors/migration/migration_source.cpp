@@ -249,12 +249,12 @@ bool MigrationSource::touches_held_slots(const rpc::Request& request) const {
          });
 }
 
-void MigrationSource::hold(Asker asker, rpc::Request request) {
+void MigrationSource::hold(Asker asker, rpc::Request request, std::string connection) {
   std::size_t bytes = kHeldRequestBytes;
   for (const Operation& operation : request.operations)
     bytes += operation.key.size() + operation.value.size();
   held_bytes_ += bytes;
-  held_.push_back({std::move(asker), std::move(request), bytes});
+  held_.push_back({std::move(asker), std::move(request), std::move(connection), bytes});
 }
 
 bool MigrationSource::is_hold_settled() const {

@@ -48,13 +48,14 @@ class MigrationSource {
   struct HeldRequest {
     Asker asker;
     rpc::Request request;
+    std::string connection;
     std::size_t bytes = 0;
   };
 
   bool is_holding() const { return hold_.has_value(); }
   /// The request is a scan, or names a key in a held slot.
   bool must_hold(const rpc::Request& request) const { return hold_ && touches_held_slots(request); }
-  void hold(Asker asker, rpc::Request request);
+  void hold(Asker asker, rpc::Request request, std::string connection);
   /// The approximate memory of the held requests.
   std::size_t held_bytes() const { return held_bytes_; }
   /// The destination is too slow. The hold must still last until it is settled (M3).

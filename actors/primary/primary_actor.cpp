@@ -180,6 +180,7 @@ TimePoint PrimaryActor::wake_at() const {
   TimePoint wake = std::min(state_.copy.wake_at(), replies_.wake_at());
   if (is_leading()) wake = std::min(wake, heartbeats_.wake_at());
   if (!is_serving()) return wake;
+  if (waiting_.may_resume()) return {};
   // Chunks are read one per turn, so the next turn is due at once.
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
@@ -190,34 +191,33 @@ TimePoint PrimaryActor::wake_at() const {
 // ---- requests
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
-  const std::string connection = message.origin.connection;
-  serve(std::move(message.origin), message.request, connection, now, out);
+  std::string connection = message.origin.connection;
+  serve({std::move(message.origin), std::move(message.request), std::move(connection), now}, out);
 }
 
 void PrimaryActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
-  serve(message.token, message.request, message.connection, now, out);
+  serve({message.token, std::move(message.request), std::move(message.connection), now}, out);
 }
 
-void PrimaryActor::serve(Asker&& asker, rpc::Request& request, const std::string& connection, TimePoint now,
-                         Effects& out) {
-  DiskWait disk;
-  const bool is_cached = !is_serving() || state_.copy.prepare(request, disk);
-  if (is_cached && !waiting_.blocks(connection) && try_to_run(asker, request, disk, now, out)) return;
-  waiting_.add(connection, {std::move(asker), std::move(request), std::move(disk), now}, out);
+/// A call requests its pages even if it must wait for its turn, so that the reads overlap.
+void PrimaryActor::serve(WaitingRequests::Request&& call, Effects& out) {
+  const bool is_cached = !is_serving() || state_.copy.prepare(call.request, call.disk);
+  if (is_cached && !waiting_.blocks(call.connection) && try_to_run(call, call.since, out)) return;
+  waiting_.add(std::move(call), out);
 }
 
 /// A request that has waited is checked again from the start, because anything may have changed.
 void PrimaryActor::resume_waiting(TimePoint now, Effects& out) {
   if (handing_over_) return waiting_.refuse_all("the shard is changing its primary; retry", out);
-  const auto run = [&](WaitingRequests::Request& waiting) {
-    return state_.copy.prepare(waiting.request, waiting.disk) &&
-           try_to_run(waiting.asker, waiting.request, waiting.disk, now, out);
+  const auto run = [&](WaitingRequests::Request& call) {
+    return state_.copy.prepare(call.request, call.disk) && try_to_run(call, now, out);
   };
   waiting_.resume(now, run, out);
 }
 
-bool PrimaryActor::try_to_run(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now,
-                              Effects& out) {
+bool PrimaryActor::try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out) {
+  Asker& asker = call.asker;
+  rpc::Request& request = call.request;
   const auto answer = [&](rpc::Reply reply) {
     send_reply(state_.self.node, std::move(asker), std::move(reply), out);
     return true;
@@ -234,28 +234,26 @@ bool PrimaryActor::try_to_run(Asker& asker, rpc::Request& request, DiskWait& dis
     return true;
   }
   if (!request.maintenance && migration_source_.must_hold(request)) {
-    migration_source_.hold(std::move(asker), std::move(request));
+    migration_source_.hold(std::move(asker), std::move(request), std::move(call.connection));
     return true;
   }
   if (request.atomic) {
     if (auto refusal = executor_.refuse_batch(request, now)) return answer(std::move(*refusal));
   }
-  Response response =
-      request.maintenance ? verify_range(state_, request, disk) : executor_.execute(request, now, out, &disk);
-  if (disk.is_pending()) return false;
+  Response response = request.maintenance ? verify_range(state_, request, call.disk)
+                                          : executor_.execute(request, now, out, &call.disk);
+  if (call.disk.is_pending()) return false;
   commits_.enqueue({std::move(asker), std::move(response)});
   return true;
 }
 
-/// Held operations had their pages cached a moment ago, and are older than all that wait for the disk. So
-/// they run at once. Only a scan may have to wait.
+/// R26: a connection's held requests are older than those that wait for the disk.
 void PrimaryActor::release_hold(TimePoint now, Effects& out) {
   migration_source_.end_hold();
-  while (auto held = migration_source_.pop_held()) {
-    DiskWait disk;
-    if (try_to_run(held->asker, held->request, disk, now, out)) continue;
-    waiting_.add({}, {std::move(held->asker), std::move(held->request), std::move(disk), now}, out);
-  }
+  std::vector<WaitingRequests::Request> later = waiting_.take_all();
+  while (auto held = migration_source_.pop_held())
+    serve({std::move(held->asker), std::move(held->request), std::move(held->connection), now}, out);
+  for (WaitingRequests::Request& call : later) waiting_.add(std::move(call), out);
 }
 
 bool PrimaryActor::is_overloaded() const {

@@ -116,10 +116,9 @@ class PrimaryActor : public Actor {
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);
 
-  void serve(Asker&& asker, rpc::Request& request, const std::string& connection, TimePoint now,
-             Effects& out);
-  /// False if the request must wait for `disk`. Then nothing has changed, not even `asker`.
-  bool try_to_run(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now, Effects& out);
+  void serve(WaitingRequests::Request&& call, Effects& out);
+  /// False if the call must wait for the disk. Then it has had no effect.
+  bool try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out);
   void resume_waiting(TimePoint now, Effects& out);
   void release_hold(TimePoint now, Effects& out);
   /// Replies, held requests and snapshot chunks have reached their memory limit.

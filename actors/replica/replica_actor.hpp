@@ -135,9 +135,9 @@ class ReplicaActor : public Actor {
     TimePoint until;
   };
   // In replica_requests.cpp.
-  void serve(Asker asker, rpc::Request request, const std::string& connection, TimePoint now, Effects& out);
-  /// False if the request must wait for `disk`. Then nothing has changed, not even `asker`.
-  bool answer_or_park(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now, Effects& out);
+  void serve(WaitingRequests::Request&& call, Effects& out);
+  /// False if the call must wait for the disk. Then it has had no effect.
+  bool answer_or_park(WaitingRequests::Request& call, TimePoint now, Effects& out);
   void resume_waiting(TimePoint now, Effects& out);
   bool is_ahead(const Seen& seen) const;
   bool knows_slots() const;

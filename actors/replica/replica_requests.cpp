@@ -18,12 +18,12 @@ constexpr std::size_t kMaxParked = 1024;
 }  // namespace
 
 void ReplicaActor::handle(ClientRequest message, const Address&, TimePoint now, Effects& out) {
-  const std::string connection = message.origin.connection;
-  serve(std::move(message.origin), std::move(message.request), connection, now, out);
+  std::string connection = message.origin.connection;
+  serve({std::move(message.origin), std::move(message.request), std::move(connection), now}, out);
 }
 
 void ReplicaActor::handle(PartRequest message, const Address&, TimePoint now, Effects& out) {
-  serve(message.token, std::move(message.request), message.connection, now, out);
+  serve({message.token, std::move(message.request), std::move(message.connection), now}, out);
 }
 
 void ReplicaActor::handle(PagesLoaded message, const Address&, TimePoint, Effects&) {
@@ -31,25 +31,22 @@ void ReplicaActor::handle(PagesLoaded message, const Address&, TimePoint, Effect
   waiting_.on_pages_loaded();
 }
 
-void ReplicaActor::serve(Asker asker, rpc::Request request, const std::string& connection, TimePoint now,
-                         Effects& out) {
-  DiskWait disk;
-  const bool is_cached = !answers_reads() || copy_.prepare(request, disk);
-  if (is_cached && !waiting_.blocks(connection) && answer_or_park(asker, request, disk, now, out)) return;
-  waiting_.add(connection, {std::move(asker), std::move(request), std::move(disk), now}, out);
+void ReplicaActor::serve(WaitingRequests::Request&& call, Effects& out) {
+  const bool is_cached = !answers_reads() || copy_.prepare(call.request, call.disk);
+  if (is_cached && !waiting_.blocks(call.connection) && answer_or_park(call, call.since, out)) return;
+  waiting_.add(std::move(call), out);
 }
 
 void ReplicaActor::resume_waiting(TimePoint now, Effects& out) {
-  const auto run = [&](WaitingRequests::Request& waiting) {
-    return (!answers_reads() || copy_.prepare(waiting.request, waiting.disk)) &&
-           answer_or_park(waiting.asker, waiting.request, waiting.disk, now, out);
+  const auto run = [&](WaitingRequests::Request& call) {
+    return (!answers_reads() || copy_.prepare(call.request, call.disk)) && answer_or_park(call, now, out);
   };
   waiting_.resume(now, run, out);
 }
 
 /// A session sees nothing older than it has seen: it waits briefly, and then it is for the primary.
-bool ReplicaActor::answer_or_park(Asker& asker, rpc::Request& request, DiskWait& disk, TimePoint now,
-                                  Effects& out) {
+bool ReplicaActor::answer_or_park(WaitingRequests::Request& call, TimePoint now, Effects& out) {
+  auto& [asker, request, connection, since, disk] = call;
   const Seen seen =
       request.session ? Seen{request.session->topology_version, request.session->of(self_.shard)} : Seen{};
   rpc::Reply reply{request.request_id, {}};
@@ -86,7 +83,7 @@ bool ReplicaActor::knows_slots() const {
 void ReplicaActor::answer_parked(TimePoint now, Effects& out) {
   for (Parked& parked : std::exchange(parked_, {})) {
     if (!answers_reads() || (!is_ahead(parked.seen) && knows_slots())) {
-      serve(std::move(parked.asker), std::move(parked.request), {}, now, out);
+      serve({std::move(parked.asker), std::move(parked.request), {}, now}, out);
     } else if (now >= parked.until) {
       send_reply(self_.node, std::move(parked.asker), send_to_primary(parked.request), out);
     } else {

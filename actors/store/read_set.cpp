@@ -32,6 +32,7 @@ void ReadSet::assign(const rpc::Request& request, bool has_types) {
     } else {
       (ignores_old_value(operation) ? heads : records).emplace_back(operation.key);
     }
+    has_types = has_types || !operation.content_type.empty();
     if (has_types && (writes(operation) || operation.tells_type))
       records.emplace_back(
           reserved_keys_.emplace_back(type_key(slot_of(operation.key).value, operation.key)));

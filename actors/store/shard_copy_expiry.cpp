@@ -48,8 +48,8 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
   }
   for (const std::string& key : over) {
     // Nothing is removed by an index, or by a record, that is damaged.
-    const auto head = store_->head_of(key, Store::Check::record);
-    if (head && *head && is_over((*head)->expires_ms, now)) take(key);
+    const auto head = look_up(key, Store::Check::record);
+    if (head && is_over(head->expires_ms, now)) take(key);
   }
   return left > 0;
 }

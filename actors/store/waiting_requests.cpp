@@ -15,14 +15,16 @@ std::size_t bytes_while_waiting(const rpc::Request& request) {
 }
 }  // namespace
 
-void WaitingRequests::add(std::string connection, Request waiting, Effects& out) {
+void WaitingRequests::add(Request waiting, Effects& out) {
   if (bytes_ >= max_bytes_)
     return refuse(waiting, {Errc::overloaded, "too many requests are waiting for the disk; retry shortly"},
                   out);
   const std::size_t bytes = bytes_while_waiting(waiting.request);
   bytes_ += bytes;
-  const std::uint64_t number = connection.empty() || !keeps_order_ ? ++last_number_ : 0;
-  queues_[{std::move(connection), number}].emplace_back(std::move(waiting), bytes);
+  const std::uint64_t number = waiting.connection.empty() || !keeps_order_ ? ++last_number_ : 0;
+  auto& queue = queues_[{waiting.connection, number}];
+  may_resume_ = may_resume_ || (queue.empty() && !waiting.disk.is_pending());
+  queue.emplace_back(std::move(waiting), bytes);
 }
 
 void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>& run, Effects& out) {
@@ -42,12 +44,18 @@ void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>&
   }
 }
 
-void WaitingRequests::refuse_all(const std::string& reason, Effects& out) {
-  for (auto& [name, queue] : queues_) {
-    for (auto& [waiting, bytes] : queue) refuse(waiting, {Errc::unavailable, reason}, out);
+std::vector<WaitingRequests::Request> WaitingRequests::take_all() {
+  std::vector<Request> all;
+  for (auto& [name, queue] : std::exchange(queues_, {})) {
+    for (auto& [waiting, bytes] : queue) all.push_back(std::move(waiting));
   }
-  queues_.clear();
   bytes_ = 0;
+  may_resume_ = false;
+  return all;
+}
+
+void WaitingRequests::refuse_all(const std::string& reason, Effects& out) {
+  for (Request& waiting : take_all()) refuse(waiting, {Errc::unavailable, reason}, out);
 }
 
 void WaitingRequests::refuse(Request& waiting, Error error, Effects& out) const {

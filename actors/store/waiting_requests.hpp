@@ -11,6 +11,7 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "actors/reply.hpp"
 #include "actors/safety_rule.hpp"
@@ -23,20 +24,23 @@ class WaitingRequests {
   struct Request {
     Asker asker;
     rpc::Request request;
-    DiskWait disk;
+    std::string connection;  // empty: the sender awaits each reply
     TimePoint since;
+    DiskWait disk{};
   };
 
   /// `keeps_order`: R26.
   WaitingRequests(NodeId node, std::size_t max_bytes, SafetyRule keeps_order = {})
       : node_(node), max_bytes_(max_bytes), keeps_order_(keeps_order) {}
 
-  /// Whether a new request of this connection must wait. An empty name means a sender that awaits each reply.
+  /// Whether a new request of this connection must wait.
   bool blocks(const std::string& connection) const {
     return !queues_.empty() && keeps_order_ && queues_.contains({connection, 0});
   }
   /// Past the limits it refuses the request as overloaded.
-  void add(std::string connection, Request waiting, Effects& out);
+  void add(Request waiting, Effects& out);
+  /// Removes all, each connection's in their order.
+  std::vector<Request> take_all();
   void on_pages_loaded() { may_resume_ = true; }
   /// resume() may find something to run.
   bool may_resume() const { return may_resume_; }
@@ -53,7 +57,7 @@ class WaitingRequests {
   NodeId node_;
   std::size_t max_bytes_;
   SafetyRule keeps_order_;
-  std::map<QueueName, std::deque<std::pair<Request, std::size_t>>> queues_;  // with their bytes
+  std::map<QueueName, std::deque<std::pair<Request, std::size_t>>> queues_;  // with their sizes
   std::uint64_t last_number_ = 0;
   std::size_t bytes_ = 0;
   bool may_resume_ = false;

@@ -63,6 +63,7 @@ struct FailoverResult {
   std::uint64_t scans_continued = 0;  // of them, at another primary
   std::uint64_t restore_points = 0;
   std::uint64_t chains_restarted = 0;  // by backups
+  std::uint64_t page_loads = 0;
   std::vector<std::string> violations;
 };
 

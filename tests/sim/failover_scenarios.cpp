@@ -553,8 +553,8 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all :
-       {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &backup_scenarios()}) {
+  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+                          &backup_scenarios(), &slow_read_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -579,6 +579,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
   }
   topology->slots.fill(kShard);
   NodeOptions options = small_limits(1);
+  options.copy.has_readers = scenario.has_readers;
   if (breaks) breaks(options);
   FailoverCluster cluster(1, topology, options);
   cluster.backup_rules() = backup_rules;

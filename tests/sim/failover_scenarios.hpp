@@ -18,6 +18,7 @@ struct Scenario {
   std::size_t keepers = 3;
   std::size_t first_keeper = 0;  // the node of the first, others follow; 0: the one behind the members
   std::size_t shards = 1;        // all slots are the first one's
+  bool has_readers = false;
 };
 
 const std::vector<Scenario>& scenarios();
@@ -28,6 +29,7 @@ const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
 const std::vector<Scenario>& backup_scenarios();
+const std::vector<Scenario>& slow_read_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 

@@ -59,6 +59,28 @@ INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenari
 INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 
+INSTANTIATE_TEST_SUITE_P(SlowReads, FailoverScenario, testing::ValuesIn(slow_read_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
+
+TEST(Failover, WithoutReadersASlowDiskStopsTheNode) {
+  const FailoverResult result = run_scenario(*find_scenario("slow-disk-delays-only-cold-reads"),
+                                             [](NodeOptions& options) { options.copy.has_readers = false; });
+  EXPECT_NE(all_of(result.violations).find("caused a failover"), std::string::npos)
+      << all_of(result.violations);
+}
+
+TEST(Failover, SlowReadsChangeNoResultAndNeverBlockAMainThread) {
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 32, 2); ++seed) {
+    const FailoverResult result = run_failover({.seed = seed,
+                                                .repeats = true,
+                                                .types = seed % 2 == 0,
+                                                .backups = seed % 3 == 0,
+                                                .slow_reads = true});
+    EXPECT_EQ(all_of(result.violations), "") << "seed " << seed;
+    EXPECT_GT(result.page_loads, 20U) << "seed " << seed;
+  }
+}
+
 TEST(Failover, ALostWriteIsNoticedByWhatClientsAreTold) {
   const FailoverResult result =
       run_scenario(*find_scenario("both-end-while-a-disk-is-slow"), [](NodeOptions& options) {

@@ -26,6 +26,7 @@ NodeOptions node_options(const FailoverOptions& options) {
   NodeOptions node = small_limits(options.seed);
   // So that a watch can resume after a long pause.
   if (options.watches && options.seed % 3 == 1) node.log_retain_bytes = 16 << 20;
+  node.copy.has_readers = options.slow_reads;
   if (options.breaks) options.breaks(node);
   return node;
 }
@@ -49,6 +50,7 @@ FailoverResult Life::go() {
     for (const NodeInfo& node : topology_->nodes) set_system_clock(node.id);
     world_.at(world_.now() + kCalmBefore, [this] { set_clocks(); });
   }
+  if (options_.slow_reads) world_.slow_reads(2ms);
   world_.start_all();
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();
@@ -63,6 +65,10 @@ FailoverResult Life::go() {
   if (options_.moves) world_.at(world_.now() + kCalmBefore, [this] { move_slots(); });
   if (options_.watches && options_.causes_faults) world_.at(world_.now() + 1s, [this] { pause_watcher(); });
   world_.run_until(troubles_end_);
+  if (const std::uint64_t waits = world_.read_costs().main_thread_waits; waits > 0)
+    cluster_.violated("main threads waited for the disk " + std::to_string(waits) + " times");
+  cluster_.result().page_loads = world_.read_costs().loads;
+  world_.slow_reads({});
   cluster_.finish(rest_);
   return cluster_.result();
 }

@@ -25,6 +25,7 @@ struct FailoverOptions {
   bool moves = true;                           // slots go from shard to shard
   std::function<void(NodeOptions&)> breaks{};  // a rule, to see that it would be noticed
   backup::Rules backup_rules{};
+  bool slow_reads = false;  // the stores are mostly not cached
 };
 
 class Life {

@@ -24,6 +24,7 @@ struct Options {
   bool watches = false;
   bool repeats = false;
   bool types = false;
+  bool slow_reads = false;
   bool backups = false;
   bool folders = false;
   bool layout = false;
@@ -48,6 +49,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.watches = asked.watches;
   options.repeats = asked.repeats;
   options.types = asked.types;
+  options.slow_reads = asked.slow_reads;
   options.backups = asked.backups;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
@@ -120,6 +122,7 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(30, 86400));
   app.add_flag("--watches", options.watches, "with clients who watch, too");
   app.add_flag("--repeats", options.repeats, "with clients who send writes again and read by sessions, too");
+  app.add_flag("--slow-reads", options.slow_reads, "the stores are mostly not cached");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
   app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");
   app.add_flag(
@@ -149,8 +152,8 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all :
-         {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &backup_scenarios()}) {
+    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+                            &backup_scenarios(), &slow_read_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

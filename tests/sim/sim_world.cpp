@@ -199,7 +199,8 @@ OpenStorage SimWorld::storage_of(NodeId id) {
 /// same way. A log has no file before its first event.
 MemberStorage SimWorld::open_folder(Folder& folder) {
   if (!folder.store || (folder.platter.files.empty() && folder.store->reached() != Position{})) {
-    folder = {{}, std::make_shared<SimStore>(random_, watch_, store_record_cost_), random_.next() | 1};
+    folder = {
+        {}, std::make_shared<SimStore>(random_, watch_, store_record_cost_, read_costs_), random_.next() | 1};
   }
   return {std::make_unique<SimDisk>(folder.platter, watch_, random_), folder.store, folder.incarnation, {}};
 }
@@ -394,6 +395,7 @@ void SimWorld::take_turn(NodeId id, Thread& thread) {
   Node& node = nodes_.at(id);
   thread.turn_at = kNever;
   watch_ = {now_, kTurnCost};
+  read_costs_.is_main_thread = read_costs_.usual != Duration{} && &thread == &node.threads.at("main");
   const TimePoint local = local_time(node);
   Effects effects;
   std::vector<std::pair<Address, Actor*>> touched;
@@ -424,6 +426,7 @@ void SimWorld::take_turn(NodeId id, Thread& thread) {
     actor->on_turn_end(local, effects);
     carry_out(id, address, thread, effects);
   }
+  read_costs_.is_main_thread = false;
   thread.busy_until = now_ + watch_.spent;
   TimePoint next = thread.inbox.empty() ? kNever : thread.busy_until;
   for (const auto& [address, actor] : thread.actors) next = std::min(next, true_time(node, actor->wake_at()));

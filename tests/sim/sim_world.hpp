@@ -95,6 +95,9 @@ class SimWorld {
   void break_keeper_disk(NodeId node) { nodes_.at(node).folders[ShardId{}].platter.sync_fails = true; }
   /// What a checkpoint takes for each of its records, from now on.
   void slow_stores(Duration record_cost) { store_record_cost_ = record_cost; }
+  /// From now on the stores are not cached, and a load takes about this long. Zero ends that.
+  void slow_reads(Duration usual) { read_costs_.usual = usual; }
+  const ReadCosts& read_costs() const { return read_costs_; }
   /// Ends all faults, and starts every node that is down.
   void heal();
 
@@ -241,6 +244,7 @@ class SimWorld {
   TimePoint now_{};
   Stopwatch watch_;
   Duration store_record_cost_{};
+  ReadCosts read_costs_;
   std::map<NodeId, Node> nodes_;
   std::map<std::pair<Address, NodeId>, Subscription> subscriptions_;
   std::set<std::pair<NodeId, NodeId>> cuts_;

@@ -1,20 +1,58 @@
 // A store whose checkpoints take as long as the world says, and are now and then cut short, with some of
 // their records written, as a full disk or a crash between two transactions cuts them short. What it holds
-// outlives the process.
+// outlives the process. Its reads can be slow too.
 #pragma once
 
 #include <algorithm>
 
 #include "actors/store/memory_store.hpp"
+#include "messages/reserved/keys.hpp"
 #include "tests/sim/disk.hpp"
+#include "tests/sim/page_cache.hpp"
 #include "tests/sim/random.hpp"
 
 namespace dkv::sim {
 
 class SimStore : public MemoryStore {
  public:
-  SimStore(Random& random, Stopwatch& watch, const Duration& record_cost)
-      : random_(random), watch_(watch), record_cost_(record_cost) {}
+  SimStore(Random& random, Stopwatch& watch, const Duration& record_cost, ReadCosts& read_costs)
+      : random_(random),
+        watch_(watch),
+        record_cost_(record_cost),
+        read_costs_(read_costs),
+        cache_(std::make_shared<SimPageCache>(random, watch, read_costs)) {}
+
+  Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override {
+    if (key != kSlotsKey) cache_->touch(key);  // that one is read only when a role or the slots change
+    return MemoryStore::get(key, most_bytes);
+  }
+
+  Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override {
+    cache_->touch(key);
+    return MemoryStore::head_of(key, check);
+  }
+
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing) override {
+    for (const std::string_view key : keys) {
+      if (missing != nullptr) is_cached(key, missing);
+    }
+    return 0;
+  }
+
+  Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
+                           Uncached* missing) override {
+    const auto guarded = [&](std::string_view key) {
+      return is_cached(key, missing) ? choose(key) : Step::stop;
+    };
+    return MemoryStore::scan_cached(from, is_up, guarded, visit, nullptr);
+  }
+
+  Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                    Uncached* missing) override {
+    return scan_expiries(after, [&](std::uint64_t at_ms, std::string_view key) {
+      return is_cached(std::to_string(at_ms), missing) && visit(at_ms, key);
+    });
+  }
 
   Position reached() const override { return std::max(reached_, applied()); }
 
@@ -39,7 +77,7 @@ class SimStore : public MemoryStore {
 
   /// Of what it holds now, an import that is under way included.
   std::shared_ptr<SimStore> copy() {
-    auto made = std::make_shared<SimStore>(random_, watch_, record_cost_);
+    auto made = std::make_shared<SimStore>(random_, watch_, record_cost_, read_costs_);
     const auto progress = importing();
     auto filled = made->MemoryStore::begin_import(applied());
     if (!progress || progress->begun) {
@@ -58,9 +96,19 @@ class SimStore : public MemoryStore {
   }
 
  private:
+  bool is_cached(std::string_view key, Uncached* missing) {
+    if (missing == nullptr) cache_->touch(key);
+    if (missing == nullptr || cache_->has(key)) return true;
+    missing->file = cache_;
+    missing->needed.push_back(SimPageCache::page_of(key));
+    return false;
+  }
+
   Random& random_;
   Stopwatch& watch_;
   const Duration& record_cost_;
+  ReadCosts& read_costs_;
+  std::shared_ptr<SimPageCache> cache_;
   Position reached_;
 };
 
