@@ -51,7 +51,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
     : options_(options),
       state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
-      waiting_(self.node, options.max_owed_bytes, options.connection_order),
+      waiting_(self.node, options.max_owed_bytes, state_.copy.share().waiting, options.connection_order),
       replies_(self.node),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
@@ -155,6 +155,8 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     state_.copy.store().end_batch();
   } else {
     state_.copy.end_turn(commits_.commit(), now, out);
+    if (is_serving() && state_.copy.settle_if_idle(now, out))
+      trim_log(state_.copy.disk_is_tight(), out, true);
   }
 }
 
@@ -257,7 +259,8 @@ void PrimaryActor::release_hold(TimePoint now, Effects& out) {
 }
 
 bool PrimaryActor::is_overloaded() const {
-  return replies_.bytes() + migration_source_.held_bytes() + snapshots_.bytes() >= options_.max_owed_bytes;
+  return replies_.bytes() + migration_source_.held_bytes() + snapshots_.bytes() >=
+         state_.copy.share().waiting.cap(options_.max_owed_bytes);
 }
 
 // ---- the log and the store
@@ -307,10 +310,10 @@ void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint n
 }
 
 /// Neither recovery nor a counted replica needs events that are checkpointed and synced everywhere.
-void PrimaryActor::trim_log(bool disk_is_full, Effects& out) {
+void PrimaryActor::trim_log(bool disk_is_full, Effects& out, bool is_idle) {
   const Seq upto = std::min(state_.copy.store_applied().seq, synced_everywhere());
   const Seq followed = std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
-  out.send(state_.log_address(), TrimLog{upto, disk_is_full, followed});
+  out.send(state_.log_address(), TrimLog{upto, disk_is_full, followed, is_idle});
 }
 
 // ---- peers

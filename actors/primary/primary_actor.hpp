@@ -128,7 +128,7 @@ class PrimaryActor : public Actor {
   void feed_readers(TimePoint now, Effects& out);
   /// The last event that the local log and every counted replica have synced.
   Seq synced_everywhere() const { return std::min(commits_.durable().seq, replicas_.replicated()); }
-  void trim_log(bool disk_is_full, Effects& out);
+  void trim_log(bool disk_is_full, Effects& out, bool is_idle = false);
   NodeId node_without_room(std::uint64_t bytes) const;
   void report_availability(MemberStatus& status) const;
 

@@ -9,16 +9,19 @@ namespace dkv {
 
 class RecoveryProgress {
  public:
-  /// Asks the log actor for more, and says how far it is, once a second at most.
-  void note(const LogRecovered& message, const Address& log, const std::string& shard_name, TimePoint now,
-            Effects& out) {
+  /// Says how far it is, once a second at most.
+  void note(const LogRecovered& message, const std::string& shard_name, TimePoint now, Effects& out) {
     done_ = message.bytes_done;
     total_ = message.bytes_total;
-    out.send(log, ContinueRecovery{});
+    ++unanswered_;
     if (said_at_ == TimePoint{}) said_at_ = now;
     if (now - said_at_ < kInterval) return;
     said_at_ = now;
     out.log(LogLevel::info, "shard " + shard_name + ": " + text());
+  }
+  /// Asks the log actor for one more chunk for each that was noted.
+  void ask_for_more(const Address& log, Effects& out) {
+    for (; unanswered_ > 0; --unanswered_) out.send(log, ContinueRecovery{});
   }
   /// Empty before the first note().
   std::string text() const {
@@ -32,6 +35,7 @@ class RecoveryProgress {
   static constexpr Duration kInterval = 1s;
   std::uint64_t done_ = 0;
   std::uint64_t total_ = 0;
+  int unanswered_ = 0;
   TimePoint said_at_{};
 };
 

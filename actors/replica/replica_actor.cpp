@@ -123,7 +123,13 @@ void ReplicaActor::handle(LogRecovered message, const Address&, TimePoint now, E
   }
   apply_committed();
   const std::string& name = topology_->find_shard(self_.shard)->name;
-  recovery_.note(message, {self_.node, Role::log, self_.shard}, name, now, out);
+  recovery_.note(message, name, now, out);
+  continue_recovery(out);
+}
+
+/// The log may hold more than fits in memory, for example if it was written with a larger budget.
+void ReplicaActor::continue_recovery(Effects& out) {
+  if (!copy_.awaits_memory()) recovery_.ask_for_more({self_.node, Role::log, self_.shard}, out);
 }
 
 void ReplicaActor::handle(LogOpened message, const Address&, TimePoint, Effects& out) {
@@ -200,10 +206,16 @@ void ReplicaActor::append(FrameBytes bytes, const FrameView& frame, Effects& out
   unapplied_.push_back({head_, std::move(bytes)});
 }
 
-bool ReplicaActor::has_room() const { return !copy_.full() && unapplied_bytes_ < kMaxUnappliedBytes; }
+/// The share only holds back frames while some wait for this disk. Otherwise a pull may be the only way to
+/// learn that the unapplied ones are committed.
+bool ReplicaActor::has_room() const {
+  return !copy_.full() && unapplied_bytes_ < kMaxUnappliedBytes &&
+         (unapplied_bytes_ < copy_.share().uncommitted.bytes() || durable_ == head_);
+}
 
 void ReplicaActor::stash(FrameBytes bytes, const FrameView& frame) {
-  if (frame.events.empty() || stash_bytes_ + bytes->size() > kMaxStashBytes) return;
+  if (frame.events.empty() || stash_bytes_ + bytes->size() > copy_.share().waiting.cap(kMaxStashBytes))
+    return;
   stash_bytes_ += bytes->size();
   const auto [at, added] = stash_.emplace(frame.prev.seq, bytes);
   if (!added) {
@@ -439,6 +451,12 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   const bool completes_copy = snapshot_.has_all_chunks() && copy_.last() >= snapshot_.until();
   // A checkpoint frees the log and the space of deleted records, which may end a pause.
   copy_.end_turn(commit_, now, out, completes_copy || log_pause_ || chunk_pause_);
+  if (state_ == State::opening) continue_recovery(out);
+  if (state_ == State::following && !snapshot_.active() && copy_.settle_if_idle(now, out)) {
+    out.send(
+        {self_.node, Role::log, self_.shard},
+        TrimLog{.upto = copy_.store_applied().seq, .disk_is_full = copy_.disk_is_tight(), .is_idle = true});
+  }
 }
 
 // ---- a copy from the primary

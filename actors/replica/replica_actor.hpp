@@ -155,6 +155,7 @@ class ReplicaActor : public Actor {
   void raise_epoch(Epoch epoch, TimePoint now);
   void append_stashed(Effects& out);
   void apply_committed();
+  void continue_recovery(Effects& out);
   void want_pull() { pull_wanted_ = true; }
   void pull(TimePoint now, Effects& out);
   bool may_pull() const;
@@ -252,7 +253,7 @@ class ReplicaActor : public Actor {
   bool is_repeated_ = false;
   bool acknowledge_wanted_ = false;
   std::deque<Parked> parked_;  // the one that has waited longest first
-  WaitingRequests waiting_{self_.node, kMaxWaitingBytes};
+  WaitingRequests waiting_{self_.node, kMaxWaitingBytes, copy_.share().waiting};
   std::uint64_t gaps_repaired_ = 0;
   verify::OpenRanges open_ranges_;
 };

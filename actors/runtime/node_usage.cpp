@@ -1,5 +1,8 @@
 #include "actors/runtime/node_usage.hpp"
 
+#include <fstream>
+#include <unistd.h>
+
 namespace dkv {
 
 namespace {
@@ -29,6 +32,8 @@ void add_requests(Asked asked, const RequestMeasures& requests, NodeUsage& usage
 NodeUsage node_usage_of(const Measures& measures, Duration uptime) {
   NodeUsage usage;
   usage.uptime_ms = in_ms(uptime);
+  usage.memory_budget = measures.memory_budget.value();
+  usage.memory_used = memory_in_use();
   usage.latency.resize(Times::kBounds.size() + 1);
   for (std::size_t i = 0; i < kAskedKinds; ++i) {
     const auto asked = static_cast<Asked>(i);
@@ -37,6 +42,14 @@ NodeUsage node_usage_of(const Measures& measures, Duration uptime) {
     add_requests(asked, measures.rpc[i], usage);
   }
   return usage;
+}
+
+std::uint64_t memory_in_use() {
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t of_files = 0;
+  std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files;
+  return (resident - of_files) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
 }  // namespace dkv

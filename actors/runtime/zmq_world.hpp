@@ -12,6 +12,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -28,6 +29,19 @@ namespace dkv {
 class AccessControl;
 
 inline constexpr const char* kMainThread = "main";
+
+/// What the sockets' queues may hold. The bytes are for all connections together.
+struct QueueLimits {
+  /// Unread rpc replies. Above this, each connection still gets a small share.
+  std::size_t reply_bytes = std::size_t{256} << 20;
+  /// Frames that replicas have not read; a shared frame counts once. The default is more than a full queue of
+  /// ordinary frames, so one stalled replica does not affect the others.
+  std::size_t frame_bytes = std::size_t{80} << 20;
+  /// Large events that subscribers of the watch port have not read.
+  std::size_t watch_bytes = std::size_t{64} << 20;
+  /// Received requests or frames, per connection. libzmq cannot limit their bytes.
+  std::size_t received_messages = 64;
+};
 
 struct ZmqWorldOptions {
   NodeId self;
@@ -57,6 +71,7 @@ struct ZmqWorldOptions {
   std::shared_ptr<AccessControl> access{};
   /// The numeric address to bind, which may be 0.0.0.0 or ::. Empty: the host of this node's `peer`.
   std::string listen{};
+  QueueLimits queues{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

@@ -61,7 +61,9 @@ SpareMemory::Slots SpareMemory::take_slots() {
 }
 
 void SpareMemory::keep(std::vector<Block> blocks) {
+  std::vector<Block> freed;  // after the lock is released
   const std::lock_guard lock(mutex_);
+  if (is_closed_) return freed.swap(blocks_);
   for (; !blocks.empty() && blocks_.size() < most_blocks_; blocks.pop_back()) {
     blocks_.push_back(std::move(blocks.back()));
   }
@@ -70,7 +72,12 @@ void SpareMemory::keep(std::vector<Block> blocks) {
 void SpareMemory::keep(Slots slots) {
   std::fill(slots.begin(), slots.end(), Slot{});
   const std::lock_guard lock(mutex_);
-  slots_ = std::move(slots);
+  if (!is_closed_) slots_ = std::move(slots);
+}
+
+void SpareMemory::close() {
+  const std::lock_guard lock(mutex_);
+  is_closed_ = true;
 }
 
 Arena::~Arena() {
@@ -88,7 +95,7 @@ char* Arena::allocate(std::size_t bytes) {
     SpareMemory::Block block = spare_ ? spare_->take_block() : nullptr;
     if (!block) block = SpareMemory::new_block();
     next_ = blocks_.emplace_back(std::move(block)).get();
-    left_ = SpareMemory::kBlockBytes;
+    bytes_ += std::exchange(left_, SpareMemory::kBlockBytes);
   }
   left_ -= bytes;
   return std::exchange(next_, next_ + bytes);

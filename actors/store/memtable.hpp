@@ -70,10 +70,13 @@ class SpareMemory {
   /// Whatever is beyond the limit is freed.
   void keep(std::vector<Block> blocks);
   void keep(Slots slots);
+  /// Keeps nothing from now on. The next memtable that ends frees what is here, on its thread.
+  void close();
 
  private:
   const std::size_t most_blocks_;
   std::mutex mutex_;
+  bool is_closed_ = false;
   std::vector<Block> blocks_;
   Slots slots_;
 };
@@ -87,7 +90,7 @@ class Arena {
 
   /// Aligned for anything.
   char* allocate(std::size_t bytes);
-  /// Handed out so far.
+  /// Handed out so far, or left unused at the end of a block.
   std::size_t bytes() const { return bytes_; }
 
  private:

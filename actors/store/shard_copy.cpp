@@ -35,7 +35,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
     : checkpoint_{self.node, Role::checkpoint, self.shard},
       store_(std::move(store)),
       options_(options),
-      spare_(std::make_shared<SpareMemory>(options.freeze_bytes * options.most_growth)),
+      spare_(new_spare()),
       active_(std::make_unique<Memtable>(spare_)),
       disk_reads_(self.node, options.has_readers),
       store_applied_(store_->applied()),
@@ -134,6 +134,7 @@ void ShardCopy::remember(const HashedKey& key, const StoredRecord& record) {
 }
 
 Result<std::optional<StoredRecord>> ShardCopy::get(std::string_view key, std::size_t most_bytes) {
+  idle_.note_read();
   const HashedKey hashed(key);
   const Record* record = find_or_recall(hashed);
   if (record == nullptr) {
@@ -206,7 +207,9 @@ OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, T
 void ShardCopy::apply(const Event& event, Position position) {
   if (position.seq <= store_applied_.seq) return;
   last_ = position;
-  log_bytes_ += event.key.size() + event.value.size() + kEventOverheadBytes;
+  const std::uint64_t bytes = event.key.size() + event.value.size() + kEventOverheadBytes;
+  log_bytes_ += bytes;
+  idle_.note_write(bytes);
   reserved_.observe(event);
   switch (event.type) {
     case EventType::put: {
@@ -429,9 +432,10 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   }
   measures().memory_bytes.set(unwritten_bytes());
   look_for_room(now);
-  const bool time_to_freeze = bytes_of(*active_, active_due_) >= freeze_bytes() ||
-                              log_bytes_ >= options_.freeze_log_bytes ||
-                              ((now_please || unwritten_bytes() >= room_ / 2) && last_ > store_applied_);
+  tend_memory(now, out);
+  const bool time_to_freeze =
+      bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
+      ((now_please || idle_.is_due() || unwritten_bytes() >= room_ / 2) && last_ > store_applied_);
   if (!frozen_ && time_to_freeze) {
     // What has been read may have taken the room that two memtables need now.
     if (written_ && written_->bytes() > freeze_bytes() / 4 * 5)

@@ -3,6 +3,7 @@
 // committed. Also decides when a memtable is frozen and checkpointed.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -15,6 +16,8 @@
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/store/disk_reads.hpp"
+#include "actors/store/idle_timer.hpp"
+#include "actors/store/memory_share.hpp"
 #include "actors/store/memtable.hpp"
 #include "actors/store/read_set.hpp"
 #include "actors/store/reserved_summary.hpp"
@@ -34,6 +37,10 @@ struct CopyOptions {
   std::size_t max_bytes = std::size_t{256} << 20;
   /// Above a large store freeze_bytes and max_bytes are up to so many times as large: see ShardCopy::grow().
   std::uint64_t most_growth = 1;
+  /// Caps these sizes, and those of the member's queues.
+  std::shared_ptr<MemoryShare> share = std::make_shared<MemoryShare>();
+  /// After this long without writes the copy checkpoints and releases memory. Zero: never.
+  Duration idle_after{};
   /// By which records expire.
   std::shared_ptr<ShardClock> clock = std::make_shared<ShardClock>();
   std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>();
@@ -127,6 +134,9 @@ class ShardCopy {
   std::size_t unwritten_bytes() const;
   /// No room for more before a checkpoint is through.
   bool full() const;
+  const MemoryShare& share() const { return *options_.share; }
+  /// The memtables exceed the copy's share, and a checkpoint is about to make room.
+  bool awaits_memory() const { return unwritten_bytes() >= share().unwritten.bytes() && retry_at_ == kNever; }
   /// When a write that has just been applied is to be answered: at once (in the past), or, while a checkpoint
   /// is under way, so much later that writers who wait for their answers leave room until it is through.
   TimePoint answer_at() const;
@@ -148,7 +158,7 @@ class ShardCopy {
   /// refused.
   std::uint64_t room_for_moves() const;
   /// The disk does not take what memory may: the log is to give back what it can.
-  bool disk_is_tight() const { return room_ < max_bytes(); }
+  bool disk_is_tight() const { return room_ < options_.max_bytes * growth_; }
   /// The last checkpoint failed because the disk is full, or left it short of room.
   bool disk_is_full() const { return disk_is_full_ || found_no_room_; }
   /// Empty, or why checkpoints fail.
@@ -170,7 +180,12 @@ class ShardCopy {
   /// At the end of a turn: freezes and checkpoints when it is time, or when `now_please`. Only committed
   /// records may go to the store: a frozen memtable waits until `commit` covers it.
   void end_turn(Seq commit, TimePoint now, Effects& out, bool now_please = false);
-  TimePoint wake_at() const { return retry_at_; }
+  /// After end_turn(), if the copy is complete. True if the shard is idle and the store has everything:
+  /// memory is released, the checkpoint actor gets ShardIdle, and the caller should trim the log.
+  bool settle_if_idle(TimePoint now, Effects& out);
+  TimePoint wake_at() const {
+    return writing_ || dropped_ ? retry_at_ : std::min(retry_at_, idle_.wake_at());
+  }
   void handle(const CheckpointWritten& message, Effects& out);
   void handle(const CheckpointFailed& message, TimePoint now);
 
@@ -191,13 +206,18 @@ class ShardCopy {
                 const Taker& take);
   void forget_expiries();
   static std::size_t bytes_of(const Memtable& table, const Queue& queue);
-  std::size_t freeze_bytes() const { return options_.freeze_bytes * growth_; }
-  std::size_t max_bytes() const { return options_.max_bytes * growth_; }
+  std::size_t freeze_bytes() const { return share().memtable.cap(options_.freeze_bytes * growth_); }
+  std::size_t max_bytes() const { return share().unwritten.cap(options_.max_bytes * growth_); }
 
   void prefetch_writes(std::span<const HashedKey> keys);
   void add_unless_in_memory(std::span<const HashedKey> keys);
   bool await(Uncached&& missing, DiskWait& wait);
   void grow();
+  // In shard_copy_memory.cpp.
+  std::shared_ptr<SpareMemory> new_spare() const;
+  void tend_memory(TimePoint now, Effects& out);
+  void release_memory(bool with_cache, Effects& out);
+
   void look_for_room(TimePoint now);
   bool is_short_of_room() const { return unwritten_bytes() >= room_; }
   double room_taken() const;
@@ -209,6 +229,9 @@ class ShardCopy {
   std::shared_ptr<Store> store_;
   CopyOptions options_;
   std::uint64_t growth_ = 1;
+  IdleTimer idle_{options_.idle_after};
+  bool is_cache_unused_ = false;                           // in the period that made the shard idle
+  std::size_t memtable_share_ = share().memtable.bytes();  // at the last turn
   std::shared_ptr<SpareMemory> spare_;
   std::unique_ptr<Memtable> active_;
   std::shared_ptr<Memtable> frozen_;

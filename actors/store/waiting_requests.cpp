@@ -16,7 +16,7 @@ std::size_t bytes_while_waiting(const rpc::Request& request) {
 }  // namespace
 
 void WaitingRequests::add(Request waiting, Effects& out) {
-  if (bytes_ >= max_bytes_)
+  if (bytes_ >= ceiling_.cap(max_bytes_))
     return refuse(waiting, {Errc::overloaded, "too many requests are waiting for the disk; retry shortly"},
                   out);
   const std::size_t bytes = bytes_while_waiting(waiting.request);

@@ -16,6 +16,7 @@
 #include "actors/reply.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/disk_reads.hpp"
+#include "actors/store/memory_share.hpp"
 
 namespace dkv {
 
@@ -29,9 +30,9 @@ class WaitingRequests {
     DiskWait disk{};
   };
 
-  /// `keeps_order`: R26.
-  WaitingRequests(NodeId node, std::size_t max_bytes, SafetyRule keeps_order = {})
-      : node_(node), max_bytes_(max_bytes), keeps_order_(keeps_order) {}
+  /// `ceiling` caps `max_bytes`, and must outlive this. `keeps_order`: R26.
+  WaitingRequests(NodeId node, std::size_t max_bytes, const Ceiling& ceiling, SafetyRule keeps_order = {})
+      : node_(node), max_bytes_(max_bytes), ceiling_(ceiling), keeps_order_(keeps_order) {}
 
   /// Whether a new request of this connection must wait.
   bool blocks(const std::string& connection) const {
@@ -56,6 +57,7 @@ class WaitingRequests {
 
   NodeId node_;
   std::size_t max_bytes_;
+  const Ceiling& ceiling_;
   SafetyRule keeps_order_;
   std::map<QueueName, std::deque<std::pair<Request, std::size_t>>> queues_;  // with their sizes
   std::uint64_t last_number_ = 0;

@@ -6,11 +6,8 @@
 
 namespace dkv {
 
-/// The machine's, or what a container has been given of it. `control_groups`: where the kernel shows those.
-std::uint64_t machine_memory(const std::filesystem::path& control_groups = "/sys/fs/cgroup");
-
-/// How many times as large as they begin a copy's memtables may become, so that it takes a tenth of that
-/// memory at most: there are three of them (ShardCopy).
-std::uint64_t memtable_growth(std::uint64_t memory, std::uint64_t freeze_bytes);
+/// The machine's memory, or the lowest limit of this process's cgroup and its visible ancestors: memory.max
+/// and memory.high in cgroup v2, the hard limit in v1. Tests put /proc and the mounts below another `root`.
+std::uint64_t machine_memory(const std::filesystem::path& root = "/");
 
 }  // namespace dkv

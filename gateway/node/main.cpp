@@ -3,7 +3,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <malloc.h>
 #include <optional>
 #include <pthread.h>
 #include <signal.h>
@@ -15,6 +14,7 @@
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/first_topology.hpp"
 #include "gateway/node/logging.hpp"
+#include "gateway/node/memory_budget.hpp"
 #include "gateway/node/node.hpp"
 #include "gateway/node/one_node_store.hpp"
 #include "gateway/node/options.hpp"
@@ -47,13 +47,6 @@ sigset_t block_signals() {
   signal(SIGPIPE, SIG_IGN);
   end_on_unreadable_page(kInternalFailure);
   return taken;
-}
-
-/// Large values go back to the system when they are freed. Left to itself glibc raises this threshold with
-/// the first large block and then keeps what the threads have freed: 60 answers of 16 MiB held 750 MB.
-void give_large_blocks_back() {
-  constexpr int kLargeBlockBytes = 1 << 20;
-  mallopt(M_MMAP_THRESHOLD, kLargeBlockBytes);
 }
 
 int exit_code(const Node::Failure& failure) {
@@ -170,7 +163,7 @@ Result<void> choose_node_name(DaemonOptions& options) {
 }
 
 int run(DaemonOptions& options) {
-  give_large_blocks_back();
+  configure_allocator(options.memory.budget);
   const sigset_t taken = block_signals();
   raise_open_file_limit();
   set_up_logging(options.log_level, options.log_format == "json");
@@ -198,7 +191,7 @@ int run(DaemonOptions& options) {
     const auto node =
         Node::start({*security, first->topology, options.node, options.data, options.limits, options.forwards,
                      options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
-                     first->starts_empty, first->address, options.listen, options.new_hosts},
+                     first->starts_empty, first->address, options.listen, options.new_hosts, options.memory},
                     failure);
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());

@@ -12,6 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "actors/runtime/node_usage.hpp"
 #include "messages/compat.hpp"
 #include "topology/min_in_sync.hpp"
 
@@ -227,6 +228,13 @@ void add_folders(const NodeLevels& levels, Page& page) {
   for (const auto& folder : levels.folders) page.sample(shard_label(folder.shard), folder.store_bytes);
 }
 
+void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) {
+  page.family("distrikv_memory_budget_bytes", "gauge", "The node's memory budget (--memory).");
+  page.sample("", measures.memory_budget.value());
+  page.family("distrikv_memory_used_bytes", "gauge", "Resident memory apart from the page cache.");
+  page.sample("", levels.memory_used_bytes);
+}
+
 }  // namespace
 
 NodeLevels levels_of(const DataFolder& data) {
@@ -251,12 +259,14 @@ NodeLevels levels_of(const DataFolder& data) {
   std::uint64_t pages = 0;
   std::ifstream("/proc/self/statm") >> pages >> pages;
   levels.resident_bytes = pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  levels.memory_used_bytes = memory_in_use();
   return levels;
 }
 
 std::string metrics_page(const NodeStatus& status, const Measures& measures, const NodeLevels& levels) {
   Page page;
   add_node(status, levels, page);
+  add_memory(measures, levels, page);
   add_members(status, page);
   add_replication(status, page);
   add_measures(measures, page);

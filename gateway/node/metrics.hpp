@@ -24,6 +24,7 @@ struct NodeLevels {
   std::uint64_t http_connections = 0;
   std::uint64_t http_streams = 0;
   std::uint64_t resident_bytes = 0;
+  std::uint64_t memory_used_bytes = 0;
   double processor_seconds = 0;
   double start_time = 0;  // in seconds since 1970
   SecurityStatus security{};

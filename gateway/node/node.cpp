@@ -20,6 +20,7 @@
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/foreign_nodes.hpp"
 #include "gateway/node/layout.hpp"
+#include "gateway/node/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
@@ -58,6 +59,12 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   options.port = endpoint->port;
   options.node_name = self.name;
   options.max_value_bytes = setup.limits.primary.max_value_bytes;
+  // However small the budget, the largest value must pass, also in base64.
+  const PortShares shares = port_shares(setup.memory.budget);
+  const std::size_t largest = options.max_value_bytes + kScanPageBytes;
+  options.max_body_memory_bytes = std::max(shares.http_bodies, largest);
+  options.max_answer_memory_bytes = std::max(shares.http_answers, largest / 2 * 3);
+  options.max_stream_memory_bytes = std::max(shares.http_streams, largest / 2 * 3);
   options.forwards = setup.forwards;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
@@ -95,7 +102,8 @@ class Node::Impl {
                 .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
                 .accepted = setup.accepted,
                 .access = setup.security.access(),
-                .listen = setup.address}),
+                .listen = setup.address,
+                .queues = port_shares(setup.memory.budget).zmq}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
@@ -167,6 +175,7 @@ class Node::Impl {
       return State::moved;
     }
     clocks_.keep();
+    memory_.tend();
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
     if (!status) return State::serves;
@@ -306,11 +315,20 @@ class Node::Impl {
                            is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name), true));
   }
 
+  void warn_if_over_budget() {
+    if (const auto fits = memory_.check(); !fits) setup_.log(LogLevel::warning, fits.error().message);
+  }
+
   Result<void> start_copy(const ShardInfo& shard) {
+    memory_.add_copy(shard.id);
     auto actors =
         assemble_copy(shard, self_.id, options_, [this](const ShardInfo& one) { return open_storage(one); });
-    if (!actors) return actors.error();
+    if (!actors) {
+      memory_.remove_copy(shard.id);
+      return actors.error();
+    }
     setup_.log(LogLevel::info, "shard " + shard.name + ": replica added to this node");
+    warn_if_over_budget();
     world_.spawn(std::move(*actors));
     return {};
   }
@@ -320,6 +338,7 @@ class Node::Impl {
     for (const Role role : {Role::member, Role::log, Role::checkpoint, Role::clock})
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
+    memory_.remove_copy(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     options_.measures->forget(name);
     setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
@@ -350,7 +369,8 @@ class Node::Impl {
   }
 
   Result<MemberStorage> open_storage(const ShardInfo& shard) {
-    auto storage = open_shard_storage(data_, shard, setup_.log);
+    auto storage =
+        open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (storage) storage->clock = clocks_.open(clock_file(shard));
     return storage;
   }
@@ -368,6 +388,12 @@ class Node::Impl {
                                         " consecutive crashes within a minute of startup; other nodes get "
                                         "priority as primary for this node's shards");
     }
+    for (const ShardInfo& shard : setup_.topology->shards) {
+      if (is_member(shard, self_.id)) memory_.add_copy(shard.id);
+    }
+    if (auto fits = memory_.check(); !fits && setup_.memory.is_explicit) return fits;
+    setup_.log(LogLevel::info, memory_.description());
+    warn_if_over_budget();
     std::vector<std::string> clocks;
     for (const ShardInfo& shard : setup_.topology->shards) clocks.push_back(clock_file(shard));
     hand_down_clock(data_.path() + "/clock", clocks);
@@ -382,6 +408,7 @@ class Node::Impl {
   // In this order: whoever comes later uses what comes before.
   NodeSetup setup_;
   NodeOptions options_ = setup_.limits;  // with what the node sets itself
+  MemoryBudget memory_{setup_.memory, options_};
   NodeInfo self_;
   DataFolder data_;
   ClockFiles clocks_;

@@ -9,6 +9,7 @@
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/actor.hpp"
+#include "gateway/node/memory_shares.hpp"
 #include "gateway/node/new_hosts.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
@@ -31,12 +32,14 @@ struct NodeSetup {
   std::string address{};                                // likewise
   std::string listen{};                                 // --listen
   NewHosts new_hosts{};
+  MemoryOptions memory{};
 };
 
 class Node {
  public:
   /// Takes the data folder, opens what is in it, binds every socket and serves. Errors: those of
   /// DataFolder::take (`of_data_folder`), of the stores, and in_use or bad_request for an address.
+  /// bad_request if an explicit memory budget is too small for the node's shards.
   struct Failure {
     Error error;
     bool of_data_folder = false;

@@ -1,6 +1,7 @@
 #include "gateway/node/options.hpp"
 
 #include <CLI/CLI.hpp>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 
@@ -37,7 +38,7 @@ void add_limits(CLI::App& app, NodeOptions& limits) {
             "Memtable size above which writes are rejected as overloaded");
   app.add_option("--memtable-growth", limits.copy.most_growth,
                  "Maximum factor (1 to 64) by which --memtable and --memtable-max grow with the store. "
-                 "Default: what fits in 10% of memory, or 1 if either is set")
+                 "Default: what --memory allows, or 1 if either is set")
       ->option_text("N")
       ->check(CLI::Range(1, 64));
   add_limit(app, "--log-segment", limits.log_segment_bytes, kOptionMiB, kOptionMiB << 10,
@@ -51,10 +52,44 @@ void add_limits(CLI::App& app, NodeOptions& limits) {
   add_limit(app, "--max-value", limits.primary.max_value_bytes, 1, kMaxValueBytes, "Maximum value size");
 }
 
-/// Where nothing else was asked for, memtables grow as far as the machine has room.
-void choose_growth(const CLI::App& app, CopyOptions& limits) {
+void add_memory_options(CLI::App& app, DaemonOptions& options) {
+  constexpr std::uint64_t kMostBudget = std::uint64_t{1} << 50;
+  app.add_option(
+         "--memory", options.memory.budget,
+         "Memory for the whole node, apart from the page cache. Lowers the limits below unless you set "
+         "them. Default: half of the machine's or the cgroup's memory")
+      ->transform(CLI::AsSizeValue(false))
+      ->check([](const std::string& text) {
+        std::uint64_t bytes = 0;
+        const bool is_valid =
+            CLI::detail::lexical_cast(text, bytes) && bytes >= kLeastMemoryBudget && bytes <= kMostBudget;
+        return is_valid ? "" : "must be at least 64MiB, with a unit as in 256MiB or 4GiB";
+      })
+      ->option_text("SIZE");
+  Duration& idle_after = options.limits.copy.idle_after;
+  idle_after = 10s;
+  const auto take_idle_after = [&idle_after](double seconds) {
+    if (seconds != 0 && !(seconds >= 0.1 && seconds <= 86'400))
+      throw CLI::ValidationError("--idle-after", "must be 0.1 to 86400 seconds, or 0 for never");
+    idle_after = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
+  };
+  app.add_option_function<double>("--idle-after", take_idle_after,
+                                  "Time without writes after which a shard checkpoints, trims its log and "
+                                  "releases memory; 0 for never")
+      ->option_text("SECONDS=10");
+}
+
+/// Fills in the defaults that depend on the machine and on other options.
+void choose_memory(const CLI::App& app, MemoryOptions& memory, CopyOptions& copy) {
+  memory.is_explicit = app.count("--memory") > 0;
+  if (!memory.is_explicit) memory.budget = default_memory_budget(machine_memory());
+  const bool must_grow = copy.most_growth > 1;
+  memory.keeps_memtable = must_grow || app.count("--memtable") > 0;
+  memory.keeps_memtable_max = app.count("--memtable-max") > 0;
+  memory.keeps_in_flight = app.count("--in-flight") > 0;
+  memory.keeps_owed_replies = app.count("--owed-replies") > 0;
   if (app.count("--memtable-growth") + app.count("--memtable") + app.count("--memtable-max") == 0)
-    limits.most_growth = memtable_growth(machine_memory(), limits.freeze_bytes);
+    copy.most_growth = memtable_growth(memory.budget, copy.freeze_bytes);
 }
 
 /// What is wrong with limits that are each right, or nothing.
@@ -149,6 +184,7 @@ void add_options(CLI::App& app, DaemonOptions& options) {
   app.add_option("--log-format", options.log_format, "text (the default), or json: one object per line")
       ->check(CLI::IsMember({"text", "json"}))
       ->option_text("FORMAT");
+  add_memory_options(app, options);
   add_limits(app, options.limits);
   app.set_version_flag("--version", "distrikvd " DKV_VERSION);
   app.formatter(std::make_shared<HelpFormatter>());
@@ -169,7 +205,10 @@ OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
   try {
     app.parse(argc, argv);
     if (const auto wrong = contradiction(options.limits); !wrong.empty()) throw CLI::ValidationError(wrong);
-    choose_growth(app, options.limits.copy);
+    choose_memory(app, options.memory, options.limits.copy);
+    if (const auto fits = check_memory_budget(options.memory, options.limits, 1);
+        !fits && options.memory.is_explicit)
+      throw CLI::ValidationError(fits.error().message);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? OptionsOutcome::answered : OptionsOutcome::invalid;
   }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actors/assembly.hpp"
+#include "gateway/node/memory_shares.hpp"
 #include "gateway/node/new_hosts.hpp"
 
 namespace dkv {
@@ -24,6 +25,7 @@ struct DaemonOptions {
   std::string log_level = "info";
   std::string log_format = "text";
   NodeOptions limits;
+  MemoryOptions memory;
   bool forwards = false;
   std::vector<std::string> allowed_origins;
   std::vector<std::string> warnings;  // about the settings, to be logged

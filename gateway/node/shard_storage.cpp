@@ -36,7 +36,8 @@ Result<std::string> missing_part(const DataFolder::ShardFolder& folder, ShardId 
 }
 
 Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
-                           const std::function<void(LogLevel, std::string_view)>& say) {
+                           const std::function<void(LogLevel, std::string_view)>& say,
+                           const LmdbOptions& options) {
   const auto missing = missing_part(data.shard_paths(shard.name), shard.id);
   if (!missing) return missing.error();
   if (!missing->empty()) {
@@ -48,7 +49,7 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
   }
   auto folder = data.shard_folder(shard.name);
   if (!folder) return folder.error();
-  auto store = LmdbStore::open(folder->store, shard.id);
+  auto store = LmdbStore::open(folder->store, shard.id, options);
   if (!store) return store.error();
   return MemberStorage{std::make_unique<PosixDisk>(folder->log), std::move(*store), folder->incarnation, {}};
 }
@@ -56,12 +57,13 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
 }  // namespace
 
 Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo& shard,
-                                         const std::function<void(LogLevel, std::string_view)>& say) {
-  auto storage = open(data, shard, say);
+                                         const std::function<void(LogLevel, std::string_view)>& say,
+                                         const LmdbOptions& options) {
+  auto storage = open(data, shard, say, options);
   if (storage || storage.error().code != Errc::in_use || shard.since == 0) return storage;
   // Another shard had this one's name, and was removed while this node was away.
   if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
-  return open(data, shard, say);
+  return open(data, shard, say, options);
 }
 
 std::optional<ShardId> logged_shard(const DataFolder& data, const std::string& name) {

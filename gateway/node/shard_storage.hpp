@@ -8,13 +8,15 @@
 #include <string_view>
 
 #include "actors/assembly.hpp"
+#include "actors/store/lmdb_store.hpp"
 #include "gateway/node/data_folder.hpp"
 
 namespace dkv {
 
 /// `say` is called when something was set aside. Errors: those of the folder, the log and the store.
 Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo& shard,
-                                         const std::function<void(LogLevel, std::string_view)>& say);
+                                         const std::function<void(LogLevel, std::string_view)>& say,
+                                         const LmdbOptions& options = {});
 
 /// The shard whose log is in `shard-NAME`, if a log can be read there. Changes nothing.
 std::optional<ShardId> logged_shard(const DataFolder& data, const std::string& name);

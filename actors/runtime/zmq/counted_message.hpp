@@ -2,6 +2,7 @@
 // passes large messages without a copy and counts their bytes until libzmq releases them.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <memory>
@@ -18,6 +19,10 @@ class QueuedBytes {
   explicit QueuedBytes(std::shared_ptr<QueuedBytes> total = nullptr) : total_(std::move(total)) {}
 
   std::size_t bytes() const { return bytes_.load(); }
+  /// A message counts as half of `limit` at most, so that the largest ones pass a small limit too.
+  bool has_room(std::size_t size, std::size_t limit) const {
+    return bytes() + std::min(size, limit / 2) <= limit;
+  }
   void add(std::size_t size) {
     bytes_ += size;
     if (total_) total_->bytes_ += size;

@@ -15,9 +15,6 @@ namespace {
 constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
 /// Frames queued for one subscriber. One that is further behind pulls from the log.
 constexpr int kFrameQueue = 256;
-/// For all subscribers; a shared frame counts once. More than a full queue of ordinary frames, so one stalled
-/// subscriber does not affect the others.
-constexpr std::size_t kMaxUnreadBytes = kFrameQueue * kTargetFrameBytes * 5 / 4;
 /// A connection that ends sooner is not replaced at once, so a publisher cannot make a subscriber spin.
 constexpr Duration kStableAfter = 1s;
 
@@ -56,7 +53,7 @@ void EventPort::publish(const FrameBytes& frame) {
   // PUB never reports a full queue: it drops the frame for that subscriber.
   if (frame->size() < kMinCountedBytes) {
     send_part(publisher_, copied_message(*frame));
-  } else if (unread_->bytes() + frame->size() <= kMaxUnreadBytes) {
+  } else if (unread_->bytes() + frame->size() <= shared_.options.queues.frame_bytes) {
     send_part(publisher_, counted_message(frame, unread_));
   } else {
     ++shared_.counters.frames_unsent;
@@ -95,7 +92,9 @@ void EventPort::connect(Subscription& subscription) {
   subscription.reader.reset();
   subscription.endpoint = endpoint;
   subscription.dialed_at = now;
-  connection = endpoint.empty() ? nullptr : subscription.dialer.dial(kSubscriberSocket, endpoint, now);
+  SocketOptions options = kSubscriberSocket;
+  options.receive_queue = static_cast<int>(shared_.options.queues.received_messages);
+  connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
   if (!connection) return;
   connection->socket().set(zmq::sockopt::subscribe, topic_of(subscription.member.shard));
   subscription.reader.emplace(connection->socket(), std::size_t{1});

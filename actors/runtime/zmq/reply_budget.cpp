@@ -10,8 +10,7 @@ namespace {
 
 /// Per connection: about four replies of the maximum size.
 constexpr std::size_t kMaxConnectionBytes = std::size_t{64} << 20;
-/// Above this total, each connection still gets a fair share, so stalled clients cannot block the others.
-constexpr std::size_t kMaxTotalBytes = std::size_t{256} << 20;
+/// Above the total, each connection still gets a fair share, so stalled clients cannot block the others.
 constexpr std::size_t kFairShareBytes = std::size_t{1} << 20;
 /// Extra room for small replies, such as the errors that replace large ones.
 constexpr std::size_t kSmallReplyBytes = 1'024;
@@ -33,7 +32,7 @@ std::optional<zmq::message_t> ReplyBudget::admit(std::string_view address, std::
   const std::size_t size = reply.size() + overhead;
   if (size < kMinCountedBytes) return copied_message(reply);
   const auto& unread = unread_by(routing_id_of(address));
-  const std::size_t share = total_->bytes() + size > kMaxTotalBytes ? kFairShareBytes : kMaxConnectionBytes;
+  const std::size_t share = total_->has_room(size, max_total_bytes_) ? kMaxConnectionBytes : kFairShareBytes;
   const std::size_t reserve = reply.size() < kSmallReplyBytes ? kSmallReplyReserveBytes : 0;
   if (unread->bytes() + size > share + reserve) return std::nullopt;
   return counted_message(std::move(reply), unread, overhead);

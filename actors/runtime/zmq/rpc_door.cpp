@@ -51,7 +51,9 @@ RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared)
     : shared_(shared),
       socket_(make_socket(context, kRpcSocket)),
       guard_(guard_port(shared, socket_, "rpc", PortGuard::Admits::users_and_nodes)),
-      reader_(socket_, kMaxEnvelopeParts + 2) {
+      reader_(socket_, kMaxEnvelopeParts + 2),
+      budget_(shared.options.queues.reply_bytes) {
+  socket_.set(zmq::sockopt::rcvhwm, static_cast<int>(shared.options.queues.received_messages));
   socket_.set(zmq::sockopt::router_mandatory, true);
   learn(*shared_.options.topology);
 }

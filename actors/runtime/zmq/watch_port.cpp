@@ -7,9 +7,8 @@
 namespace dkv::runtime {
 
 namespace {
-/// Events that wait for one subscriber, and bytes of those of 10 kB and more, for all together.
+/// Events that wait for one subscriber. Large ones also count against QueueLimits::watch_bytes.
 constexpr int kEventQueue = 10'000;
-constexpr std::uint64_t kMaxUnreadEventBytes = std::uint64_t{64} << 20;
 constexpr std::size_t kLargeEventBytes = 10'000;
 constexpr int kMostPerTurn = 256;
 /// Who subscribes sends a topic, nothing larger.
@@ -117,7 +116,7 @@ void WatchPort::tidy(TimePoint now) {
 
 void WatchPort::send(std::string_view topic, std::string body) {
   const bool is_large = body.size() >= kLargeEventBytes;
-  if (is_large && unread_->bytes() + body.size() > kMaxUnreadEventBytes) {
+  if (is_large && !unread_->has_room(body.size(), shared_.options.queues.watch_bytes)) {
     ++shared_.counters.frames_unsent;
     return;
   }

@@ -157,8 +157,81 @@ struct Kept {
   std::shared_ptr<CountedStore> store = std::make_shared<CountedStore>();
   ShardCopy copy{{NodeId{1}, Role::member, ShardId{1}}, store, options};
   std::uint64_t seq = 0;
-  std::optional<WriteCheckpoint> under_way;
+  std::optional<WriteCheckpoint> under_way{};
 };
+
+/// Lets time pass in steps of a second, and writes each checkpoint at once.
+struct Idling {
+  static CopyOptions idling() {
+    CopyOptions options;
+    options.idle_after = 10s;
+    return options;
+  }
+  void put(std::size_t bytes) {
+    kept.apply(EventType::put, "key", std::string(bytes, 'v'));
+  }
+  void wait(int seconds, int reads_per_second = 0) {
+    for (int second = 0; second < seconds; ++second, now += 1s) {
+      for (int read = 0; read < reads_per_second; ++read) kept.get("key");
+      Effects out;
+      kept.copy.end_turn(Seq{kept.seq}, now, out);
+      idles += kept.copy.settle_if_idle(now, out) ? 1 : 0;
+      for (auto& [to, message] : out.sends) {
+        if (auto* write = std::get_if<WriteCheckpoint>(&message)) kept.under_way = *write;
+      }
+      kept.write_checkpoint();
+    }
+  }
+  std::uint64_t checkpoints() { return kept.copy.measures().checkpoints.value(); }
+
+  Kept kept{.options = idling()};
+  TimePoint now = TimePoint{} + 1s;
+  int idles = 0;
+};
+
+TEST(ShardCopy, CheckpointsWhenIdleButNotAfterEachWriteOfATrickle) {
+  Idling shard;
+  for (int i = 0; i < 10; ++i) {
+    shard.put(10);
+    shard.wait(9);
+  }
+  EXPECT_EQ(shard.checkpoints(), 0U);
+  for (int i = 0; i < 10; ++i) {
+    shard.put(10);
+    shard.wait(12);
+  }
+  EXPECT_EQ(shard.checkpoints(), 2U);
+  shard.put(2 << 20);
+  shard.wait(12);
+  EXPECT_EQ(shard.checkpoints(), 3U);
+  EXPECT_EQ(shard.idles, 3);
+}
+
+TEST(ShardCopy, KeepsItsCacheOnlyWhileItIsRead) {
+  Idling shard;
+  shard.put(10);
+  shard.wait(30, 20);
+  EXPECT_EQ(shard.idles, 1);
+  const std::size_t reads = shard.kept.store->reads;
+  shard.wait(30, 20);
+  EXPECT_EQ(shard.kept.store->reads, reads);
+  shard.wait(30);
+  EXPECT_TRUE(shard.kept.get("key"));
+  EXPECT_EQ(shard.kept.store->reads, reads + 1);
+}
+
+TEST(ShardCopy, FollowsAShareThatShrinks) {
+  Kept kept{.options = {}};
+  kept.apply(EventType::put, "key", std::string(3 * kFreezeBytes, 'v'));
+  kept.end_turn();
+  EXPECT_FALSE(kept.under_way || kept.copy.full());
+  kept.options.share->memtable.set(kFreezeBytes);
+  kept.options.share->unwritten.set(2 * kFreezeBytes);
+  kept.end_turn();
+  EXPECT_TRUE(kept.under_way && kept.copy.full() && kept.copy.awaits_memory());
+  kept.write_checkpoint();
+  EXPECT_FALSE(kept.copy.full() || kept.copy.awaits_memory());
+}
 
 TEST(ShardCopy, ReadsARecordFromTheStoreOnce) {
   Kept kept;

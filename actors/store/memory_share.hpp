@@ -1,0 +1,32 @@
+// What each copy of a shard may take of its node's memory budget. The node changes it when copies come and
+// go; gateway/node/memory_budget.hpp derives it.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+namespace dkv {
+
+/// An upper bound on a configured limit. At first there is none. Thread-safe.
+class Ceiling {
+ public:
+  void set(std::size_t bytes) { bytes_.store(bytes, std::memory_order_relaxed); }
+  std::size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  std::size_t cap(std::size_t configured) const { return std::min(configured, bytes()); }
+
+ private:
+  std::atomic<std::size_t> bytes_{SIZE_MAX};
+};
+
+struct MemoryShare {
+  Ceiling memtable;     // the size that triggers a checkpoint
+  Ceiling unwritten;    // the active and the frozen memtable
+  Ceiling uncommitted;  // a primary's writes in flight, or a replica's unapplied frames
+  Ceiling waiting;      // each of: requests that wait for the disk; owed replies, or frames beyond a gap
+  /// Counts how often a copy has released memory, so that the node can return it to the system.
+  std::atomic<std::uint64_t> releases{0};
+};
+
+}  // namespace dkv

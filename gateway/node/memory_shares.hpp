@@ -1,0 +1,58 @@
+// Divides --memory among its consumers. Only arithmetic: MemoryBudget applies the result.
+//
+// First come the program itself, an eighth for what cannot be counted (malloc's fragments, libzmq's receive
+// queues, chunks of snapshots, migrations and recovery), and the queues of the node's ports. The copies share
+// the rest equally. No share exceeds its consumer's default, so a large budget changes nothing.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "actors/assembly.hpp"
+#include "actors/runtime/zmq_world.hpp"
+#include "messages/result.hpp"
+
+namespace dkv {
+
+inline constexpr std::uint64_t kLeastMemoryBudget = std::uint64_t{64} << 20;
+
+struct MemoryOptions {
+  std::uint64_t budget = 0;
+  bool is_explicit = false;
+  // Which limits the operator has set. The budget does not lower them.
+  bool keeps_memtable = false;
+  bool keeps_memtable_max = false;
+  bool keeps_in_flight = false;
+  bool keeps_owed_replies = false;
+};
+
+/// Half of `memory`. The other half is for the page cache.
+std::uint64_t default_memory_budget(std::uint64_t memory);
+
+/// The default of --memtable-growth: three memtables fit into a fifth of the budget.
+std::uint64_t memtable_growth(std::uint64_t budget, std::uint64_t freeze_bytes);
+
+struct PortShares {
+  std::size_t http_bodies = 0;
+  std::size_t http_answers = 0;
+  std::size_t http_streams = 0;
+  QueueLimits zmq{};
+};
+PortShares port_shares(std::uint64_t budget);
+
+/// The first four are those of MemoryShare.
+struct CopyShares {
+  std::size_t memtable = 0;
+  std::size_t unwritten = 0;
+  std::size_t uncommitted = 0;
+  std::size_t waiting = 0;
+  std::size_t change_feed = 0;
+  std::size_t transaction = 0;  // LMDB's dirty pages
+};
+/// For each of `copies`. A copy gets the least that it can work with, even if that exceeds the budget.
+CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies);
+
+/// bad_request if the shares exceed the budget. The message says what to change.
+Result<void> check_memory_budget(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies);
+
+}  // namespace dkv

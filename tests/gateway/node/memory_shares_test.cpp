@@ -1,0 +1,65 @@
+#include "gateway/node/memory_shares.hpp"
+
+#include <gtest/gtest.h>
+#include <string>
+
+#include "actors/store/lmdb_store.hpp"
+
+namespace dkv {
+namespace {
+
+constexpr std::uint64_t mebibytes(std::uint64_t count) { return count << 20; }
+
+TEST(MemoryShares, LeaveTheDefaultsAloneOnALargeMachine) {
+  const MemoryOptions memory{.budget = default_memory_budget(mebibytes(24'000))};
+  NodeOptions limits;
+  limits.copy.most_growth = memtable_growth(memory.budget, limits.copy.freeze_bytes);
+  EXPECT_EQ(limits.copy.most_growth, 6U);
+  const CopyShares shares = copy_shares(memory, limits, 2);
+  EXPECT_EQ(shares.memtable, 6 * limits.copy.freeze_bytes);
+  EXPECT_EQ(shares.unwritten, 6 * limits.copy.max_bytes);
+  EXPECT_EQ(shares.uncommitted, limits.primary.max_in_flight_bytes);
+  EXPECT_EQ(shares.waiting, limits.primary.max_owed_bytes);
+  EXPECT_EQ(shares.transaction, LmdbOptions{}.transaction_bytes);
+  EXPECT_EQ(port_shares(memory.budget).zmq.reply_bytes, QueueLimits{}.reply_bytes);
+}
+
+TEST(MemoryShares, ShrinkWithMoreCopiesAndStayWithinTheBudget) {
+  for (const std::uint64_t budget : {mebibytes(128), mebibytes(256), mebibytes(1'000)}) {
+    std::size_t before = SIZE_MAX;
+    for (std::size_t copies = 1; copies <= 12; ++copies) {
+      const CopyShares shares = copy_shares({.budget = budget}, {}, copies);
+      EXPECT_LT(shares.memtable, before);
+      before = shares.memtable;
+      EXPECT_GE(shares.unwritten, 2 * shares.memtable);
+      EXPECT_LT(copies * (shares.memtable + shares.unwritten + shares.uncommitted + shares.waiting),
+                budget / 2);
+      EXPECT_TRUE(check_memory_budget({.budget = budget}, {}, copies)) << budget << ", " << copies;
+    }
+  }
+}
+
+TEST(MemoryShares, KeepAnExplicitLimitAtTheExpenseOfTheOthers) {
+  MemoryOptions memory{.budget = mebibytes(256)};
+  const NodeOptions limits;
+  const CopyShares derived = copy_shares(memory, limits, 1);
+  memory.keeps_in_flight = true;
+  const CopyShares kept = copy_shares(memory, limits, 1);
+  EXPECT_EQ(kept.uncommitted, limits.primary.max_in_flight_bytes);
+  EXPECT_LT(kept.memtable, derived.memtable);
+  EXPECT_TRUE(check_memory_budget(memory, limits, 1));
+  const auto refused = check_memory_budget(memory, limits, 3);
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().message.find("lower --in-flight"), std::string::npos);
+}
+
+TEST(MemoryShares, RefuseMoreCopiesThanFit) {
+  EXPECT_TRUE(check_memory_budget({.budget = kLeastMemoryBudget}, {}, 1));
+  const auto refused = check_memory_budget({.budget = kLeastMemoryBudget}, {}, 20);
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().message.find("20 shards need 120 MiB"), std::string::npos)
+      << refused.error().message;
+}
+
+}  // namespace
+}  // namespace dkv

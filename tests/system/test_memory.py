@@ -1,0 +1,117 @@
+"""A node stays within --memory, and an idle shard releases memory."""
+
+import concurrent.futures
+import contextlib
+import pathlib
+import re
+import subprocess
+import tempfile
+import threading
+from collections.abc import Iterator
+
+import distrikv
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from system_test import SystemTest
+
+MIB = 1 << 20
+VALUE = b"v" * 20_000
+BATCH = 16
+WRITERS = 4
+
+
+def anonymous_bytes(cluster: Cluster, node: str) -> int:
+    status = pathlib.Path(f"/proc/{cluster.processes[node].pid}/status").read_text(encoding="utf-8")
+    return int(re.findall(r"RssAnon:\s*(\d+) kB", status)[0]) * 1024
+
+
+def metric(cluster: Cluster, node: str, name: str) -> float:
+    page = cluster.http(node, "GET", "/metrics").body.decode()
+    return sum(map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", page, re.MULTILINE)))
+
+
+@contextlib.contextmanager
+def sampling(cluster: Cluster) -> Iterator[list[int]]:
+    """Collects the memory use of all nodes."""
+    samples: list[int] = []
+    done = threading.Event()
+
+    def sample() -> None:
+        while not done.wait(0.005):
+            samples.extend(anonymous_bytes(cluster, node) for node in cluster.running())
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        sampler = pool.submit(sample)
+        try:
+            yield samples
+        finally:
+            done.set()
+        sampler.result()
+
+
+def write(cluster: Cluster, keys: int) -> None:
+    def write_part(writer: int) -> None:
+        with distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S) as client:
+            for first in range(writer * BATCH, keys, WRITERS * BATCH):
+                client.put_many({f"key-{number}": VALUE for number in range(first, first + BATCH)})
+
+    with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
+        list(pool.map(write_part, range(WRITERS)))
+
+
+class Memory(SystemTest):
+    def start(self, cluster: Cluster, *options: str) -> None:
+        cluster.options = list(options)
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_ready(*cluster.first_nodes)
+
+    def assert_has(self, cluster: Cluster, keys: int) -> None:
+        with distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S) as client:
+            self.assertEqual(client.count("key-"), keys)
+            self.assertEqual(client.get(f"key-{keys - 1}"), VALUE)
+
+    def test_shards_share_the_budget_under_load(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["a"], "s3": ["a"]}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "64MiB")
+        with sampling(cluster) as samples:
+            write(cluster, 8_000)
+            self.assert_has(cluster, 8_000)
+        self.assertLess(max(samples), 64 * MIB)
+        self.assertEqual(metric(cluster, "a", "distrikv_memory_budget_bytes"), 64 * MIB)
+        self.assertGreater(metric(cluster, "a", "distrikv_memory_used_bytes"), MIB)
+        self.assertIn("memory budget: 64 MiB (--memory)", cluster.log("a"))
+        largest = b"x" * (16 * MIB)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/largest", largest).status, 201)
+        self.assertTrue(cluster.http("a", "GET", "/v1/kv/largest").body == largest)
+
+    def test_recovery_of_a_larger_log_stays_within_the_budget(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, keepers=["a"], start=False)
+        self.start(cluster, "--memtable", "256MiB", "--idle-after", "0")
+        write(cluster, 8_000)
+        cluster.kill("a")
+        with sampling(cluster) as samples:
+            self.start(cluster, "--memory", "64MiB")
+        self.assertLess(max(samples), 64 * MIB)
+        self.assert_has(cluster, 8_000)
+
+    def test_an_idle_primary_and_its_replica_checkpoint_and_release_memory(self) -> None:
+        cluster = self.cluster({"s1": ["a", "b"]}, keepers=["a"], start=False)
+        self.start(cluster, "--idle-after", "0.5")
+        write(cluster, 3_200)
+        for node in "ab":
+            eventually(lambda: metric(cluster, node, "distrikv_memtable_bytes") == 0, f"{node} has checkpointed")
+            eventually(lambda: anonymous_bytes(cluster, node) < 32 * MIB, f"{node} has released its memory")
+        self.assert_has(cluster, 3_200)
+
+    def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
+        data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
+        for options, message in ((["--memory", "256"], "at least 64MiB"),
+                                 (["--memory", "256MiB", "--memtable", "128MiB"], "lower --memtable")):
+            done = subprocess.run([str(PROGRAMS / "distrikvd"), "--data", str(data), *options],
+                                  capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(message, done.stderr)
+        crowded = self.cluster({f"s{number}": ["a"] for number in range(10)}, keepers=["a"], start=False)
+        crowded.options = ["--memory", "64MiB"]
+        crowded.start("a")
+        self.assertEqual(crowded.processes["a"].wait(PATIENCE_S), 2)
+        self.assertIn("10 shards need 60 MiB; raise --memory", crowded.log("a"))
