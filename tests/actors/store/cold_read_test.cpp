@@ -146,7 +146,8 @@ TEST(MergeRanges, JoinsThoseThatTouchOrOverlap) {
 }
 
 TEST(WaitingRequests, RefusesPastItsLimitAndAfterFiveSeconds) {
-  WaitingRequests waiting(NodeId{1}, 1);
+  const Ceiling none;
+  WaitingRequests waiting(NodeId{1}, 1, none);
   Effects out;
   const auto code_of_reply = [&] {
     return std::get<Error>(std::get<PartReply>(out.sends.back().second).reply.body).code;
