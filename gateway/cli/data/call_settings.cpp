@@ -82,6 +82,7 @@ int CallSettings::with_client(const GlobalOptions& options,
   auto made = client_options(options);
   if (!made) return report(made.error(), options.json);
   made->ack = ack_;
+  made->exactly_once = exactly_once_;
   Client client(std::move(*made));
   const int code = action(client, call);
   if (!call.session) return code;

@@ -19,6 +19,8 @@ class CallSettings {
   void declare_ack(Usage& usage);
   void declare_once(Usage& usage);
   void declare_session(Usage& usage);
+  /// See ClientOptions::exactly_once.
+  void make_writes_idempotent() { exactly_once_ = true; }
 
   /// Loads the session, calls `action` with a new client and saves the session. Returns the exit code of
   /// `action`, or reports an error of the other steps and returns its code.
@@ -28,6 +30,7 @@ class CallSettings {
  private:
   ReadMode read_ = ReadMode::linearizable;
   AckMode ack_ = AckMode::committed;
+  bool exactly_once_ = false;
   std::string once_;          // empty: none
   std::string session_file_;  // empty: none
 };

@@ -1,5 +1,4 @@
 // `distrikv import`: stores records while record_reader parses them.
-#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -13,8 +12,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/printable.hpp"
-#include "gateway/cli/data/progress.hpp"
 #include "gateway/cli/data/record_reader.hpp"
+#include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "topology/raise.hpp"
 
@@ -26,8 +25,8 @@ namespace {
 class Importer {
  public:
   /// `prepare` is called before the first write.
-  Importer(Client& client, std::chrono::milliseconds timeout, std::function<Result<void>()> prepare)
-      : client_(client), timeout_(timeout), prepare_(std::move(prepare)), progress_("imported") {}
+  Importer(Client& client, ProgressMeter& progress, std::function<Result<void>()> prepare)
+      : client_(client), progress_(progress), prepare_(std::move(prepare)) {}
 
   Result<void> add(Record record) {
     bytes_ += record.key.size() + record.value.size();
@@ -42,7 +41,7 @@ class Importer {
     }
     std::vector<Operation> puts;
     for (const Record& record : records_) puts.push_back(record.put());
-    const auto results = store(puts);
+    const auto results = client_.execute(puts);
     std::optional<Error> failure;
     for (std::size_t i = 0; i < results.size(); ++i) {
       const OperationResult& result = results[i];
@@ -65,24 +64,10 @@ class Importer {
  private:
   static constexpr std::size_t kTogether = 1000;
   static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
-  static constexpr int kMostAttempts = 10;
-
-  /// Repeats writes that a new epoch has interrupted: a parallel import may be raising the epochs too.
-  std::vector<OperationResult> store(const std::vector<Operation>& puts) {
-    const auto is_unknown = [](const OperationResult& one) { return one.code == Errc::unknown_outcome; };
-    for (int attempt = 1;; ++attempt) {
-      const auto until = std::chrono::steady_clock::now() + timeout_;
-      auto results = client_.execute(puts);
-      if (attempt == kMostAttempts || std::chrono::steady_clock::now() >= until ||
-          std::none_of(results.begin(), results.end(), is_unknown))
-        return results;
-    }
-  }
 
   Client& client_;
-  std::chrono::milliseconds timeout_;
+  ProgressMeter& progress_;
   std::function<Result<void>()> prepare_;
-  Progress progress_;
   std::vector<Record> records_;
   std::size_t bytes_ = 0;
   std::uint64_t done_ = 0;
@@ -164,11 +149,14 @@ class ImportCommand final : public Command {
     if (source_.file == nullptr)
       return report({Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)},
                     options.json);
+    // A parallel import may raise the epochs, which interrupts writes. Only idempotent ones may be repeated.
+    settings_.make_writes_idempotent();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
-      Importer importer(client, options.timeout.value_or(kDefaultTimeout),
-                        [&] { return start_new_versions(client, options, new_versions_); });
+      ProgressMeter progress("Importing", ProgressMeter::Unit::records);
+      Importer importer(client, progress, [&] { return start_new_versions(client, options, new_versions_); });
       const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
       const Result<void> done = read ? importer.flush() : read.error();
+      progress.clear();
       if (!done) return report_stopped(done.error(), importer.done(), options.json);
       if (options.json) {
         print({{"imported", importer.done()}});

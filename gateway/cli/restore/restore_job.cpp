@@ -2,6 +2,7 @@
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "messages/retry.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -27,10 +28,7 @@ bool is_backup_source(const Topology& target, const backup::StoredPoint& point) 
   return share_a_keeper(lineage_of(*point.point().topology), lineage_of(target));
 }
 
-bool passes_with_time(Errc code) {
-  return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::overloaded ||
-         code == Errc::moved;
-}
+bool passes_with_time(Errc code) { return judge(code, Repeatable::yes) == Verdict::send_again; }
 
 std::string describe_point(const backup::PointInfo& point) {
   return "restore point " + backup::utc_text(point.time_ms);

@@ -9,11 +9,15 @@ import pathlib
 import subprocess
 import unittest
 
+import msgpack
+import zmq
+
 from one_node import PROGRAMS, OneNodeTest
 
 SAMPLES = pathlib.Path(__file__).parent / "samples"
 RECORDS = {"city/delhi": "Delhi", "city/köln": 'Dom; "Rhein",\nAltstadt', "empty": "", "number": "5"}
 FORMS = ("lines.jsonl", "array.json", "table.csv", "consul.json", "etcd.json")
+ERROR, UNKNOWN_OUTCOME = 0, 8
 
 
 class ImportTest(OneNodeTest):
@@ -69,6 +73,33 @@ class ImportTest(OneNodeTest):
             self.stored()
             self.assertEqual(self.taken(exported), RECORDS)
             self.assertEqual(self.taken(exported, *options), RECORDS)
+
+    def test_a_repeated_write_does_not_replace_a_later_one(self):
+        """A relay reports the first write as unknown_outcome, after another client has written the same key."""
+        context = self.enterContext(zmq.Context())
+        front, back = (self.enterContext(context.socket(kind)) for kind in (zmq.ROUTER, zmq.DEALER))
+        front.linger, back.linger, back.rcvtimeo = 0, 0, 60_000
+        relay = self.node.replace(":7001", ":7011")
+        front.bind(f"tcp://{relay}")
+        back.connect(f"tcp://{self.node}")
+        self.distrikv("set", "k", "old").check_returncode()  # so that the epochs are not raised
+        (self.folder / "k.jsonl").write_text('{"key": "k", "value": "imported"}')
+        importer = self.enterContext(subprocess.Popen([os.path.join(PROGRAMS, "distrikv"), "--node", relay, "--timeout", "60",
+                                                       "import", self.folder / "k.jsonl"], stdout=subprocess.DEVNULL))
+        self.addCleanup(importer.kill)
+        writes = 0
+        while importer.poll() is None:
+            if not front.poll(10):
+                continue
+            sender, request = front.recv_multipart()
+            back.send(request)
+            reply = back.recv().replace(self.node.encode(), relay.encode())
+            if b"imported" in request and (writes := writes + 1) == 1:
+                self.distrikv("set", "k", "later").check_returncode()
+                reply = msgpack.packb([1, ERROR, msgpack.unpackb(request)[2], [UNKNOWN_OUTCOME, "the epoch has ended"]])
+            front.send_multipart([sender, reply])
+        self.assertEqual((importer.returncode, self.stored()), (0, {"k": "later"}))
+        self.assertGreater(writes, 1)
 
     def test_base64_is_never_taken_for_text(self):
         consul = b'{"key":"c","flags":0,"value":"NQ=="}\n'
