@@ -6,20 +6,11 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/utf8.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {
-
-/// Whether the text can stand in JSON as it is.
-inline bool is_utf8(std::string_view text) {
-  try {
-    (void)nlohmann::json(text).dump();
-    return true;
-  } catch (const nlohmann::json::exception&) {
-    return false;
-  }
-}
 
 template <class Json>
 void set_bytes(Json& json, const std::string& name, std::string_view bytes) {

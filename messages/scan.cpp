@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "messages/limits.hpp"
+
 namespace dkv {
 
 namespace {
@@ -62,16 +64,19 @@ void merge_pages(std::vector<rpc::ScanReply> pages, bool down, std::size_t most,
     if (is_nearer) bound = &page.next;
   }
   std::vector<rpc::ScanItem> known;
+  known.reserve(std::min(most, kMaxScanItems));
+  const auto is_before = [down](const rpc::ScanItem& a, const rpc::ScanItem& b) {
+    return down ? a.key > b.key : a.key < b.key;
+  };
   for (rpc::ScanReply& page : pages) {
+    const std::ptrdiff_t merged = std::ssize(known);
     for (rpc::ScanItem& item : page.items) {
       const std::string group(grouping.of(item.key));
       if (!group.empty()) item = {group, {}, {}};
       if (bound == nullptr || is_known(item, !group.empty(), down, *bound)) known.push_back(std::move(item));
     }
+    std::inplace_merge(known.begin(), known.begin() + merged, known.end(), is_before);
   }
-  std::sort(known.begin(), known.end(), [down](const rpc::ScanItem& a, const rpc::ScanItem& b) {
-    return down ? a.key > b.key : a.key < b.key;
-  });
   const auto is_group = [&](const rpc::ScanItem& item) { return !grouping.of(item.key).empty(); };
   const auto is_same = [&](const auto& a, const auto& b) { return a.key == b.key && is_group(a); };
   known.erase(std::unique(known.begin(), known.end(), is_same), known.end());

@@ -19,6 +19,8 @@ set(restore_sources restore/new_epochs.cpp restore/cluster_restore.cpp restore/g
 target_sources(distrikv PRIVATE ${restore_sources})
 set_source_files_properties(${restore_sources} PROPERTIES UNITY_GROUP restore)
 target_link_libraries(distrikv PRIVATE dkv_backup dkv_backup_folder PkgConfig::lmdb)
+dkv_library(dkv_record_format SOURCES data/record_format.cpp LINKS dkv_messages USES dkv_utf8 nlohmann_json::nlohmann_json)
+target_link_libraries(distrikv PRIVATE dkv_record_format dkv_utf8)
 # One unity source per folder, so that CLI11 is compiled once.
 set_target_properties(distrikv PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(group parser data cluster access verify)

@@ -14,4 +14,4 @@ dkv_library(dkv_http
     server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_messages dkv_topology dkv_runtime
-  USES dkv_coordinator dkv_ui PkgConfig::httplib PkgConfig::openssl nlohmann_json::nlohmann_json)
+  USES dkv_coordinator dkv_ui dkv_utf8 PkgConfig::httplib PkgConfig::openssl nlohmann_json::nlohmann_json)

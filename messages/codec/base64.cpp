@@ -1,8 +1,11 @@
 #include "messages/codec/base64.hpp"
 
-#include <algorithm>
 #include <array>
+#include <climits>
 #include <cstdint>
+#include <openssl/evp.h>
+
+#include "messages/result.hpp"
 
 namespace dkv {
 
@@ -22,16 +25,11 @@ constexpr std::array<std::uint8_t, 256> kNumbers = [] {
 }  // namespace
 
 std::string to_base64(std::string_view bytes) {
-  std::string text;
-  text.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const std::size_t count = std::min<std::size_t>(3, bytes.size() - i);
-    std::uint32_t group = 0;
-    for (std::size_t j = 0; j < 3; ++j)
-      group = group << 8 | (j < count ? static_cast<unsigned char>(bytes[i + j]) : 0U);
-    for (std::size_t j = 0; j < 4; ++j)
-      text.push_back(j <= count ? kAlphabet[group >> (18 - 6 * j) & 63] : '=');
-  }
+  DKV_ASSERT(bytes.size() < INT_MAX / 2);
+  std::string text((bytes.size() + 2) / 3 * 4, '\0');
+  // It also writes the string's final zero.
+  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
+                  reinterpret_cast<const unsigned char*>(bytes.data()), static_cast<int>(bytes.size()));
   return text;
 }
 

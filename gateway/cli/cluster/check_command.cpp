@@ -1,10 +1,8 @@
 // `distrikv check`: reads all that a stopped node has on disk, and says what is wrong with it and what to do
 // about it. Changes nothing, so that it may be run on the only copy that is left.
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
-#include <unistd.h>
 
 #include "actors/log/log.hpp"
 #include "actors/runtime/posix_disk.hpp"
@@ -18,45 +16,11 @@ namespace dkv::cli {
 
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 constexpr const char* kStoreFolder = "store";
 
 std::string counted(std::uint64_t count, const std::string& what) {
   return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
 }
-
-/// Says on stderr how far it is: in place on a terminal, elsewhere a line now and then. Nothing when all is
-/// done at once.
-class ProgressLine {
- public:
-  explicit ProgressLine(std::uint64_t total_bytes)
-      : total_bytes_(total_bytes), on_terminal_(::isatty(STDERR_FILENO) != 0) {}
-  ~ProgressLine() {
-    if (on_terminal_ && shown_) std::fputs("\r\033[K", stderr);
-  }
-  ProgressLine(const ProgressLine&) = delete;
-  ProgressLine& operator=(const ProgressLine&) = delete;
-
-  void add(std::uint64_t bytes) {
-    done_bytes_ = std::min(done_bytes_ + bytes, total_bytes_);
-    const auto now = Clock::now();
-    if (now < next_) return;
-    next_ = now + (on_terminal_ ? std::chrono::milliseconds(200) : std::chrono::seconds(10));
-    shown_ = true;
-    std::fprintf(
-        stderr, on_terminal_ ? "\rchecked %s of %s (%llu%%)\033[K" : "checked %s of %s (%llu%%)\n",
-        format_size(done_bytes_).c_str(), format_size(total_bytes_).c_str(),
-        static_cast<unsigned long long>(done_bytes_ * 100 / std::max<std::uint64_t>(total_bytes_, 1)));
-  }
-
- private:
-  std::uint64_t total_bytes_;
-  bool on_terminal_;
-  std::uint64_t done_bytes_ = 0;
-  bool shown_ = false;
-  Clock::time_point next_ = Clock::now() + std::chrono::seconds(1);
-};
 
 struct ShardReport {
   std::string name;
@@ -287,13 +251,13 @@ int check_folder(const std::string& path, bool json) {
     bytes += bytes_in(data->shard_paths(name).log) + bytes_in(data->shard_paths(name).store);
   }
   std::vector<ShardReport> reports;
-  {
-    ProgressLine line(bytes);
-    for (const std::string& name : *names) {
-      reports.push_back(
-          check_shard(name, data->shard_paths(name), [&](std::uint64_t read) { line.add(read); }));
-    }
+  ProgressMeter progress("Checking", ProgressMeter::Unit::bytes);
+  progress.set_total(bytes);
+  for (const std::string& name : *names) {
+    reports.push_back(
+        check_shard(name, data->shard_paths(name), [&](std::uint64_t read) { progress.add(read); }));
   }
+  progress.clear();
   const int code = code_of(node, reports);
   if (json) {
     print_json(data->path(), node, reports, code);

@@ -4,7 +4,7 @@
 #include <array>
 #include <cstdio>
 
-#include "gateway/json_bytes.hpp"
+#include "gateway/utf8.hpp"
 
 namespace dkv::cli {
 

@@ -2,15 +2,15 @@
 #include <algorithm>
 #include <cstdio>
 #include <functional>
+#include <future>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/printable.hpp"
-#include "gateway/cli/data/progress.hpp"
+#include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
-#include "gateway/json_bytes.hpp"
-#include "messages/codec/pack.hpp"
+#include "gateway/cli/long_task.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -26,48 +26,32 @@ void declare_range(Usage& usage, Range& range) {
   usage.option("--end", "KEY", range.end, "End of the range (exclusive)");
 }
 
-/// Calls `take` with each page until that returns false or there is no more.
+/// Calls `take` with each page until that returns false or there is no more. With std::launch::async,
+/// another thread fetches the next page meanwhile, so `take` must not use the client.
 Result<void> for_each_page(Client& client, ScanOptions what,
-                           const std::function<bool(const ScanResult&)>& take) {
-  for (;;) {
-    const auto page = client.scan(what);
+                           const std::function<bool(const ScanResult&)>& take,
+                           std::launch fetching = std::launch::deferred) {
+  for (auto page = client.scan(what);;) {
     if (!page) return page.error();
-    if (!take(*page) || page->cursor.empty()) return {};
     what.cursor = page->cursor;
+    std::future<Result<ScanResult>> next;
+    if (!what.cursor.empty()) next = std::async(fetching, [&] { return client.scan(what); });
+    if (!take(*page) || !next.valid()) return {};
+    page = next.get();
   }
 }
 
-Json line_of(const rpc::ScanItem& item, bool keys_only) {
-  Json json;
-  if (item.is_group()) {
-    set_bytes(json, "prefix", item.key);
-    return json;
-  }
-  set_bytes(json, "key", item.key);
-  if (!keys_only) set_bytes(json, "value", item.value);
-  json["version"] = to_string(item.version);
-  if (item.ttl_ms != 0) json["ttl_ms"] = item.ttl_ms;
-  if (!item.content_type.empty()) json["content_type"] = item.content_type;
-  return json;
+void append_text_line(std::string& out, const rpc::ScanItem& item, bool keys_only) {
+  out += printable(item.key);
+  if (!keys_only && !item.is_group()) out.append("\t").append(printable(item.value));
+  out += '\n';
 }
 
-void print_line(const rpc::ScanItem& item, bool keys_only, bool as_json) {
-  if (as_json) {
-    std::printf("%s\n", line_of(item, keys_only).dump().c_str());
-    return;
-  }
-  std::string line = printable(item.key);
-  if (!keys_only && !item.is_group()) line += '\t' + printable(item.value);
-  std::puts(line.c_str());
-}
-
-void print_packed(const rpc::ScanItem& item) {
-  std::string bytes;
-  Packer out(bytes);
-  out.array(kPackedFields + (item.content_type.empty() ? 0 : 1)).bytes(item.key).bytes(item.value);
-  out.uint(item.version.epoch.value).uint(item.version.seq.value).uint(item.ttl_ms);
-  if (!item.content_type.empty()) out.text(item.content_type);
-  std::fwrite(bytes.data(), 1, bytes.size(), stdout);
+/// Empties the buffer into stdout. False if stdout has failed.
+bool write_page(std::string& buffer) {
+  std::fwrite(buffer.data(), 1, buffer.size(), stdout);
+  buffer.clear();
+  return std::ferror(stdout) == 0;
 }
 
 class ScanCommand final : public Command {
@@ -103,13 +87,15 @@ class ScanCommand final : public Command {
       range_.read = call.read;
       range_.session = call.session;
       std::uint64_t left = limit_;
+      const auto append = options.json ? append_json_line : append_text_line;
+      std::string buffer;
       const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
         for (const rpc::ScanItem& item : page.items) {
           if (left == 0) break;
-          print_line(item, range_.keys_only, options.json);
+          append(buffer, item, range_.keys_only);
           --left;
         }
-        return left > 0 && std::ferror(stdout) == 0;
+        return write_page(buffer) && left > 0;
       });
       return done ? kOk : report(done.error(), options.json);
     });
@@ -142,18 +128,17 @@ class CountCommand final : public Command {
     return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
       range_.read = call.read;
       range_.session = call.session;
-      std::uint64_t counted = 0;
-      Progress progress("counted");
+      ProgressMeter progress("Counting", ProgressMeter::Unit::records);
       const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
-        counted += page.count;
         progress.add(page.count);
         return true;
       });
+      progress.clear();
       if (!done) return report(done.error(), options.json);
       if (options.json) {
-        print({{"count", counted}});
+        print({{"count", progress.done()}});
       } else {
-        std::printf("%llu\n", static_cast<unsigned long long>(counted));
+        std::printf("%llu\n", static_cast<unsigned long long>(progress.done()));
       }
       return kOk;
     });
@@ -189,10 +174,11 @@ class DelAllCommand final : public Command {
   int run(const GlobalOptions& options) override {
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
       std::uint64_t removed = 0;
-      Progress progress("deleted");
+      ProgressMeter progress("Deleting", ProgressMeter::Unit::records);
       do {
         const auto done = client.remove_all(range_);
         if (!done) {
+          progress.clear();
           Error error = done.error();
           if (removed > 0)
             error.message +=
@@ -203,6 +189,7 @@ class DelAllCommand final : public Command {
         progress.add(done->removed);
         range_.cursor = done->cursor;
       } while (!range_.cursor.empty());
+      progress.clear();
       if (options.json) {
         print({{"deleted", removed}});
       } else {
@@ -237,18 +224,21 @@ class ExportCommand final : public Command {
   int run(const GlobalOptions& options) override {
     range_.limit = kMaxScanItems;
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
-      Progress progress("exported");
-      const auto done = for_each_page(client, range_, [&](const ScanResult& page) {
+      ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
+      std::string buffer;
+      const auto write = [&](const ScanResult& page) {
         for (const rpc::ScanItem& item : page.items) {
           if (format_ == Format::msgpack) {
-            print_packed(item);
+            append_packed(buffer, item);
           } else {
-            print_line(item, false, true);
+            append_json_line(buffer, item, false);
           }
         }
         progress.add(page.items.size());
-        return std::ferror(stdout) == 0;
-      });
+        return write_page(buffer);
+      };
+      const auto done = for_each_page(client, range_, write, std::launch::async);
+      progress.clear();
       return done ? kOk : report(done.error(), options.json);
     });
   }

@@ -1,3 +1,5 @@
+dkv_test(record_format_test LABEL unit SOURCES record_format_test.cpp USES dkv_record_format nlohmann_json::nlohmann_json rapidcheck)
+
 # The programs and wrong input. They are run from the build folder. A sanitizer would build them for this alone.
 if(DKV_SANITIZE)
   return()

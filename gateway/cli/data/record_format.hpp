@@ -1,0 +1,16 @@
+// Records as `export` and `scan --json` write them. Each function appends one record to a buffer.
+#pragma once
+
+#include <string>
+
+#include "messages/rpc.hpp"
+
+namespace dkv::cli {
+
+/// A line with the bytes that nlohmann::json would write, without building a document.
+void append_json_line(std::string& out, const rpc::ScanItem& item, bool keys_only);
+
+/// See kPackedFields.
+void append_packed(std::string& out, const rpc::ScanItem& item);
+
+}  // namespace dkv::cli
