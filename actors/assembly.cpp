@@ -32,6 +32,7 @@ NodeOptions volatile_limits(NodeOptions limits) {
   limits.copy.max_bytes /= kShare;
   limits.log_segment_bytes /= kShare;
   limits.log_retain_bytes /= kShare;
+  limits.retains_idle_log = true;
   return limits;
 }
 
@@ -70,12 +71,15 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   }
   // Thread names show in tools and hold 15 characters.
   const std::string number = std::to_string(shard.id.value);
-  const LogOptions log_options{shard.id, limits.process, limits.log_segment_bytes, limits.log_retain_bytes};
+  const LogOptions log_options{shard.id, limits.process, limits.log_segment_bytes, limits.log_retain_bytes,
+                               limits.log_retain_bytes / (limits.retains_idle_log ? 1 : 4)};
+  const CompactorOptions compactor_options{shard.name, limits.copy.measures, limits.is_compacting};
   actors.push_back({"main", member, std::make_unique<MemberActor>(member, storage->store, member_options)});
   actors.push_back(
-      {"log-" + number, log, std::make_unique<LogActor>(log, std::move(storage->log), log_options)});
-  actors.push_back(
-      {"checkpoint-" + number, checkpoint, std::make_unique<CheckpointActor>(checkpoint, storage->store)});
+      {"log-" + number, log,
+       std::make_unique<LogActor>(log, std::move(storage->log), log_options, limits.copy.measures)});
+  actors.push_back({"checkpoint-" + number, checkpoint,
+                    std::make_unique<CheckpointActor>(checkpoint, storage->store, compactor_options)});
   return actors;
 }
 

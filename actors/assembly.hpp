@@ -2,6 +2,7 @@
 // one router. The same for every world.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -30,6 +31,10 @@ struct NodeOptions {
   std::uint64_t log_segment_bytes = std::uint64_t{64} << 20;
   /// Of the log beyond what recovery and in-sync replicas need: kept for other followers.
   std::uint64_t log_retain_bytes = std::uint64_t{256} << 20;
+  /// An idle shard keeps all of log_retain_bytes. Otherwise it may keep as little as a quarter.
+  bool retains_idle_log = false;
+  /// See CompactorOptions.
+  std::shared_ptr<std::atomic<bool>> is_compacting = std::make_shared<std::atomic<bool>>(false);
   /// What a copy of a whole shard is asked for in, at a time.
   std::uint64_t snapshot_chunk_bytes = kSnapshotChunkBytes;
   /// A number that clients cannot know, different in every run of the process.

@@ -454,29 +454,42 @@ Result<void> Log::trim(Seq upto, bool make_room) {
   if (make_room && !segments_.empty() && segments_.back().end > kSegmentHeaderBytes && head_.seq <= upto) {
     if (auto left = leave_last_segment(); !left) return left;
   }
+  return free_segments(upto, make_room ? 0 : options_.retain_bytes, !make_room);
+}
+
+Result<void> Log::trim_idle(Seq upto, std::uint64_t retained) {
+  return free_segments(upto, std::min(retained, options_.retain_bytes), false);
+}
+
+std::uint64_t Log::file_bytes() const {
+  std::uint64_t bytes = spares_.size() * options_.segment_bytes;
+  for (const Segment& segment : segments_) bytes += segment.file->size();
+  return bytes;
+}
+
+Result<void> Log::free_segments(Seq upto, std::uint64_t retained, bool keeps_spares) {
   // The segments that nobody must have, and what they take.
   std::size_t count = 0;
   std::uint64_t bytes = 0;
   while (count + 1 < segments_.size() && segments_[count + 1].header.prev.seq <= upto) {
     bytes += segments_[count++].end;
   }
-  const std::uint64_t retained = make_room ? 0 : options_.retain_bytes;
   std::size_t freed = 0;
   while (freed < count && bytes - segments_[freed].end >= retained) bytes -= segments_[freed++].end;
   // What one checkpoint frees fills up until the next. One that frees fewer does not yet mean that all do.
   most_spares_ = std::max({kFewestSpares, freed, most_spares_ - 1});
   // One at a time, each durably: a crash in between leaves a log without a gap.
   for (; freed > 0; --freed) {
-    if (auto done = free_segment(segments_.front(), make_room); !done) return done;
+    if (auto done = free_segment(segments_.front(), keeps_spares); !done) return done;
     segments_.erase(segments_.begin());
     epochs_.trim(begin());
   }
-  return remove_spares(make_room ? 0 : most_spares_);
+  return remove_spares(keeps_spares ? most_spares_ : 0);
 }
 
-Result<void> Log::free_segment(const Segment& segment, bool make_room) {
+Result<void> Log::free_segment(const Segment& segment, bool keeps_spares) {
   const bool fits = segment.file->size() < 2 * options_.segment_bytes;
-  if (make_room || !fits || spares_.size() >= most_spares_) return disk_->remove(segment.name);
+  if (!keeps_spares || !fits || spares_.size() >= most_spares_) return disk_->remove(segment.name);
   std::string spare = spare_name(std::to_string(segment.number));
   if (auto renamed = disk_->rename(segment.name, spare); !renamed) {
     // Whichever name it has, this one must not stay in the way of the segments behind it.

@@ -28,6 +28,8 @@ struct LogOptions {
   std::uint64_t salt = 0;                                 // any number that clients cannot know
   std::uint64_t segment_bytes = std::uint64_t{64} << 20;  // a new segment begins past this
   std::uint64_t retain_bytes = std::uint64_t{256} << 20;  // trim() leaves this much for followers
+  /// A shard that has long been idle retains as much as its store holds, but at least this.
+  std::uint64_t least_idle_retain_bytes = UINT64_MAX;
 };
 
 /// What verify() found.
@@ -107,6 +109,11 @@ class Log {
   /// nor to be written over, and a last segment that nobody needs is replaced by an empty one. Errors:
   /// io_error; the log goes on.
   Result<void> trim(Seq upto, bool make_room = false);
+  /// The same for a log without writes: it retains at most `retained` bytes, and keeps no spare files.
+  Result<void> trim_idle(Seq upto, std::uint64_t retained);
+  /// The size of its files. Spare files count as full segments.
+  std::uint64_t file_bytes() const;
+  const LogOptions& options() const { return options_; }
 
   /// Where a position may be that is in the log: behind a frame; or within one too, which then is the first
   /// of those read.
@@ -161,7 +168,8 @@ class Log {
   Result<std::uint64_t> find_end(Segment& segment, Position at);
   Result<Segment> begin_segment(Position prev, SegmentBegins begins);
   Result<void> leave_last_segment();
-  Result<void> free_segment(const Segment& segment, bool make_room);
+  Result<void> free_segments(Seq upto, std::uint64_t retained, bool keeps_spares);
+  Result<void> free_segment(const Segment& segment, bool keeps_spares);
   Result<void> remove_spares(std::size_t kept);
   Result<void> finish_replay();
   Result<void> write_again(Segment& segment, std::uint64_t offset);

@@ -10,12 +10,17 @@ constexpr std::size_t kRecoveryChunkBytes = std::size_t{1} << 20;
 constexpr int kRecoveryWindow = 2;
 // How soon room on a full disk is noticed.
 constexpr Duration kRetryInterval = 500ms;
+// Restarting replicas and watches are usually back before this.
+constexpr Duration kLongIdle = 1h;
 
 Error being_changed() { return {Errc::unavailable, "the log is being reset or truncated; retry"}; }
 }  // namespace
 
-LogActor::LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options)
-    : member_{self.node, Role::member, self.shard}, log_(std::move(disk), options) {}
+LogActor::LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options,
+                   std::shared_ptr<ShardMeasures> measures)
+    : member_{self.node, Role::member, self.shard},
+      log_(std::move(disk), options),
+      measures_(std::move(measures)) {}
 
 void LogActor::on_message(Envelope envelope, TimePoint, Effects& out) {
   std::visit([&](auto& message) { handle(std::move(message), out); }, envelope.message);
@@ -29,6 +34,7 @@ void LogActor::handle(OpenLog message, Effects& out) {
   reset_at_.reset();
   retry_at_ = kNever;
   opened_ = false;
+  idle_upto_.reset();
   must_reach_ = message.reached;
   store_reach_ = std::max(message.applied.seq, message.reached.seq);
   if (auto opened = log_.open(message.applied); !opened) return fail(opened.error(), out);
@@ -89,9 +95,11 @@ void LogActor::handle(TrimLog message, Effects& out) {
   if (failed_ || !opened_ || reset_at_) return;
   const bool make_room = message.disk_is_full || retry_at_ != kNever;
   const Seq upto = make_room ? message.upto : std::min(message.upto, message.followed);
-  if (auto trimmed = log_.trim(upto, make_room); !trimmed) {
+  const bool is_idle = message.is_idle && !make_room;
+  if (auto trimmed = is_idle ? log_.trim_idle(upto, UINT64_MAX) : log_.trim(upto, make_room); !trimmed) {
     out.log(LogLevel::warning, trimmed.error().message);
   }
+  if (is_idle) idle_upto_ = upto;
   trimmed_upto_ = message.upto;
   store_reach_ = std::max(store_reach_, message.upto);
 }
@@ -102,6 +110,7 @@ void LogActor::handle(ReadLog message, Effects& out) {
   auto read = log_.read_after(message.from, message.max_bytes,
                               message.within_frames ? Log::From::event : Log::From::frame_end);
   if (!read) return out.send(member_, LogReadFailed{message.token, read.error()});
+  if (!read->frames.empty()) idle_trim_at_ = kNever;  // somebody is catching up: the wait starts again
   LogRead answer{message.token, read->reach, log_.head(), std::move(read->frames), {}};
   if (read->reach == LogReach::unknown) answer.epochs = log_.epochs();
   out.send(member_, std::move(answer));
@@ -114,6 +123,29 @@ void LogActor::handle(ReadEpochs message, Effects& out) {
 }
 
 void LogActor::on_turn_end(TimePoint now, Effects& out) {
+  trim_when_long_idle(now, out);
+  write_batches(now, out);
+  measures_->log_bytes.set(log_.file_bytes());
+}
+
+/// A replica or a backup gains nothing from a log that is larger than the store.
+void LogActor::trim_when_long_idle(TimePoint now, Effects& out) {
+  if (failed_ || !opened_ || is_changing() || !batches_.front().frames.empty()) idle_upto_.reset();
+  if (!idle_upto_) {
+    idle_trim_at_ = kNever;
+    return;
+  }
+  if (idle_trim_at_ == kNever) idle_trim_at_ = now + kLongIdle;
+  if (now < idle_trim_at_) return;
+  const std::uint64_t retained =
+      std::max(log_.options().least_idle_retain_bytes, measures_->live_bytes.value());
+  if (auto trimmed = log_.trim_idle(*idle_upto_, retained); !trimmed)
+    out.log(LogLevel::warning, trimmed.error().message);
+  idle_upto_.reset();
+  idle_trim_at_ = kNever;
+}
+
+void LogActor::write_batches(TimePoint now, Effects& out) {
   if (failed_ || (retry_at_ != kNever && now < retry_at_)) return;
   if (reset_at_ && !reset_log(now, out)) return;
   for (;;) {

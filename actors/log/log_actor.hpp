@@ -5,24 +5,26 @@
 // or of LogOpened for a cut.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <memory>
 #include <optional>
 #include <vector>
 
-#include "actors/runtime/actor.hpp"
 #include "actors/log/log.hpp"
+#include "actors/runtime/actor.hpp"
 
 namespace dkv {
 
 class LogActor : public Actor {
  public:
-  LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options);
+  LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options,
+           std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>());
 
   void on_message(Envelope envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
   void on_turn_end(TimePoint now, Effects& out) override;
-  TimePoint wake_at() const override { return retry_at_; }
+  TimePoint wake_at() const override { return std::min(retry_at_, idle_trim_at_); }
 
  private:
   void handle(OpenLog message, Effects& out);
@@ -44,6 +46,8 @@ class LogActor : public Actor {
   };
 
   void recover(Effects& out);
+  void write_batches(TimePoint now, Effects& out);
+  void trim_when_long_idle(TimePoint now, Effects& out);
   bool is_changing() const { return reset_at_ || batches_.size() > 1 || batches_.front().cut_at; }
   void drop_batches() { batches_.assign(1, {}); }
   // What is left to do stays when they return false.
@@ -56,6 +60,7 @@ class LogActor : public Actor {
 
   Address member_;
   Log log_;
+  std::shared_ptr<ShardMeasures> measures_;
   Position must_reach_;  // at the end of recovery
   bool opened_ = false;
   std::optional<Error> failed_;                       // why it has stopped for good
@@ -64,6 +69,8 @@ class LogActor : public Actor {
   Seq trimmed_upto_;                                  // nobody must have what is at or below
   Seq store_reach_;                                   // the store may hold events up to here
   std::deque<Batch> batches_ = std::deque<Batch>(1);  // never empty; all but the first begin with a cut
+  std::optional<Seq> idle_upto_;                      // of an idle shard's TrimLog, until the log changes
+  TimePoint idle_trim_at_ = kNever;
 };
 
 }  // namespace dkv

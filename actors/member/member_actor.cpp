@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "actors/reply.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
 
@@ -61,6 +62,7 @@ void MemberActor::on_turn_end(TimePoint now, Effects& out) {
     if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);
+  compactions_.tick(copy(), now, out);
   role()->on_turn_end(now, out);
   if (is_leading()) propose_migration_step(now, out);
   if (replica_ && replica_->is_level()) surveyor_.mark_complete();
@@ -281,6 +283,11 @@ bool MemberActor::handle(ForcePromotion& message, const Address& from, TimePoint
   return true;
 }
 
+bool MemberActor::handle(CompactionEnded& message, const Address&, TimePoint, Effects&) {
+  compactions_.on_ended(message);
+  return true;
+}
+
 bool MemberActor::handle(Stopping&, const Address&, TimePoint now, Effects& out) {
   if (stop_.is_active()) return true;
   stop_.begin(now);
@@ -320,8 +327,14 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
     status.problem = "waiting for a majority of the cluster's keepers";
   }
   if (message.with_usage && role() != nullptr)
-    status.usage =
-        (primary_ ? primary_->copy() : replica_->copy()).usage(view_.topology->slots, status.shard);
+    status.usage = copy().usage(view_.topology->slots, status.shard);
+  if (store_->space() != nullptr) {
+    const ShardMeasures& measures = *options_.copy.measures;
+    status.usage.live_bytes = measures.live_bytes.value();
+    status.usage.allocated_bytes = measures.allocated_bytes.value();
+    status.usage.log_bytes = measures.log_bytes.value();
+    status.usage.is_compacting = measures.compacting.value() != 0;
+  }
   if (stop_.is_active()) {
     status.ready = false;
     status.state = "stopping";
@@ -344,7 +357,15 @@ std::optional<Error> MemberActor::refusal_of(const rpc::Request& request) const 
   return std::nullopt;
 }
 
-bool MemberActor::handle(ClientRequest& message, const Address&, TimePoint, Effects& out) {
+bool MemberActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
+  const auto& maintenance = message.request.maintenance;
+  if (maintenance && maintenance->service == rpc::Service::compact && role() != nullptr) {
+    rpc::Reply reply{message.request.request_id, {}};
+    auto answer = compactions_.answer(maintenance->query, copy(), now);
+    answer ? reply.body = rpc::MaintenanceReply{std::move(*answer)} : reply.body = answer.error();
+    send_reply(view_.self.node, std::move(message.origin), std::move(reply), out);
+    return true;
+  }
   auto refusal = refusal_of(message.request);
   if (!refusal) return false;
   out.send({view_.self.node, Role::client, {}},

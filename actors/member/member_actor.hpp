@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "actors/member/compaction_requests.hpp"
 #include "actors/member/election.hpp"
 #include "actors/member/handover.hpp"
 #include "actors/member/in_sync_set.hpp"
@@ -74,11 +75,14 @@ class MemberActor final : public Actor {
   bool handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out);
   bool handle(HandOver& message, const Address& from, TimePoint now, Effects& out);
   bool handle(ForcePromotion& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(CompactionEnded& message, const Address& from, TimePoint now, Effects& out);
   template <class Other>
   bool handle(Other& message, const Address& from, TimePoint now, Effects& out);
 
   /// Null until the first topology arrives.
   Actor* role() const;
+  /// Requires a role.
+  ShardCopy& copy() const { return primary_ ? primary_->copy() : replica_->copy(); }
   bool is_leading() const { return in_sync_ != nullptr; }
   /// The deposed primary is waiting for its checkpoint to finish.
   bool is_stepping_down() const { return primary_ && !is_leading(); }
@@ -104,6 +108,7 @@ class MemberActor final : public Actor {
   Election election_;
   Term term_{view_};
   Handover handover_{view_, proposer_, stop_};
+  CompactionRequests compactions_{view_.self, *store_};
 
   std::unique_ptr<ReplicaActor> replica_;
   std::unique_ptr<PrimaryActor> primary_;

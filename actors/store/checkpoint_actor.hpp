@@ -1,32 +1,40 @@
 // The checkpoint actor: beside each member, on a thread of its own, it writes frozen memtables to the
-// store, and records that come from another copy, so that the member never waits for a commit.
+// store, and records that come from another copy, so that the member never waits for a commit. In between it
+// compacts the store.
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/store/compactor.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {
 
 class CheckpointActor : public Actor {
  public:
-  CheckpointActor(Address self, std::shared_ptr<Store> store)
-      : member_{self.node, Role::member, self.shard}, store_(std::move(store)) {}
+  CheckpointActor(Address self, std::shared_ptr<Store> store, CompactorOptions options = {});
 
-  void on_message(Envelope envelope, TimePoint, Effects& out) override {
-    std::visit([&](const auto& message) { handle(message, out); }, envelope.message);
+  void on_start(TimePoint now, Effects&) override;
+  void on_message(Envelope envelope, TimePoint now, Effects& out) override {
+    std::visit([&](const auto& message) { handle(message, now, out); }, envelope.message);
   }
+  void on_turn_end(TimePoint now, Effects& out) override;
+  TimePoint wake_at() const override { return compactor_ ? compactor_->wake_at() : kNever; }
 
  private:
-  void handle(const WriteCheckpoint& message, Effects& out);
-  void handle(const BeginImport& message, Effects& out);
-  void handle(const ImportRecords& message, Effects& out);
+  void handle(const WriteCheckpoint& message, TimePoint now, Effects& out);
+  void handle(const BeginImport& message, TimePoint now, Effects& out);
+  void handle(const ImportRecords& message, TimePoint now, Effects& out);
+  void handle(const CompactStore& message, TimePoint now, Effects& out);
+  void handle(const ShardIdle& message, TimePoint now, Effects& out);
   template <class Other>
-  void handle(const Other&, Effects&) {}
+  void handle(const Other&, TimePoint, Effects&) {}
 
   Address member_;
   std::shared_ptr<Store> store_;
+  std::optional<Compactor> compactor_;  // only for a store with a file
 };
 
 }  // namespace dkv

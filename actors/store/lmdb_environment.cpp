@@ -136,7 +136,7 @@ Result<void> Environment::reopen() {
 bool Environment::grow_map() {
   std::unique_lock lock(mutex_);
   const std::size_t before = map_bytes_;
-  map_grows_ = true;
+  holds_reader_ = true;
   if (changed_.wait_for(lock, kGrowthPatience, [&] { return !reader_live_; })) {
     close();
     for (const std::size_t more : {before, std::bit_floor(before / 8), std::size_t{0}}) {
@@ -145,9 +145,30 @@ bool Environment::grow_map() {
       close();
     }
   }
-  map_grows_ = false;
+  holds_reader_ = false;
   changed_.notify_all();
   return map_bytes_ > before;
+}
+
+Result<bool> Environment::exchange(Environment& other) {
+  std::unique_lock lock(mutex_);
+  holds_reader_ = true;
+  const auto swap_files = [&] {
+    std::swap(env_, other.env_);
+    std::swap(map_bytes_, other.map_bytes_);
+    std::swap(page_bytes_, other.page_bytes_);
+    return on_open_();
+  };
+  const bool is_between_batches = changed_.wait_for(lock, kGrowthPatience, [&] { return !reader_live_; });
+  if (is_between_batches && reader_ != nullptr) mdb_txn_abort(std::exchange(reader_, nullptr));
+  const Result<void> opened = is_between_batches ? swap_files() : Result<void>{};
+  if (!opened && !swap_files()) close();
+  holds_reader_ = false;
+  changed_.notify_all();
+  lock.unlock();
+  if (!opened) return opened.error();
+  count_free_pages();
+  return is_between_batches;
 }
 
 Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
@@ -201,7 +222,7 @@ std::uint64_t Environment::transaction_room() const {
 
 Result<MDB_txn*> Environment::begin_reading() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return !map_grows_; });
+  changed_.wait(lock, [&] { return !holds_reader_; });
   const auto begin = [&] {
     if (env_ == nullptr) return EIO;
     return reader_ == nullptr ? mdb_txn_begin(env_, nullptr, MDB_RDONLY, &reader_) : mdb_txn_renew(reader_);

@@ -49,13 +49,18 @@ class Environment {
   /// How many bytes one transaction may dirty, given the free disk space.
   std::uint64_t transaction_room() const;
   std::size_t page_bytes() const { return page_bytes_; }
-  /// Valid inside attempt() and OnOpen.
+  /// Null after a failed reopen. attempt() and exchange() may change it.
   MDB_env* get() const { return env_; }
+  const std::string& folder() const { return path_; }
+  /// Swaps the open files with `other`, which has no reader, between two batches. The folders stay. False if
+  /// the reader's batch does not end soon. Errors: those of OnOpen. Only true changes anything.
+  Result<bool> exchange(Environment& other);
+  /// Errors: unavailable, and then get() is null until attempt() succeeds.
+  Result<void> reopen();
 
  private:
   Result<void> open_files();
   void close();
-  Result<void> reopen();
   bool grow_map();
   void count_free_pages();
   Result<MDB_txn*> begin_reading();
@@ -69,7 +74,7 @@ class Environment {
   MDB_txn* reader_ = nullptr;  // reset between batches
   std::mutex mutex_;           // guards the next two; only the reader changes the first
   bool reader_live_ = false;
-  bool map_grows_ = false;  // the reader must not start another batch
+  bool holds_reader_ = false;  // the reader must not start another batch
   std::condition_variable changed_;
   std::atomic<std::uint64_t> free_bytes_{0};  // inside the file; counted only when the disk is nearly full
 };

@@ -8,6 +8,7 @@
 #include "actors/store/lmdb_map.hpp"
 #include "actors/store/lmdb_record_writer.hpp"
 #include "actors/store/lmdb_scan_guard.hpp"
+#include "actors/store/lmdb_space.hpp"
 #include "actors/store/lmdb_write_loader.hpp"
 #include "actors/store/store_format.hpp"
 
@@ -19,6 +20,9 @@ using lmdb::to_view;
 
 namespace {
 
+// A checkpoint, or a node that stops, waits for one step of a compaction.
+constexpr std::size_t kMostStepBytes = std::size_t{8} << 20;
+
 lmdb_layout::Library loaded_library() {
   lmdb_layout::Library library;
   mdb_version(&library.major, &library.minor, nullptr);
@@ -28,39 +32,39 @@ lmdb_layout::Library loaded_library() {
 }  // namespace
 
 /// The named databases, and what "meta" says.
-struct LmdbStore::Databases {
+struct LmdbStore::Databases : lmdb::Trees {
   const ShardId shard;
   const lmdb_layout::Library library;
   lmdb::Environment env;
-  lmdb::Map map;
   PageCache cache = map.page_cache();  // the reader's
   ScanStreams scan_streams;            // likewise
-  MDB_dbi names = 0;  // describes the others
-  MDB_dbi records = 0;
-  MDB_dbi expiry = 0;
-  MDB_dbi meta = 0;
   std::atomic<std::uint64_t> applied_epoch{0};
   std::atomic<std::uint64_t> applied_seq{0};
   std::optional<Import> import;  // the writer's
   Position reached;              // likewise
+  lmdb::Space space;             // likewise
 
   Databases(const std::string& path, ShardId of, const LmdbOptions& options)
       : shard(of),
         library(options.library.value_or(loaded_library())),
-        env(path, options.min_map_bytes, [this] { return open(); }) {}
+        env(path, options.min_map_bytes, [this] { return open(); }),
+        space(env, *this, import,
+              {library, options.min_map_bytes, std::min(options.transaction_bytes, kMostStepBytes)}) {}
 
   Position applied() const { return {Epoch{applied_epoch}, Seq{applied_seq}}; }
   void set_applied(Position position) {
     applied_epoch = position.epoch.value;
     applied_seq = position.seq.value;
-    reached = std::max(reached, position);
+    reach(position);
+  }
+  /// Assigns only a new value, because the reader may look at it while a compaction opens the new file.
+  void reach(Position position) {
+    if (reached < position) reached = position;
   }
 
   Result<void> open();
   Result<void> check_meta(MDB_txn* txn);
-  void locate_map();
   Error misread(std::string_view stored, const Error& error) const;
-  std::optional<MappedTree> tree_in(MDB_txn* txn, std::string_view name) const;
   std::optional<lmdb::ScanGuard> guard_for(MDB_txn* txn, std::string_view name, bool is_up,
                                            Uncached* missing);
   lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
@@ -79,32 +83,12 @@ Error LmdbStore::Databases::misread(std::string_view stored, const Error& error)
   return {error.code, "store: data.mdb" + place + ": " + error.message};
 }
 
-/// In a write transaction, it is the tree as last committed.
-std::optional<MappedTree> LmdbStore::Databases::tree_in(MDB_txn* txn, std::string_view name) const {
-  MDB_val key = to_val(name);
-  MDB_val entry;
-  return mdb_get(txn, names, &key, &entry) == 0 ? map.tree(to_view(entry)) : std::nullopt;
-}
-
 /// Nothing if the scan may wait for the disk, or the page format is unknown.
 std::optional<lmdb::ScanGuard> LmdbStore::Databases::guard_for(MDB_txn* txn, std::string_view name,
                                                                bool is_up, Uncached* missing) {
   const auto tree = missing != nullptr ? tree_in(txn, name) : std::nullopt;
   if (!tree) return std::nullopt;
   return std::optional<lmdb::ScanGuard>(std::in_place, *tree, is_up, cache, scan_streams, *missing);
-}
-
-void LmdbStore::Databases::locate_map() {
-  map = lmdb::Map(env.get(), library);
-  const lmdb::Transaction txn(env.get(), MDB_RDONLY);
-  MDB_val format_key = to_val("format");
-  MDB_val records_key = to_val("records");
-  MDB_val format;
-  MDB_val entry;
-  if (txn.code() == 0 && mdb_get(txn.get(), meta, &format_key, &format) == 0 &&
-      mdb_get(txn.get(), names, &records_key, &entry) == 0)
-    map.locate(to_view(format), to_view(entry));
-  cache = map.page_cache();
 }
 
 /// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
@@ -158,7 +142,7 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
   if (lookup("reached", found) == 0) {
     const auto position = decode_position(found);
     if (!position) return unreadable;
-    reached = std::max(reached, *position);
+    reach(*position);
   }
   import.reset();
   if (lookup("import", found) == 0) {
@@ -172,15 +156,13 @@ Result<void> LmdbStore::Databases::open() {
   map = {};
   lmdb::Transaction txn(env.get(), 0);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  int code = mdb_dbi_open(txn.get(), "records", MDB_CREATE, &records);
-  if (code == 0) code = mdb_dbi_open(txn.get(), "expiry", MDB_CREATE, &expiry);
-  if (code == 0) code = mdb_dbi_open(txn.get(), "meta", MDB_CREATE, &meta);
-  if (code == 0) code = mdb_dbi_open(txn.get(), nullptr, 0, &names);
+  int code = open_trees(txn.get());
   if (code != 0) return failure("cannot open the databases", code);
   if (auto checked = check_meta(txn.get()); !checked) return checked;
   code = txn.commit();
   if (code != 0) return failure("cannot commit", code);
-  locate_map();
+  locate_map(env.get(), library);
+  cache = map.page_cache();
   return {};
 }
 
@@ -373,15 +355,19 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
         return env.write_failure("cannot write a record", code);
     }
     if (auto committed = commit(txn, at.at_end() ? upto : applied(), import); !committed) return committed;
-    reached = std::max(reached, upto);
+    reach(upto);
   } while (!at.at_end());
   return {};
 }
 
 Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
-  return databases_->env.attempt(
+  auto written = databases_->env.attempt(
       [&] { return databases_->write(memtable, applied, options_.transaction_bytes); });
+  databases_->space.on_checkpoint(memtable, written);
+  return written;
 }
+
+StoreSpace* LmdbStore::space() { return &databases_->space; }
 
 std::uint64_t LmdbStore::room() const { return databases_->env.room(); }
 
@@ -421,6 +407,7 @@ Result<void> LmdbStore::Databases::begin_import(Position at) {
 }
 
 Result<void> LmdbStore::begin_import(Position at) {
+  databases_->space.on_import();
   return databases_->env.attempt([&] { return databases_->begin_import(at); });
 }
 

@@ -5,7 +5,7 @@
 // - an open reader keeps pages from reuse: one cached read transaction, reset after each batch;
 // - a second open in one process breaks its locks: the data folder's exclusive lock is the node's duty;
 // - an I/O error on its meta page makes the environment unusable: it is closed and opened anew;
-// - the file never shrinks: the pages that removals have freed count as room.
+// - it never shortens its file: free pages count as room, and a compaction replaces the file.
 // Format: store_format.hpp. lmdb::Environment keeps the file open and mapped; this class holds the records.
 #pragma once
 
@@ -52,6 +52,7 @@ class LmdbStore : public Store {
   Position applied() const override;
   Position reached() const override;
   Result<void> write(const Memtable& memtable, Position applied) override;
+  StoreSpace* space() override;
   std::uint64_t room() const override;
   std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <cerrno>
 #include <ctime>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
@@ -56,12 +56,17 @@ class MappedFileLoader : public CachedFile {
     const std::uint64_t start = range.offset / page_bytes_ * page_bytes_;
     const std::uint64_t end = range.offset + range.size;
     if (::madvise(map_ + start, end - start, kPopulateRead) == 0) return true;
-    if (errno == EFAULT) return false;
     for (std::uint64_t at = start; at < end; at += page_bytes_) {
       char byte = 0;
-      if (::pread(file_.get(), &byte, 1, static_cast<off_t>(at)) != 1) return false;
+      if (::pread(file_.get(), &byte, 1, static_cast<off_t>(at)) != 1) return was_replaced();
     }
     return true;
+  }
+
+  /// A compaction truncates the old file. The read then simply starts again on the new one.
+  bool was_replaced() const {
+    struct stat about {};
+    return ::fstat(file_.get(), &about) == 0 && about.st_nlink == 0;
   }
 
   char* const map_;

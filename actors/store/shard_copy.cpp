@@ -432,6 +432,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   }
   measures().memory_bytes.set(unwritten_bytes());
   look_for_room(now);
+  if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   tend_memory(now, out);
   const bool time_to_freeze =
       bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||

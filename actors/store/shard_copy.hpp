@@ -186,6 +186,8 @@ class ShardCopy {
   TimePoint wake_at() const {
     return writing_ || dropped_ ? retry_at_ : std::min(retry_at_, idle_.wake_at());
   }
+  /// The next end_turn() checkpoints, if it can and the store lacks `upto`.
+  void request_checkpoint(Seq upto) { requested_upto_ = upto; }
   void handle(const CheckpointWritten& message, Effects& out);
   void handle(const CheckpointFailed& message, TimePoint now);
 
@@ -253,6 +255,7 @@ class ShardCopy {
   Expiry swept_;                  // of the store's expiries, those up to here have been seen to
   std::uint64_t stored_due_ = 0;  // the next one behind them, or before: 0 when it is not known
   Position frozen_last_;
+  Seq requested_upto_;
   TimePoint frozen_at_ = kNever;                         // when its checkpoint could begin, last
   std::chrono::duration<double> checkpoint_per_byte_{};  // what the last one took
   bool writing_ = false;

@@ -48,6 +48,8 @@ struct Expiry {
   auto operator<=>(const Expiry&) const = default;
 };
 
+class StoreSpace;
+
 class Store {
  public:
   virtual ~Store() = default;
@@ -114,6 +116,8 @@ class Store {
   /// after an error.
   virtual Result<void> write(const Memtable& memtable, Position applied) = 0;
 
+  /// Null for a store without a file. Any thread.
+  virtual StoreSpace* space() { return nullptr; }
   /// How much can be written, about, until the disk is so full that only removals should be taken: what is
   /// left is for them, and for the checkpoint that makes room of them. The reader's thread.
   virtual std::uint64_t room() const { return UINT64_MAX; }

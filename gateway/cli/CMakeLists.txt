@@ -6,7 +6,7 @@ set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_comma
 set(cluster_sources cluster/check_command.cpp cluster/layout_change.cpp
   cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp
   cluster/status_command.cpp cluster/table.cpp cluster/topology_commands.cpp)
-set(verify_sources cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp)
+set(verify_sources cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp)
 set(access_sources access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp)

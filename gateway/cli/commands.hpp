@@ -22,6 +22,7 @@ void add_layout_commands(Commands& commands);
 void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);
 void add_verify_command(Commands& commands);
+void add_compact_command(Commands& commands);
 
 // restore/
 void add_restore_command(Commands& commands);

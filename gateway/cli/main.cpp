@@ -22,5 +22,6 @@ int main(int argc, char** argv) {
   add_restore_command(commands);
   add_check_command(commands);
   add_verify_command(commands);
+  add_compact_command(commands);
   return parse_and_run(commands, argc, argv);
 }

@@ -57,6 +57,12 @@ Json member_json(const MemberStatus& member) {
                {"lease_ms", member.lease_ms},
                {"replicas", Json::array()}};
   for (const auto& replica : member.replicas) json["replicas"].push_back(replica_json(replica));
+  if (const ShardUsage& usage = member.usage; usage.allocated_bytes != 0) {
+    json["disk"] = {{"live_bytes", usage.live_bytes},
+                    {"allocated_bytes", usage.allocated_bytes},
+                    {"log_bytes", usage.log_bytes},
+                    {"compacting", usage.is_compacting}};
+  }
   return json;
 }
 

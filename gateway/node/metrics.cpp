@@ -137,6 +137,14 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_checkpoints_total", "counter", "Checkpoints written.", &ShardMeasures::checkpoints);
   family("distrikv_checkpoint_failures_total", "counter", "Checkpoints that failed.",
          &ShardMeasures::checkpoints_failed);
+  family("distrikv_store_live_bytes", "gauge", "Estimated size of the store's file after a compaction.",
+         &ShardMeasures::live_bytes);
+  family("distrikv_store_allocated_bytes", "gauge", "Size of the store's file, including unused space.",
+         &ShardMeasures::allocated_bytes);
+  family("distrikv_compacting", "gauge", "1 while the store is being compacted.", &ShardMeasures::compacting);
+  family("distrikv_compactions_total", "counter", "Compactions completed.", &ShardMeasures::compactions);
+  family("distrikv_compaction_failures_total", "counter", "Compactions that failed or lacked room.",
+         &ShardMeasures::compactions_failed);
   page.family("distrikv_backup_age_seconds", "gauge",
               "Time since the last restore point that was reported to this node as the shard's primary.");
   const double now = in_seconds(std::chrono::system_clock::now().time_since_epoch());

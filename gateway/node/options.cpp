@@ -205,6 +205,7 @@ OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
   try {
     app.parse(argc, argv);
     if (const auto wrong = contradiction(options.limits); !wrong.empty()) throw CLI::ValidationError(wrong);
+    options.limits.retains_idle_log = app.count("--log-retain") > 0;
     choose_memory(app, options.memory, options.limits.copy);
     if (const auto fits = check_memory_budget(options.memory, options.limits, 1);
         !fits && options.memory.is_explicit)

@@ -6,6 +6,7 @@
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/long_task.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
@@ -31,6 +32,13 @@ Cell lease_cell(const MemberStatus& member) {
   return {member.lease_ms == 0 ? "not needed" : shown(member.lease_ms) + " ms", Tone::good};
 }
 
+/// Older releases and volatile shards report no sizes.
+Cell disk_cell(const ShardUsage& usage) {
+  if (usage.allocated_bytes == 0) return {"-"};
+  return {format_size(usage.live_bytes) + " / " + format_size(usage.allocated_bytes) +
+          (usage.is_compacting ? ", compacting" : "")};
+}
+
 void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
   const bool leads = shard.primary == node.id;
   const MemberStatus* member = view.member(node.id, shard.id);
@@ -45,6 +53,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
                {"-"},
                {"-"},
                leads ? Cell{"-"} : sync_cell(view, shard, node.id),
+               {"-"},
                {"-"}});
     return;
   }
@@ -61,11 +70,13 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
              {shown(member->commit.value)},
              {member->primary ? "-" : shown(lag), lag > 0 ? Tone::warning : Tone::plain},
              member->primary ? Cell{"-"} : sync_cell(view, shard, node.id),
-             lease_cell(*member)});
+             lease_cell(*member),
+             disk_cell(member->usage)});
 }
 
 void print_table(const ClusterView& view) {
-  Table table({"NODE", "SHARD", "ROLE", "STATE", "EPOCH", "HEAD", "COMMIT", "LAG", "IN SYNC", "LEASE"});
+  Table table({"NODE", "SHARD", "ROLE", "STATE", "EPOCH", "HEAD", "COMMIT", "LAG", "IN SYNC", "LEASE",
+               "LIVE / ALLOCATED"});
   for (const Answer& answer : view.answers) {
     bool placed = false;
     for (const ShardInfo& shard : view.topology->shards) {
@@ -75,7 +86,7 @@ void print_table(const ClusterView& view) {
     }
     if (placed) continue;
     const Cell state = answer.status ? Cell{"running", Tone::good} : Cell{"unreachable", Tone::bad};
-    table.add({{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
+    table.add({{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
   }
   table.print();
 }

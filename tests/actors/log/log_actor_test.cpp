@@ -153,6 +153,31 @@ TEST_F(LogActorTest, KeepsWhatSomebodyIsAboutToReadUnlessTheDiskIsFull) {
   EXPECT_LT(platter_.size(), before);
 }
 
+TEST_F(LogActorTest, AnIdleLogDropsItsSparesAtOnceAndItsExtraSegmentsAfterAnHour) {
+  const auto measures = std::make_shared<ShardMeasures>();
+  sim::Platter platter;
+  LogActor log{{kPrimaryNode, Role::log, kShard},
+               std::make_unique<sim::SimDisk>(platter, watch_, random_),
+               {kShard, 7, 1000, 4000, 1000},
+               measures};
+  Conversation world{log};
+  world.tell(OpenLog{});
+  for (std::uint64_t seq = 1; seq <= 200; ++seq) world.tell(frame(seq));
+  world.tell(TrimLog{Seq{200}});
+  ASSERT_TRUE(platter.files.contains("spare-1"));
+  const TrimLog idle{.upto = Seq{200}, .is_idle = true};
+  world.tell(idle);
+  EXPECT_FALSE(platter.files.contains("spare-1"));
+  world.tell(frame(201));
+  world.pass(2h);
+  EXPECT_GE(platter.size(), 4000U) << "a write ends the idle time";
+  world.tell(idle);
+  world.pass(2h);
+  EXPECT_LT(platter.size(), 3000U);
+  EXPECT_GE(platter.size(), 1000U);
+  EXPECT_EQ(measures->log_bytes.value(), platter.size());
+}
+
 TEST_F(LogActorTest, AFullDiskTakesTheFollowersShareAndTheSpareFiles) {
   std::uint64_t seq = 1;
   for (; seq <= 40; ++seq) world_.tell(frame(seq));

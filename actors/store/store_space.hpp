@@ -1,0 +1,40 @@
+// The file behind a store: how much of it is in use, and how to get the rest back. All calls belong to the
+// writer's thread, between its writes, unless they say otherwise. The reader goes on throughout.
+#pragma once
+
+#include <cstdint>
+
+#include "messages/result.hpp"
+
+namespace dkv {
+
+struct StoreSizes {
+  std::uint64_t live = 0;  // an estimate of the file's size after a compaction
+  std::uint64_t allocated = 0;
+  bool is_importing = false;  // a snapshot is about to fill the free space
+};
+
+class StoreSpace {
+ public:
+  virtual ~StoreSpace() = default;
+
+  /// May read a few hundred pages.
+  virtual StoreSizes measure() = 0;
+
+  /// Starts to copy the records to a new file. Errors: disk_full, which says how much room is needed;
+  /// unavailable during an import; io_error.
+  virtual Result<void> begin_compaction() = 0;
+  /// Does a few MiB of the work. True when the new file has replaced the old one, and that is gone. Errors:
+  /// as begin_compaction(); corrupt; those of a write since the last step. An error ends the compaction, and
+  /// leaves the records as they are.
+  virtual Result<bool> continue_compaction() = 0;
+  /// Removes the new file of a compaction, if there is one.
+  virtual void cancel_compaction() = 0;
+  /// How much the running compaction has written. Any thread.
+  virtual std::uint64_t compacted_bytes() const = 0;
+
+  /// Frees the memory that is kept for large writes. Does nothing during a compaction, which frees it too.
+  virtual void release_memory() = 0;
+};
+
+}  // namespace dkv

@@ -1,0 +1,32 @@
+// The query and answer of rpc::Service::compact. The first query of a run starts a compaction. The client
+// repeats it until the answer says that the compaction is done, or is an error.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "messages/result.hpp"
+
+namespace dkv::compact {
+
+struct Query {
+  std::uint64_t run = 0;  // random for each run of the command
+};
+
+struct Answer {
+  bool is_done = false;
+  std::uint64_t bytes_before = 0;  // of the store's file
+  std::uint64_t bytes_after = 0;   // an estimate until it is done
+  std::uint64_t bytes_written = 0;
+  bool operator==(const Answer&) const = default;
+};
+
+std::string encode(const Query& query);
+std::string encode(const Answer& answer);
+/// Errors: bad_request.
+Result<Query> decode_query(std::string_view bytes);
+/// Errors: internal.
+Result<Answer> decode_answer(std::string_view bytes);
+
+}  // namespace dkv::compact
