@@ -37,6 +37,22 @@ TEST(WatchSeeds, WatchersAreToldExactlyWhatWasCommittedInItsOrder) {
             << " watches resumed, " << total.gaps << " gaps told\n";
 }
 
+TEST(WatchSeeds, NothingIsLostWithIdleCheckpointsAndASmallMemoryShare) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    const auto share = std::make_shared<MemoryShare>();
+    FailoverOptions options{.seed = seed, .watches = true};
+    options.breaks = [share](NodeOptions& node) {
+      node.copy.idle_after = 100ms;
+      node.copy.share = share;
+      share->memtable.set(node.copy.freeze_bytes / 2);
+      share->unwritten.set(node.copy.max_bytes / 2);
+      share->uncommitted.set(1'000);
+    };
+    ASSERT_EQ(all_of(run_failover(options).violations), "") << "seed " << seed;
+    EXPECT_GT(share->releases, 10U) << "seed " << seed;
+  }
+}
+
 TEST(WatchSeeds, WatchesStayExactWhileShardsComeAndGo) {
   for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 50, 1); ++seed) {
     ASSERT_EQ(all_of(run_layout({.seed = seed, .watches = true}).violations), "")

@@ -8,10 +8,10 @@
 namespace dkv {
 namespace {
 
-constexpr std::uint64_t mebibytes(std::uint64_t count) { return count << 20; }
+constexpr std::uint64_t budget_mib(std::uint64_t count) { return count << 20; }
 
 TEST(MemoryShares, LeaveTheDefaultsAloneOnALargeMachine) {
-  const MemoryOptions memory{.budget = default_memory_budget(mebibytes(24'000))};
+  const MemoryOptions memory{.budget = default_memory_budget(budget_mib(24'000))};
   NodeOptions limits;
   limits.copy.most_growth = memtable_growth(memory.budget, limits.copy.freeze_bytes);
   EXPECT_EQ(limits.copy.most_growth, 6U);
@@ -25,7 +25,7 @@ TEST(MemoryShares, LeaveTheDefaultsAloneOnALargeMachine) {
 }
 
 TEST(MemoryShares, ShrinkWithMoreCopiesAndStayWithinTheBudget) {
-  for (const std::uint64_t budget : {mebibytes(128), mebibytes(256), mebibytes(1'000)}) {
+  for (const std::uint64_t budget : {budget_mib(128), budget_mib(256), budget_mib(1'000)}) {
     std::size_t before = SIZE_MAX;
     for (std::size_t copies = 1; copies <= 12; ++copies) {
       const CopyShares shares = copy_shares({.budget = budget}, {}, copies);
@@ -40,7 +40,7 @@ TEST(MemoryShares, ShrinkWithMoreCopiesAndStayWithinTheBudget) {
 }
 
 TEST(MemoryShares, KeepAnExplicitLimitAtTheExpenseOfTheOthers) {
-  MemoryOptions memory{.budget = mebibytes(256)};
+  MemoryOptions memory{.budget = budget_mib(256)};
   const NodeOptions limits;
   const CopyShares derived = copy_shares(memory, limits, 1);
   memory.keeps_in_flight = true;
