@@ -6,6 +6,7 @@
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/unpack.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
 
@@ -37,9 +38,7 @@ std::uint64_t fingerprint(std::span<const Operation> operations) {
 
 std::string encode(const Outcome& outcome) {
   std::string bytes;
-  Packer out(bytes);
-  out.array(2).uint(outcome.fingerprint).array(outcome.results.size());
-  for (const OperationResult& result : outcome.results) pack_result(out, result);
+  append_outcome(bytes, outcome.fingerprint, outcome.results);
   return bytes;
 }
 

@@ -1,6 +1,7 @@
 #include "actors/execution/executor.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 
 #include "actors/execution/idempotent_write.hpp"
@@ -69,9 +70,15 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
 Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
   const Seq head_before = state_.head.seq;
   records_.begin(now);
-  Response response{.reply = {request.request_id,
-                              request.atomic ? run_atomically(request.operations, batch_id(request), now, out)
-                                             : run_each(request, now, out)},
+  state_.copy.highest_numbers().advance(now, options_.keep_outcomes);
+  Results executed;
+  executed.reserve(request.operations.size());
+  if (request.atomic) {
+    run_atomically(request.operations, batch_id(request), now, executed, out);
+  } else {
+    run_each(request, now, executed, out);
+  }
+  Response response{.reply = {request.request_id, std::move(executed)},
                     .depends_on = records_.depends_on(),
                     .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
                     .bytes = kReplyBytes};
@@ -92,41 +99,42 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
   return response;
 }
 
-Executor::Results Executor::run_each(const rpc::Request& request, TimePoint now, Effects& out) {
-  Results results;
-  results.reserve(request.operations.size());
+void Executor::run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out) {
   std::size_t room = kMaxReplyValueBytes;
   for (const Operation& operation : request.operations) {
     const OnceId id = operation_id(request, operation);
     if (!state_.owns(operation.key)) {
       results.push_back(moved_result(*state_.topology, operation.key));
     } else if (id && writes(operation)) {
-      results.push_back(std::move(run_atomically({&operation, 1}, id, now, out).front()));
+      run_atomically({&operation, 1}, id, now, results, out);
     } else {
       results.push_back(run_operation(operation, records_, options_.max_value_bytes, room));
       records_.flush(out);
     }
   }
-  return results;
 }
 
-Executor::Results Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Effects& out) {
+void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Results& results,
+                              Effects& out) {
   if (!id) {
     remove_expired(operations, now, out);
-    Plan planned = plan(operations);
-    records_.flush_atomically(out);
-    return std::move(planned.results);
+    plan(operations, false, results);
+    return records_.flush_atomically(out);
   }
   const IdempotentWrite write(state_, id, operations, now);
-  if (auto first = write.recall(records_)) return std::move(*first);
+  if (auto first = write.recall(records_)) {
+    std::move(first->begin(), first->end(), std::back_inserter(results));
+    return;
+  }
   remove_expired(operations, now, out);
-  Plan planned = plan(write.operations_to_run());
+  const Errc failure = plan(operations, true, results);
+  const auto own = std::span(results).last(operations.size());
   // A failed condition is recorded too, so that a delayed duplicate cannot succeed after the client saw the
   // failure. A refusal is not: the next attempt may succeed.
-  if (planned.failure == Errc::ok || (reveals_state(planned.failure) && options_.outcomes_of_all))
-    write.record(planned.results, options_.keep_outcomes, records_);
+  if (failure == Errc::ok || (reveals_state(failure) && options_.outcomes_of_all))
+    write.record(own, options_.keep_outcomes, outcome_, records_);
   records_.flush_atomically(out);
-  return write.as_requested(std::move(planned.results));
+  write.hide_unrequested(own);
 }
 
 /// These deletes precede a batch, because its results depend on them even if it aborts.
@@ -138,27 +146,27 @@ void Executor::remove_expired(Operations operations, TimePoint now, Effects& out
   records_.flush(out);
 }
 
-/// Leaves the writes of all operations pending, or none if one of them fails.
-Executor::Plan Executor::plan(Operations operations) {
-  Plan planned;
-  planned.results.reserve(operations.size());
+/// Leaves the writes of all operations pending, or none if one of them fails. Returns that failure.
+Errc Executor::plan(Operations operations, bool report_created, Results& results) {
+  const std::size_t first = results.size();
   std::size_t room = kMaxReplyValueBytes;
-  for (const Operation& operation : operations) {
+  for (Operation operation : operations) {
+    if (report_created) operation.report_created = operation.code == OpCode::put;
     OperationResult result = run_operation(operation, records_, options_.max_value_bytes, room);
     // The request's size is no bound, since a touch logs a value that the request does not contain.
     if (is_answer(result.code) && records_.batch().frame_bytes() > kMaxRequestBytes)
       result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB; split it");
     if (!is_answer(result.code)) {
       records_.discard();
-      planned.failure = result.code;
-      const std::size_t index = planned.results.size();
-      planned.results.assign(operations.size(), aborted());
-      planned.results[index] = std::move(result);
-      break;
+      const std::size_t index = results.size();
+      results.resize(first);
+      results.resize(first + operations.size(), aborted());
+      results[index] = std::move(result);
+      return results[index].code;
     }
-    planned.results.push_back(std::move(result));
+    results.push_back(std::move(result));
   }
-  return planned;
+  return Errc::ok;
 }
 
 /// A key that is in no memtable has no dependency, but its last change may be as new as the last checkpoint.

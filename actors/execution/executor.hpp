@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "actors/execution/journal.hpp"
@@ -56,21 +57,19 @@ class Executor {
 
   Response scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
   Response run_operations(const rpc::Request& request, TimePoint now, Effects& out);
-  Results run_each(const rpc::Request& request, TimePoint now, Effects& out);
-  Results run_atomically(Operations operations, OnceId id, TimePoint now, Effects& out);
-  void remove_expired(Operations operations, TimePoint now, Effects& out);
+  // These append one result for each operation.
+  void run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out);
+  void run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out);
+  Errc plan(Operations operations, bool report_created, Results& results);
 
-  struct Plan {
-    Results results;
-    Errc failure = Errc::ok;  // of the operation that aborted the batch
-  };
-  Plan plan(Operations operations);
+  void remove_expired(Operations operations, TimePoint now, Effects& out);
   std::shared_ptr<const Session> session_at(Seq depends_on) const;
 
   PrimaryState& state_;
   Journal& journal_;
   ExecutorOptions options_;
   WorkingSet records_;
+  std::string outcome_;  // of the write that is being executed; kept for its memory
 };
 
 }  // namespace dkv

@@ -1,5 +1,7 @@
 #include "actors/execution/expiry_sweeper.hpp"
 
+#include "messages/reserved/outcomes.hpp"
+
 namespace dkv {
 
 namespace {
@@ -7,6 +9,8 @@ namespace {
 constexpr std::size_t kMaxSweptPerStep = 128;
 // The pause after a step that left nothing behind, so that deletes share frames.
 constexpr Duration kSweepInterval = 100ms;
+// Shorter than the time between checkpoints, so that each drops its share of the outcomes.
+constexpr Duration kHorizonInterval = 1s;
 }  // namespace
 
 void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
@@ -20,6 +24,7 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
     return true;
   };
   const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, remove, disk_);
+  if (!disk_.is_pending() && now >= next_horizon()) expire_outcomes(now, out);
   if (!disk_.is_pending()) disk_ = {};
   if (!finished) {
     state_.log(LogLevel::error, "cannot scan for expired records; retrying: " + finished.error().message,
@@ -27,6 +32,12 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
   } else if (!*finished) {
     not_before_ = now;
   }
+}
+
+void ExpirySweeper::expire_outcomes(TimePoint now, Effects& out) {
+  horizon_not_before_ = now + kHorizonInterval;
+  if (state_.copy.stores_expired_outcome(now, disk_))
+    journal_.append({EventType::remove, horizon_key(state_.copy.wall_ms(now)), {}}, out);
 }
 
 }  // namespace dkv

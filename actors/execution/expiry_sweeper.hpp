@@ -1,4 +1,5 @@
-// Deletes expired records that no request has touched, a bounded number per turn.
+// Deletes expired records that no request has touched, a bounded number per turn. Outcomes of idempotent
+// writes are expired together, by a horizon.
 #pragma once
 
 #include <algorithm>
@@ -18,14 +19,19 @@ class ExpirySweeper {
   /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
   void tick(TimePoint now, bool may_write, Effects& out);
   TimePoint wake_at() const {
-    return disk_.is_pending() ? kNever : std::max(state_.copy.next_expiry(), not_before_);
+    return disk_.is_pending() ? kNever
+                              : std::max(std::min(state_.copy.next_expiry(), next_horizon()), not_before_);
   }
 
  private:
+  TimePoint next_horizon() const { return std::max(state_.copy.next_outcome_expiry(), horizon_not_before_); }
+  void expire_outcomes(TimePoint now, Effects& out);
+
   PrimaryState& state_;
   Journal& journal_;
   SafetyRule owner_expires_;
   TimePoint not_before_{};
+  TimePoint horizon_not_before_{};
   DiskWait disk_;
 };
 

@@ -3,25 +3,33 @@
 #include <algorithm>
 
 #include "messages/limits.hpp"
-#include "messages/reserved/keys.hpp"
 
 namespace dkv {
+
+namespace {
+// Expiry times are rounded up to this part of the retention time: a second of ten minutes. Outcomes with the
+// same time are neighbours in the expiry index, which makes them cheap to write, skip and delete.
+constexpr std::uint64_t kExpiryStepsPerRetention = 600;
+}  // namespace
 
 IdempotentWrite::IdempotentWrite(PrimaryState& state, OnceId id, std::span<const Operation> operations,
                                  TimePoint now)
     : state_(state),
       operations_(operations),
       now_(now),
-      key_(outcome_key(slot_of(operations.front().key).value, id)) {}
+      key_(slot_of(operations.front().key).value, id),
+      may_exist_(state.copy.highest_numbers().may_have(id)) {}
 
 bool IdempotentWrite::has_outcome() const {
-  const auto found = state_.copy.look_up(key_, Store::Check::header);
+  if (!may_exist_) return false;
+  const auto found = state_.copy.look_up(key_.view(), Store::Check::header);
   return found && found->version && !state_.copy.is_over(found->expires_ms, now_);
 }
 
 std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& records) const {
+  if (!may_exist_) return std::nullopt;
   const auto fail_all = [&](const Error& error) { return Results(operations_.size(), failed_result(error)); };
-  const auto found = state_.copy.get(key_);
+  const auto found = state_.copy.get(key_.view());
   if (!found) return fail_all(found.error());
   // An expired outcome needs no delete, because the new one replaces it.
   if (!*found || state_.copy.is_over((*found)->expires_ms, now_)) return std::nullopt;
@@ -41,24 +49,22 @@ std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& reco
                      "this Idempotency-Key (or client id and number) was already used for a different write; "
                      "use a new one"});
   }
-  return as_requested(std::move(outcome->results));
+  hide_unrequested(outcome->results);
+  return std::move(outcome->results);
 }
 
-std::vector<Operation> IdempotentWrite::operations_to_run() const {
-  std::vector<Operation> operations(operations_.begin(), operations_.end());
-  for (Operation& operation : operations) operation.report_created = operation.code == OpCode::put;
-  return operations;
+void IdempotentWrite::record(std::span<const OperationResult> results, Duration retention,
+                             std::string& buffer, WorkingSet& records) const {
+  const std::uint64_t step_ms = std::max<std::uint64_t>(1, in_ms(retention) / kExpiryStepsPerRetention);
+  const std::uint64_t steps = (state_.copy.wall_ms(now_) + in_ms(retention) + step_ms - 1) / step_ms;
+  buffer.clear();
+  append_outcome(buffer, fingerprint(operations_), results);
+  records.put_reserved(key_.view(), buffer, std::min(steps * step_ms, kMaxTimeMs));
 }
 
-void IdempotentWrite::record(const Results& results, Duration retention, WorkingSet& records) const {
-  const std::uint64_t expires_ms = std::min(state_.copy.wall_ms(now_) + in_ms(retention), kMaxTimeMs);
-  records.put_reserved(key_, encode(Outcome{fingerprint(operations_), results}), expires_ms);
-}
-
-IdempotentWrite::Results IdempotentWrite::as_requested(Results results) const {
+void IdempotentWrite::hide_unrequested(std::span<OperationResult> results) const {
   for (std::size_t i = 0; i < results.size(); ++i)
     results[i].created = results[i].created && operations_[i].report_created;
-  return results;
 }
 
 }  // namespace dkv

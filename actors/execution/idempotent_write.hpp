@@ -2,7 +2,6 @@
 // record in the same frame as its writes, and a retry is answered from that record.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -10,6 +9,7 @@
 
 #include "actors/execution/working_set.hpp"
 #include "messages/once.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
 
@@ -26,18 +26,19 @@ class IdempotentWrite {
   /// or belongs to different operations, or the shard lacks copies, every result is an error.
   std::optional<Results> recall(WorkingSet& records) const;
 
-  /// The operations to execute. Each put reports whether it created its key, as a retry may ask for that.
-  std::vector<Operation> operations_to_run() const;
-  /// Adds the outcome to the pending writes. This object must outlive their flush.
-  void record(const Results& results, Duration retention, WorkingSet& records) const;
+  /// Adds the outcome to the pending writes, encoded in `buffer`. The buffer and this object must outlive
+  /// their flush. Each put must report whether it created its key, as a retry may ask for that.
+  void record(std::span<const OperationResult> results, Duration retention, std::string& buffer,
+              WorkingSet& records) const;
   /// Removes from `results` what this attempt did not ask for.
-  Results as_requested(Results results) const;
+  void hide_unrequested(std::span<OperationResult> results) const;
 
  private:
   PrimaryState& state_;
   std::span<const Operation> operations_;
   TimePoint now_;
-  std::string key_;  // of the outcome record
+  OutcomeKey key_;
+  bool may_exist_;  // the outcome
 };
 
 }  // namespace dkv

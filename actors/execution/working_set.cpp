@@ -133,8 +133,8 @@ Position WorkingSet::remove(std::string_view key) {
   return version;
 }
 
-Position WorkingSet::put_reserved(std::string_view key, std::string value, std::uint64_t expires_ms) {
-  const Position version = add({EventType::put, key, keep(std::move(value)), expires_ms});
+Position WorkingSet::put_reserved(std::string_view key, std::string_view value, std::uint64_t expires_ms) {
+  const Position version = add({EventType::put, key, value, expires_ms});
   depend_on(version.seq);
   return version;
 }

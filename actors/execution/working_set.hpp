@@ -59,8 +59,8 @@ class WorkingSet {
   std::optional<Error> refusal(bool adds_data) const;
   Position put(const RecordWrite& record);
   Position remove(std::string_view key);
-  /// Writes one of the store's own records, which have no content type.
-  Position put_reserved(std::string_view key, std::string value, std::uint64_t expires_ms);
+  /// Writes one of the store's own records, which have no content type. Key and value are not copied.
+  Position put_reserved(std::string_view key, std::string_view value, std::uint64_t expires_ms);
   /// Both return a view that is valid until the flush.
   std::string_view keep(std::string bytes) { return batch_.keep(std::move(bytes)); }
   std::string_view copy(std::string_view bytes) { return batch_.copy(bytes); }

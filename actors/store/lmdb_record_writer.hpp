@@ -1,7 +1,6 @@
 // Puts and deletes records in a write transaction. Private to the LMDB store.
 #pragma once
 
-#include <cstring>
 #include <string>
 #include <string_view>
 
@@ -27,9 +26,7 @@ class RecordWriter {
     MDB_val key = to_val(record.key);
     MDB_val value{kRecordHeaderBytes + record.value.size(), nullptr};
     if (const int code = mdb_cursor_put(records_.get(), &key, &value, MDB_RESERVE); code != 0) return code;
-    auto* const bytes = static_cast<char*>(value.mv_data);
-    fill_record_header(bytes, record);
-    std::memcpy(bytes + kRecordHeaderBytes, record.value.data(), record.value.size());
+    fill_record(static_cast<char*>(value.mv_data), record);
     if (record.expires_ms == 0) return 0;
     any_expire_ = true;
     const std::string expiry = encode_expiry(record.expires_ms, record.key);

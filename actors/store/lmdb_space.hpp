@@ -24,6 +24,7 @@ class Space final : public StoreSpace {
 
   /// Call after each checkpoint, with its outcome.
   void on_checkpoint(const Memtable& memtable, const Result<void>& written);
+  bool is_compacting() const { return rewrite_.has_value(); }
   /// Ends a compaction that has not replaced the file yet. Its next step reports `why`.
   void abandon(const Error& why);
   /// Call before an import begins.

@@ -6,11 +6,13 @@
 #include "actors/store/lmdb_environment.hpp"
 #include "actors/store/lmdb_handles.hpp"
 #include "actors/store/lmdb_map.hpp"
+#include "actors/store/lmdb_outcomes.hpp"
 #include "actors/store/lmdb_record_writer.hpp"
 #include "actors/store/lmdb_scan_guard.hpp"
 #include "actors/store/lmdb_space.hpp"
 #include "actors/store/lmdb_write_loader.hpp"
 #include "actors/store/store_format.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
 
@@ -22,6 +24,8 @@ namespace {
 
 // A checkpoint, or a node that stops, waits for one step of a compaction.
 constexpr std::size_t kMostStepBytes = std::size_t{8} << 20;
+// A checkpoint drops this many outcomes more than it writes records, at most. Writers may be waiting for it.
+constexpr std::size_t kExtraPurgedOutcomes = 4'000'000;
 
 lmdb_layout::Library loaded_library() {
   lmdb_layout::Library library;
@@ -68,7 +72,9 @@ struct LmdbStore::Databases : lmdb::Trees {
   std::optional<lmdb::ScanGuard> guard_for(MDB_txn* txn, std::string_view name, bool is_up,
                                            Uncached* missing);
   lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
-  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, lmdb::WriteLoader& loader, std::size_t bytes);
+  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
+                          lmdb::WriteLoader& loader, std::size_t bytes);
+  Result<void> purge_outcomes(const Memtable& memtable, std::size_t bytes);
   Result<void> write_all(MDB_txn* txn, const std::vector<RecordView>& all);
   int put_position(MDB_txn* txn, std::string_view name, Position position) const;
   Result<void> commit(lmdb::Transaction& txn, Position new_applied, std::optional<Import> new_import);
@@ -314,19 +320,47 @@ Result<void> LmdbStore::Databases::commit(lmdb::Transaction& txn, Position new_a
 }
 
 /// Writes records until so many bytes are dirty.
-Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at, lmdb::WriteLoader& loader,
+Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at,
+                                              const OutcomeExpiry& expired, lmdb::WriteLoader& loader,
                                               std::size_t bytes) {
   lmdb::RecordWriter writer(txn, records, expiry);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = env.page_bytes();
   const auto committed = tree_in(txn, "records");
+  std::vector<RecordView> outcomes;
   for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
     if (committed) loader.before_write(*committed, at);
     const Record& record = at.record();
-    const int code = record.removed ? writer.remove(at.key())
-                                    : writer.put({at.key(), record.version, record.value, record.expires_ms});
-    if (code != 0) return env.write_failure("cannot write a record", code);
+    const RecordView view{at.key(), record.version, record.value, record.expires_ms};
+    const bool is_outcome = is_outcome_key(view.key);
+    const bool is_gone = record.removed || (is_outcome && expired.covers(view.expires_ms));
+    if (is_outcome && !is_gone) {
+      const std::string_view previous = outcomes.empty() ? std::string_view() : outcomes.back().key;
+      dirty += lmdb::outcome_cost(previous, view.key, page_bytes) + view.value.size();
+      outcomes.push_back(view);
+      continue;
+    }
+    if (const int code = is_gone ? writer.remove(view.key) : writer.put(view); code != 0)
+      return env.write_failure("cannot write a record", code);
     dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
+  }
+  if (const int code = lmdb::put_outcomes({txn, records, expiry, page_bytes}, outcomes); code != 0)
+    return env.write_failure("cannot write a record", code);
+  return {};
+}
+
+/// It precedes the memtable's records, which then reuse the pages.
+Result<void> LmdbStore::Databases::purge_outcomes(const Memtable& memtable, std::size_t bytes) {
+  lmdb::WriteLoader loader(map.page_cache());
+  lmdb::OutcomePurge purge{memtable.outcomes().horizon_ms, memtable.size() + kExtraPurgedOutcomes};
+  while (purge.left > 0) {
+    lmdb::Transaction txn(env.get(), 0);
+    if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+    const int code = lmdb::purge_outcomes({txn.get(), records, expiry, env.page_bytes()},
+                                          {loader, tree_in(txn.get(), "records"), map.bytes()}, purge,
+                                          std::clamp<std::size_t>(bytes, 1, env.transaction_room()));
+    if (code != 0) return env.write_failure("cannot delete expired outcomes", code);
+    if (auto committed = commit(txn, applied(), import); !committed) return committed;
   }
   return {};
 }
@@ -342,6 +376,11 @@ Result<void> LmdbStore::Databases::write_all(MDB_txn* txn, const std::vector<Rec
 }
 
 Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto, std::size_t bytes) {
+  // A compaction repeats only the memtable's records in its new file, so outcomes wait for a later horizon.
+  const OutcomeExpiry expired = space.is_compacting() ? OutcomeExpiry{} : memtable.outcomes();
+  if (expired.horizon_ms != 0) {
+    if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
+  }
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
   lmdb::WriteLoader loader(map.page_cache());
   auto at = memtable.seek();
@@ -349,7 +388,8 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     lmdb::Transaction txn(env.get(), 0);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
     const std::uint64_t fits = env.transaction_room();
-    if (auto written = write_some(txn.get(), at, loader, std::min(bytes, fits)); !written) return written;
+    auto written = write_some(txn.get(), at, expired, loader, std::min(bytes, fits));
+    if (!written) return written;
     if (!at.at_end() && reached < upto) {
       if (const int code = put_position(txn.get(), "reached", upto); code != 0)
         return env.write_failure("cannot write a record", code);

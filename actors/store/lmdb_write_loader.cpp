@@ -8,8 +8,6 @@
 namespace dkv::lmdb {
 
 namespace {
-constexpr std::size_t kRecordsPerLoad = 512;
-
 long major_faults_of_thread() {
   rusage usage{};
   ::getrusage(RUSAGE_THREAD, &usage);
@@ -21,11 +19,17 @@ WriteLoader::WriteLoader(PageCache cache) : cache_(std::move(cache)), faults_(ma
 
 void WriteLoader::load_next(const MappedTree& tree, const Memtable::Cursor& from) {
   left_ = kRecordsPerLoad;
+  load(tree, [&](std::vector<std::string_view>& keys) {
+    for (Memtable::Cursor at = from; !at.at_end() && keys.size() < kRecordsPerLoad; at.next())
+      keys.push_back(at.key());
+  });
+}
+
+void WriteLoader::load(const MappedTree& tree, const Lister& list) {
   const long faults = major_faults_of_thread();
   if (faults == faults_) return;
   std::vector<std::string_view> keys;
-  for (Memtable::Cursor at = from; !at.at_end() && keys.size() < kRecordsPerLoad; at.next())
-    keys.push_back(at.key());
+  list(keys);
   // Each round reaches one level further down. After an error, LMDB's own read reports it.
   for (std::size_t round = 0; round <= tree.depth; ++round) {
     Uncached missing;

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <string_view>
+#include <vector>
 
 #include "actors/store/lmdb_prefetch.hpp"
 #include "actors/store/memtable.hpp"
@@ -19,6 +22,11 @@ class WriteLoader {
     if (left_ == 0) load_next(tree, at);
     --left_;
   }
+
+  static constexpr std::size_t kRecordsPerLoad = 512;
+  /// For keys of another source: call before each kRecordsPerLoad of them, which `list` appends. Blocks.
+  using Lister = std::function<void(std::vector<std::string_view>& keys)>;
+  void load(const MappedTree& tree, const Lister& list);
 
  private:
   void load_next(const MappedTree& tree, const Memtable::Cursor& from);

@@ -1,5 +1,7 @@
 #include "actors/store/memory_store.hpp"
 
+#include "messages/reserved/outcomes.hpp"
+
 namespace dkv {
 
 Result<std::optional<StoredRecord>> MemoryStore::get(std::string_view key, std::size_t most_bytes) {
@@ -89,6 +91,10 @@ Result<void> MemoryStore::write(const Memtable& memtable, Position applied) {
     } else {
       put({at.key(), record.version, record.value, record.expires_ms});
     }
+  }
+  for (auto at = expiries_.begin(); at != expiries_.end() && memtable.outcomes().covers(at->at_ms);) {
+    const std::string& key = (at++)->key;
+    if (is_outcome_key(key)) remove(std::string(key));
   }
   applied_ = applied;
   if (import_ && import_->complete(applied_)) import_.reset();

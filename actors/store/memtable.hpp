@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/store/outcome_expiry.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {
@@ -132,6 +133,8 @@ class Memtable {
   std::vector<std::pair<std::string_view, const Record*>> sample(std::size_t most) const;
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  OutcomeExpiry& outcomes() { return outcomes_; }
+  const OutcomeExpiry& outcomes() const { return outcomes_; }
   /// About what this takes in memory.
   std::size_t bytes() const { return arena_.bytes() + size_ * kBytesBesideArena; }
 
@@ -209,6 +212,7 @@ class Memtable {
   std::vector<Run> runs_;  // each sorted, but for the last
   bool last_run_sorted_ = true;
   bool is_sealed_ = false;
+  OutcomeExpiry outcomes_;
 };
 
 }  // namespace dkv

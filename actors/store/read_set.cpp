@@ -14,13 +14,16 @@ bool ignores_old_value(const Operation& operation) {
 }
 }  // namespace
 
-void ReadSet::assign(const rpc::Request& request, bool has_types) {
+void ReadSet::assign(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
   records.clear();
   heads.clear();
   blind_puts.clear();
-  reserved_keys_.clear();
+  outcome_keys_.clear();
+  type_keys_.clear();
   const auto add_outcome = [&](const Operation& operation, OnceId id) {
-    if (id) records.emplace_back(reserved_keys_.emplace_back(outcome_key(slot_of(operation.key).value, id)));
+    if (!id) return;
+    const OutcomeKey& key = outcome_keys_.emplace_back(slot_of(operation.key).value, id);
+    (numbers.may_have(id) ? records : blind_puts).emplace_back(key.view());
   };
   if (request.atomic && !request.operations.empty())
     add_outcome(request.operations.front(), {request.client_id, request.number});
@@ -34,8 +37,7 @@ void ReadSet::assign(const rpc::Request& request, bool has_types) {
     }
     has_types = has_types || !operation.content_type.empty();
     if (has_types && (writes(operation) || operation.tells_type))
-      records.emplace_back(
-          reserved_keys_.emplace_back(type_key(slot_of(operation.key).value, operation.key)));
+      records.emplace_back(type_keys_.emplace_back(type_key(slot_of(operation.key).value, operation.key)));
   }
 }
 

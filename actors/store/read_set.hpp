@@ -6,7 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "actors/store/highest_numbers.hpp"
 #include "actors/store/memtable.hpp"
+#include "messages/reserved/outcomes.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv {
@@ -14,14 +16,15 @@ namespace dkv {
 class ReadSet {
  public:
   /// Replaces the contents. They are valid as long as the request.
-  void assign(const rpc::Request& request, bool has_types);
+  void assign(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
 
   std::vector<HashedKey> records;     // read whole
   std::vector<HashedKey> heads;       // only the version and the expiry time are read
   std::vector<HashedKey> blind_puts;  // not looked up
 
  private:
-  std::deque<std::string> reserved_keys_;
+  std::deque<OutcomeKey> outcome_keys_;
+  std::deque<std::string> type_keys_;
 };
 
 }  // namespace dkv

@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "messages/reserved/outcomes.hpp"
+
 namespace dkv {
 
 /// Content types sort first in their slot, so each slot that has reserved records costs one seek.
@@ -23,11 +25,24 @@ bool may_hold_types(Store& store) {
 ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<bool> has_types)
     : has_types_(has_types ? std::move(has_types) : std::make_shared<bool>(may_hold_types(store))) {
   load_note(store);
+  look_for_outcomes(store);
 }
 
 void ReservedSummary::load(Store& store) {
   load_note(store);
+  look_for_outcomes(store);
   *has_types_ = *has_types_ || may_hold_types(store);
+}
+
+/// Any reserved record of a slot counts, so that one seek is enough.
+void ReservedSummary::look_for_outcomes(Store& store) {
+  bool found = false;
+  const auto look = [&](std::string_view key) {
+    found = is_reserved(key);
+    return Store::Step::stop;
+  };
+  if (!store.scan(reserved_key(0), look, [](const RecordView&) { return false; }) || found)
+    highest_numbers_.forget();
 }
 
 void ReservedSummary::load_note(Store& store) {
@@ -43,8 +58,10 @@ void ReservedSummary::observe_reserved_put(const Event& event) {
     case RecordKind::content_type:
       *has_types_ = true;
       break;
-    case RecordKind::user:
     case RecordKind::outcome:
+      highest_numbers_.add(once_id_in(event.key));
+      break;
+    case RecordKind::user:
     case RecordKind::unknown:
       break;
   }

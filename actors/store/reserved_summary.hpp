@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "actors/store/highest_numbers.hpp"
 #include "actors/store/store.hpp"
 #include "messages/frame.hpp"
 #include "messages/reserved/values.hpp"
@@ -14,7 +15,7 @@ namespace dkv {
 /// True also if the store cannot be scanned. It may read thousands of pages.
 bool may_hold_types(Store& store);
 
-/// Both facts only grow until the process restarts.
+/// moved_by() and has_types() only grow until the process restarts.
 class ReservedSummary {
  public:
   /// `has_types` starts as may_hold_types(), and outlives the summary. If it is null, the store is searched.
@@ -38,14 +39,17 @@ class ReservedSummary {
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
   void expect_types() { *has_types_ = true; }
+  HighestNumbers& highest_numbers() { return highest_numbers_; }
 
  private:
+  void look_for_outcomes(Store& store);
   void load_note(Store& store);
   void observe_reserved_put(const Event& event);
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
   std::shared_ptr<bool> has_types_;
+  HighestNumbers highest_numbers_;
 };
 
 }  // namespace dkv

@@ -4,6 +4,7 @@
 
 #include "actors/store/usage_estimate.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/topology.hpp"
 
@@ -29,6 +30,8 @@ constexpr std::uint64_t kLeastPrefetchedStoreBytes = std::uint64_t{32} << 20;
 constexpr std::size_t kFewestPrefetched = 4;
 // Events whose memory is fetched together: it must still be in the cache when their turn comes.
 constexpr std::size_t kEventsPrefetched = 64;
+// Only a checkpoint drops expired outcomes, so this many horizons start one. They take a minute.
+constexpr std::uint64_t kMaxHorizons = 60;
 }  // namespace
 
 ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options)
@@ -60,7 +63,7 @@ void ShardCopy::read_note() {
 
 /// Keys are all over the memory: looked up one after the other, each would wait for it.
 bool ShardCopy::prepare(const rpc::Request& request, DiskWait& wait) {
-  read_set_.assign(request, has_types());
+  read_set_.assign(request, has_types(), highest_numbers());
   if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
   if (read_set_.blind_puts.size() > 1) prefetch_writes(read_set_.blind_puts);
   return true;
@@ -215,13 +218,21 @@ void ShardCopy::apply(const Event& event, Position position) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
       const auto set = active_->set(event.key, {version, false, event.value, event.expires_ms});
-      // Else its place in the queue comes early enough: a key that is written again and again has one.
-      if (event.expires_ms != 0 && (set.expired_ms == 0 || event.expires_ms < set.expired_ms))
+      if (event.expires_ms == 0) break;
+      if (is_outcome_key(event.key)) {
+        active_->outcomes().add_outcome(event.expires_ms);
+      } else if (set.expired_ms == 0 || event.expires_ms < set.expired_ms) {
+        // Else its place in the queue comes early enough: a key that is written again and again has one.
         active_due_.push({event.expires_ms, set.key});
+      }
       break;
     }
     case EventType::remove:
-      active_->set(event.key, {position, true, {}});
+      if (const auto horizon = horizon_in(event)) {
+        active_->outcomes().add_horizon(*horizon);
+      } else {
+        active_->set(event.key, {position, true, {}});
+      }
       break;
     case EventType::epoch_start:
       break;
@@ -436,6 +447,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   tend_memory(now, out);
   const bool time_to_freeze =
       bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
+      active_->outcomes().horizons >= kMaxHorizons ||
       ((now_please || idle_.is_due() || unwritten_bytes() >= room_ / 2) && last_ > store_applied_);
   if (!frozen_ && time_to_freeze) {
     // What has been read may have taken the room that two memtables need now.
@@ -471,6 +483,7 @@ void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   grow();
   // Freeing it takes a while: not on this thread.
   if (written_) out.send(checkpoint_, DiscardMemtable{std::move(written_)});
+  if (frozen_) note_stored_outcome(frozen_->outcomes().first_ms);
   written_ = std::move(frozen_);
   // What it had that expires is among the store's now, also what nobody has come to yet.
   if (!frozen_due_.empty() && frozen_due_.top().at_ms <= swept_.at_ms) swept_ = {frozen_due_.top().at_ms, {}};

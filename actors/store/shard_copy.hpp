@@ -84,6 +84,7 @@ class ShardCopy {
   bool has_types() const { return reserved_.has_types(); }
   /// One is about to be written.
   void expect_types() { reserved_.expect_types(); }
+  HighestNumbers& highest_numbers() { return reserved_.highest_numbers(); }
   /// A get as a client sees it; `version` is set for a removed key too, while its removal is in a
   /// memtable. `room`: the bytes that values of this reply may still take; reduced. A record whose time is
   /// over is answered like any other, or, where `expired` is given, that is set instead: its primary removes
@@ -129,6 +130,10 @@ class ShardCopy {
   void review_expiries();
   /// When that may find something, at the earliest.
   TimePoint next_expiry() const;
+  /// Outcomes are not offered to `take`. This says whether the store has one that a horizon would drop now.
+  /// It may miss one until next_outcome_expiry(), and leaves `wait` pending if it lacks pages.
+  bool stores_expired_outcome(TimePoint now, DiskWait& wait);
+  TimePoint next_outcome_expiry() const;
 
   /// What the memtables take that are not in the store yet.
   std::size_t unwritten_bytes() const;
@@ -206,6 +211,8 @@ class ShardCopy {
   using Queue = std::priority_queue<Due>;
   void take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now, std::size_t& left,
                 const Taker& take);
+  void note_stored_outcome(std::uint64_t expires_ms);
+  bool pass_outcome(std::size_t& passed);
   void forget_expiries();
   static std::size_t bytes_of(const Memtable& table, const Queue& queue);
   std::size_t freeze_bytes() const { return share().memtable.cap(options_.freeze_bytes * growth_); }
@@ -254,6 +261,7 @@ class ShardCopy {
   std::vector<Due> frozen_kept_;
   Expiry swept_;                  // of the store's expiries, those up to here have been seen to
   std::uint64_t stored_due_ = 0;  // the next one behind them, or before: 0 when it is not known
+  Expiry first_outcome_{UINT64_MAX, {}};  // up to swept_, no outcome in the store comes before it
   Position frozen_last_;
   Seq requested_upto_;
   TimePoint frozen_at_ = kNever;                         // when its checkpoint could begin, last

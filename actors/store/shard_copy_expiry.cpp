@@ -6,8 +6,15 @@
 
 #include "actors/store/shard_copy.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
+
+namespace {
+// Entries of the expiry index that one step passes without looking them up: about 0.1 ms.
+constexpr std::size_t kMaxPassedEntries = 4096;
+constexpr std::uint16_t kBehindAllSlots = UINT16_MAX;
+}  // namespace
 
 std::uint64_t ShardCopy::wall_ms(TimePoint now) const { return in_ms(options_.clock->at(now)); }
 
@@ -26,13 +33,20 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
   stored_due_ = UINT64_MAX;
   std::vector<std::string> over;
   const Expiry before = swept_;
+  std::size_t passed = 0;
   const auto collect = [&](std::uint64_t at_ms, std::string_view key) {
     stored_due_ = at_ms;
     if (at_ms > wall || left == 0) return false;
-    --left;
     swept_.at_ms = at_ms;
     swept_.key = key;
     stored_due_ = UINT64_MAX;
+    if (is_outcome_key(key)) {
+      if (pass_outcome(passed)) return true;
+      stored_due_ = at_ms;
+      left = 0;
+      return false;
+    }
+    --left;
     // What a memtable has is newer, and in its queue if it expires.
     if (find(HashedKey(key)) == nullptr) over.emplace_back(key);
     return true;
@@ -52,6 +66,42 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
     if (head && is_over(head->expires_ms, now)) take(key);
   }
   return left > 0;
+}
+
+/// swept_ stands on an outcome. Returns whether the scan goes on; otherwise the next one seeks to swept_.
+bool ShardCopy::pass_outcome(std::size_t& passed) {
+  note_stored_outcome(swept_.at_ms);
+  // Content types may lie among the outcomes of the same time.
+  if (has_types()) return ++passed < kMaxPassedEntries;
+  swept_.key = reserved_key(kBehindAllSlots);
+  return false;
+}
+
+void ShardCopy::note_stored_outcome(std::uint64_t expires_ms) {
+  if (expires_ms <= first_outcome_.at_ms) first_outcome_ = {expires_ms, {}};
+}
+
+bool ShardCopy::stores_expired_outcome(TimePoint now, DiskWait& wait) {
+  const Expiry from = first_outcome_;
+  std::size_t passed = 0;
+  bool found = false;
+  const auto look = [&](std::uint64_t at_ms, std::string_view key) {
+    if (at_ms > swept_.at_ms) return false;  // take_expired() will come to it
+    found = is_outcome_key(key);
+    first_outcome_ = {at_ms, std::string(found ? std::string_view() : key)};
+    return !found && ++passed < kMaxPassedEntries;
+  };
+  Uncached missing;
+  const auto scanned =
+      store_->scan_cached_expiries(from, look, disk_reads_.may_wait(&wait) ? &missing : nullptr);
+  if (!scanned || await(std::move(missing), wait)) return false;
+  if (!found && passed < kMaxPassedEntries) first_outcome_ = {UINT64_MAX, {}};
+  return found && is_over(first_outcome_.at_ms, now);
+}
+
+TimePoint ShardCopy::next_outcome_expiry() const {
+  if (first_outcome_.at_ms > kMaxTimeMs) return kNever;
+  return options_.clock->when(std::chrono::milliseconds(first_outcome_.at_ms));
 }
 
 void ShardCopy::take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now,
@@ -92,6 +142,7 @@ void ShardCopy::forget_expiries() {
   frozen_kept_.clear();
   active_due_ = {};
   frozen_due_ = {};
+  first_outcome_ = {UINT64_MAX, {}};
   swept_ = {};
   stored_due_ = 0;
 }

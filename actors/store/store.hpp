@@ -114,6 +114,8 @@ class Store {
   /// `applied` as it was: whoever reads has them all in a memtable above, or in the log, which is replayed
   /// from `applied` on. After `unavailable` nothing can be read either: the store could not be opened again
   /// after an error.
+  /// It also drops the outcomes up to the memtable's horizon: several million at most, and none
+  /// during a compaction.
   virtual Result<void> write(const Memtable& memtable, Position applied) = 0;
 
   /// Null for a store without a file. Any thread.

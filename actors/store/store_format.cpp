@@ -52,7 +52,7 @@ std::optional<std::string_view> unsealed(std::string_view bytes) {
 
 }  // namespace
 
-void fill_record_header(char* header, const RecordView& record) {
+void fill_record(char* header, const RecordView& record) {
   std::memset(header, 0, kRecordHeaderBytes);
   header[0] = static_cast<char>(kRecordVersion);
   put_little_endian(header + 2, record.version.epoch.value);
@@ -60,6 +60,7 @@ void fill_record_header(char* header, const RecordView& record) {
   put_little_endian(header + kExpiresOffset, record.expires_ms);
   put_little_endian(header + kChecksumOffset,
                     checksum_of(record.key, {header, kChecksumOffset}, record.value));
+  record.value.copy(header + kRecordHeaderBytes, record.value.size());
 }
 
 RecordHead head_in(std::string_view stored) {
@@ -87,9 +88,13 @@ Result<RecordView> decode_record(std::string_view key, std::string_view stored) 
   return RecordView{key, head.version, value, head.expires_ms};
 }
 
+void fill_expiry(char* bytes, std::uint64_t at_ms) {
+  for (int shift = 56; shift >= 0; shift -= 8) *bytes++ = static_cast<char>(at_ms >> shift & 0xff);
+}
+
 std::string encode_expiry(std::uint64_t at_ms, std::string_view key) {
-  std::string bytes;
-  for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(at_ms >> shift & 0xff));
+  std::string bytes(kExpiryBytes, '\0');
+  fill_expiry(bytes.data(), at_ms);
   return bytes.append(key);
 }
 

@@ -26,8 +26,8 @@ namespace dkv {
 inline constexpr std::string_view kStoreFormat = "2";
 inline constexpr std::size_t kRecordHeaderBytes = 34;
 
-/// Writes kRecordHeaderBytes at `header`: what stands before the value.
-void fill_record_header(char* header, const RecordView& record);
+/// Writes kRecordHeaderBytes, and then the value.
+void fill_record(char* header, const RecordView& record);
 /// Of a stored record, unchecked; nothing of one that is too short for a header.
 RecordHead head_in(std::string_view stored);
 std::size_t value_size(std::string_view stored);
@@ -36,6 +36,8 @@ Result<RecordView> decode_record(std::string_view key, std::string_view stored);
 
 /// A key of "expiry".
 std::string encode_expiry(std::uint64_t at_ms, std::string_view key);
+/// Writes its first kExpiryBytes.
+void fill_expiry(char* bytes, std::uint64_t at_ms);
 /// Its time; the record's key is behind it. Nothing when it is too short.
 std::optional<std::uint64_t> expiry_in(std::string_view stored);
 inline constexpr std::size_t kExpiryBytes = 8;

@@ -2,7 +2,7 @@
 
 #include <xxhash.h>
 
-#include "messages/once.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
 
@@ -14,7 +14,6 @@ constexpr std::size_t kIdBytes = 8;
 constexpr std::string_view kNoClient("\0\0\0\0\0\0\0\0", kIdBytes);
 constexpr std::size_t kSlotPrefixBytes = kReservedPrefix.size() + kSlotBytes;
 constexpr std::size_t kTypeKeyBytes = kSlotPrefixBytes + kNoClient.size() + sizeof(XXH128_canonical_t);
-constexpr std::size_t kOutcomeKeyBytes = kSlotPrefixBytes + 2 * kIdBytes;
 
 static_assert(kTypeOperationKey.starts_with(kReservedPrefix));
 
@@ -45,12 +44,7 @@ std::uint16_t slot_in(std::string_view reserved_key) {
                                     static_cast<unsigned char>(reserved_key[1]));
 }
 
-std::string outcome_key(std::uint16_t slot, OnceId id) {
-  std::string key = reserved_key(slot);
-  append_big_endian(key, id.client_id, kIdBytes);
-  append_big_endian(key, id.number, kIdBytes);
-  return key;
-}
+std::string outcome_key(std::uint16_t slot, OnceId id) { return std::string(OutcomeKey(slot, id).view()); }
 
 std::string type_key(std::uint16_t slot, std::string_view key) {
   XXH128_canonical_t hash;

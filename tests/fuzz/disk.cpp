@@ -50,9 +50,8 @@ void stored_record(std::string_view bytes) {
   expiry_in(rest);
   decode_record(key, rest);
   const RecordView record{key, Position{Epoch{7}, Seq{1042}}, rest, rest.size()};
-  std::string packed(kRecordHeaderBytes, '\0');
-  fill_record_header(packed.data(), record);
-  packed += rest;
+  std::string packed(kRecordHeaderBytes + rest.size(), '\0');
+  fill_record(packed.data(), record);
   const Exact exact(packed);
   const auto again = decode_record(key, exact);
   require(again.has_value() && again->value == rest && again->version == record.version &&

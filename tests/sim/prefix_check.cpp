@@ -4,6 +4,7 @@
 
 #include "actors/watch/shard_stream.hpp"
 #include "messages/once.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv::sim {
 
@@ -79,6 +80,7 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
     const auto& [position, what] = *change;
     if (what->type == EventType::put) follower.records[what->key] = {what->version(position), what->value};
     if (what->type == EventType::remove) follower.records.erase(what->key);
+    if (horizon_in({what->type, what->key, {}, 0, what->moved})) follower.has_horizon = true;
   }
   follower.last = last;
   Records found;
@@ -87,6 +89,10 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
     return true;
   });
   if (!scanned) return name + " cannot be read: " + scanned.error().message;
+  // Each copy drops expired outcomes at its own checkpoints.
+  if (follower.has_horizon)
+    std::erase_if(follower.records,
+                  [&](const auto& one) { return is_outcome_key(one.first) && !found.contains(one.first); });
   if (found == follower.records) return {};
   for (const auto& [key, record] : follower.records) {
     const auto at = found.find(key);

@@ -76,6 +76,7 @@ class PrefixCheck {
   struct Follower {
     Position last;
     Records records;
+    bool has_horizon = false;
   };
 
   Position event_of(ShardId shard, const rpc::ScanItem& item) const;

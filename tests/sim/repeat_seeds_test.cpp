@@ -26,6 +26,14 @@ TEST(RepeatSeeds, AWriteWithANameIsDoneOnceAndASessionSeesIt) {  // R19, R20
             << " times, " << total.session_reads << " reads by sessions\n";
 }
 
+TEST(RepeatSeeds, HorizonsDropNoOutcomeThatARetryNeeds) {  // R19
+  const auto expire_soon = [](NodeOptions& options) { options.primary.keep_outcomes = 45s; };
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    const FailoverResult result = run_failover({.seed = seed, .repeats = true, .breaks = expire_soon});
+    ASSERT_EQ(all_of(result.violations), "") << "seed " << seed;
+  }
+}
+
 TEST(TypeSeeds, EveryReadTellsTheTypeThatTheValueWasWrittenWith) {
   const std::uint64_t seeds = std::max<std::uint64_t>(seed_count() / 16, 4);
   std::uint64_t types_read = 0;

@@ -65,10 +65,11 @@ class ExecutorTest : public testing::Test {
   static constexpr Operation kFailingPut{
       .code = OpCode::put, .key = "b", .value = "1", .condition = {Condition::Kind::exists}};
 
+  TopologyPtr topology_ = one_shard();
   PrimaryState state_{.self = kPrimary,
                       .copy = inheritance().copy,
-                      .topology = one_shard(),
-                      .shard = &state_.topology->shards.front(),
+                      .topology = topology_,
+                      .shard = &topology_->shards.front(),
                       .head = {Epoch{1}, Seq{1}},
                       .epoch = Epoch{1},
                       .epoch_start = Seq{1}};

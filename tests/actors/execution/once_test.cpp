@@ -135,17 +135,40 @@ TEST_F(Once, TheOutcomeIsInTheFrameOfWhatWasDone) {
   EXPECT_NE(frame->events[1].expires_ms, 0U);
 }
 
-TEST_F(Once, IsForgottenAfterItsTimeAndLeavesNothing) {
+TEST_F(Once, IsForgottenAfterItsTime) {
   told(once(add(1), 1));
-  world_.pass(kKept - 1s);
+  world_.pass(kKept - 1ms);
   EXPECT_EQ(told(once(add(1), 1)).value, "1");
   EXPECT_EQ(value(), "1");
-  world_.pass(2s);  // swept
-  world_.tell(Durable{appended().last});
-  std::size_t records = 0;
-  ASSERT_TRUE(shard_.copy().scan({}, [&](const RecordView&) { return ++records < 9; }).has_value());
-  EXPECT_EQ(records, 1U);
+  world_.pass(1s);
   EXPECT_EQ(told(once(add(1), 1)).value, "2");
+}
+
+TEST_F(Once, ALowerNumberMayArriveLater) {
+  told(once(add(1), 9));
+  EXPECT_EQ(told(once(add(1), 8)).value, "2");
+  EXPECT_EQ(told(once(add(1), 8)).value, "2");
+  EXPECT_EQ(told(once(add(1), 9)).value, "1");
+}
+
+TEST_F(Once, AShardWithoutWritesDropsExpiredOutcomesFromItsStore) {
+  const auto write_checkpoint = [&](const WriteCheckpoint& write) {
+    ASSERT_TRUE(shard_.copy().store().write(*write.memtable, write.applied).has_value());
+    world_.tell(CheckpointWritten{write.applied});
+  };
+  told(once(add(1), 1));
+  Effects said;
+  shard_.copy().end_turn(shard_.copy().last().seq, world_.now(), said, true);
+  write_checkpoint(std::get<WriteCheckpoint>(said.sends.at(0).second));
+  for (Duration passed = 1s; passed < 4 * kKept; passed += 1s) {
+    world_.pass(1s);
+    if (passed < kKept || passed > 3 * kKept) {
+      ASSERT_FALSE(world_.has_said<AppendFrame>());
+      ASSERT_EQ(shard_.copy().records(), passed < kKept ? 2U : 1U);
+    }
+    if (world_.has_said<AppendFrame>()) world_.tell(Durable{appended().last});
+    if (world_.has_said<WriteCheckpoint>()) write_checkpoint(world_.said<WriteCheckpoint>());
+  }
 }
 
 TEST_F(Once, ABatchHasOneOutcome) {
