@@ -36,7 +36,7 @@ inline std::optional<std::string> step_in_progress(const Error& error) {
   return std::string(text);
 }
 
-// Arguments of a command, which share Control::node and Control::amount.
+// Arguments of a command, which share Control::node, Control::names and Control::amount.
 
 /// The node that the command acts on. Empty if there is none.
 inline std::string subject_node(const rpc::Control& command) {
@@ -62,6 +62,31 @@ inline void set_allows_fewer_copies(rpc::Control& command, bool allows) { comman
 /// limit_moves: KiB per second for each destination shard. 0 pauses migration.
 inline std::uint64_t move_rate_kib(const rpc::Control& command) { return command.amount; }
 inline void set_move_rate_kib(rpc::Control& command, std::uint64_t rate) { command.amount = rate; }
+
+/// set_min_in_sync: how many in-sync copies a write needs, including the primary's.
+inline std::uint64_t min_in_sync(const rpc::Control& command) { return command.amount; }
+inline void set_min_in_sync(rpc::Control& command, std::uint64_t copies) { command.amount = copies; }
+
+/// raise_epochs: the lowest topology version that will do.
+inline std::uint64_t min_version(const rpc::Control& command) { return command.amount; }
+inline void set_min_version(rpc::Control& command, std::uint64_t version) { command.amount = version; }
+
+/// add_node, move_node, set_zone. It follows the node's addresses, if the command has any.
+inline std::optional<std::string> zone(const rpc::Control& command) {
+  const std::size_t place = command.action == rpc::ControlAction::set_zone ? 0 : rpc::kNodeAddresses;
+  return command.names.size() == place + 1 ? std::optional(command.names.back()) : std::nullopt;
+}
+/// Call it after setting the addresses. An empty name means no zone.
+inline void add_zone(rpc::Control& command, const std::string& name) {
+  if (!name.empty()) command.names.push_back(name);
+}
+
+// Flags in peer::NodeQuery::request.
+
+/// Only a release that can read a topology with users is asked.
+inline constexpr std::uint64_t kAsksForUsers = std::uint64_t{1} << 61;
+/// A node that reads topology format 5 clears it in its answer. Older releases echo it.
+inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
 inline constexpr std::uint64_t kRevokedLease = 0;
@@ -93,17 +118,20 @@ enum class State : std::uint8_t {
   read_only,
   failed,
   stopped,
+  too_few_copies,  ///< a primary refuses writes, but stays ready
   other,
 };
 
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(State::other)> kStateNames{
-    "starting", "recovering", "copying",   "comparing", "contradicted",
-    "empty",    "replaced",   "read_only", "failed",    "stopped"};
+    "starting", "recovering", "copying", "comparing", "contradicted",  "empty",
+    "replaced", "read_only",  "failed",  "stopped",   "too_few_copies"};
 
 inline State state_of(const MemberStatus& member) {
   return static_cast<State>(std::find(kStateNames.begin(), kStateNames.end(), member.state) -
                             kStateNames.begin());
 }
+
+inline bool lacks_copies(const MemberStatus& member) { return state_of(member) == State::too_few_copies; }
 
 /// Requires state != State::other.
 inline void set_state(MemberStatus& member, State state) {

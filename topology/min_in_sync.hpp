@@ -13,9 +13,6 @@ namespace dkv {
 
 inline constexpr std::uint32_t kMaxMinInSync = kMaxReplicas + 1;
 
-/// The MemberStatus::state of a primary that refuses writes for this reason. It stays ready.
-inline constexpr std::string_view kTooFewCopiesState = "too_few_copies";
-
 /// The primary's included.
 inline std::size_t copies_in_sync(const ShardInfo& shard) { return shard.in_sync.size() + 1; }
 

@@ -49,8 +49,8 @@ constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
 Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
   std::string* const addresses[] = {&node.http, &node.rpc, &node.events, &node.peer, &node.watch};
-  if (command.names.size() == std::size(addresses) + 1) {
-    node.zone = command.names.back();
+  if (const auto zone = compat::zone(command)) {
+    node.zone = *zone;
     if (auto valid = check_zone_name(node.zone); !valid) return valid.error();
   } else if (command.names.size() != std::size(addresses)) {
     return refusal("a node requires five addresses");
@@ -121,8 +121,8 @@ Planned set_zone(const Topology& topology, const rpc::Control& command) {
   const auto node = node_of(topology, command.node);
   if (!node) return node.error();
   if (command.names.size() > 1) return refusal("a node can be in only one zone");
-  const std::string zone = command.names.empty() ? "" : command.names.front();
-  if (auto valid = check_zone_name(zone); !valid && !command.names.empty()) return valid.error();
+  const std::string zone = compat::zone(command).value_or("");
+  if (auto valid = check_zone_name(zone); !valid && compat::zone(command)) return valid.error();
   if ((*node)->zone == zone) return Step{};
   TopologyChange change = layout_of(topology);
   change.layout->nodes[static_cast<std::size_t>(*node - topology.nodes.data())].zone = zone;
@@ -131,7 +131,7 @@ Planned set_zone(const Topology& topology, const rpc::Control& command) {
 
 /// A higher minimum waits until every shard meets it, so that the command itself stops no writes.
 Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
-  const std::uint64_t wanted = command.amount;
+  const std::uint64_t wanted = compat::min_in_sync(command);
   if (wanted < 1 || wanted > kMaxMinInSync)
     return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
   if (wanted == topology.min_in_sync) return Step{};
@@ -436,11 +436,10 @@ bool uses_extended_format(const rpc::Control& command) {
   switch (command.action) {
     case rpc::ControlAction::add_node:
     case rpc::ControlAction::move_node:
-      return command.names.size() > rpc::kNodeAddresses;
     case rpc::ControlAction::set_zone:
-      return !command.names.empty();
+      return compat::zone(command).has_value();
     case rpc::ControlAction::set_min_in_sync:
-      return command.amount > 1;
+      return compat::min_in_sync(command) > 1;
     default:
       return false;
   }
@@ -521,7 +520,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
 Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
   switch (command.action) {
     case rpc::ControlAction::raise_epochs:
-      return next_raise_step(topology, command.amount);
+      return next_raise_step(topology, compat::min_version(command));
     case rpc::ControlAction::add_node:
       return add_node(topology, command);
     case rpc::ControlAction::move_node:

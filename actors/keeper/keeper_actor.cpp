@@ -4,8 +4,8 @@
 
 #include "actors/keeper/quorum.hpp"
 #include "actors/runtime/jitter.hpp"
+#include "messages/compat.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
 
 namespace dkv {
 
@@ -124,7 +124,7 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
 }
 
 void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects&) {
-  const std::uint64_t request = message.request & ~kAsksForExtendedFormat;
+  const std::uint64_t request = message.request & ~compat::kAsksForExtendedFormat;
   answers_.emplace_back(from, peer::NodeState{message.process, request, state_.incarnation});
 }
 

@@ -445,7 +445,7 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
   if (refusal && refusal->code == Errc::disk_full) return not_ready("read_only", refusal->message);
   status.ready = true;
   if (!state_.lacks_copies()) return;
-  status.state = kTooFewCopiesState;
+  compat::set_state(status, compat::State::too_few_copies);
   if (!status.problem.empty()) status.problem += "; ";
   status.problem += "writes are refused: " + describe_shortage(*state_.topology, *state_.shard);
 }

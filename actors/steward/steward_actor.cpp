@@ -48,7 +48,7 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
     return out.send(from, ControlReport{message.token, Errc::bad_request,
                                         "this node is open and has no users: start it with --credentials"});
   Command command{from, message.token, std::move(message.control), now};
-  command.survey = {++requests_ | (needs_user_support(command.wanted) ? peer::kAsksForUsers : 0), now};
+  command.survey = {++requests_ | (needs_user_support(command.wanted) ? compat::kAsksForUsers : 0), now};
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
   const auto earlier = std::find_if(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& one) {
     return one.wanted == command.wanted && now < one.until;
@@ -89,7 +89,7 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  if (message.process != process_ || (message.request & kAsksForExtendedFormat) != 0) return;
+  if (message.process != process_ || (message.request & compat::kAsksForExtendedFormat) != 0) return;
   upgraded_.insert(from.node);
   for (Command& command : commands_) {
     if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
@@ -198,7 +198,8 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
       });
   if (is_complete || now >= survey.began + kAnswersWithin) return true;
   if (!may_ask(command, now)) return false;
-  const std::uint64_t request = survey.request | (needs_all ? kAsksForExtendedFormat : format_question());
+  const std::uint64_t request =
+      survey.request | (needs_all ? compat::kAsksForExtendedFormat : format_question());
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
       out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});
@@ -235,7 +236,7 @@ bool StewardActor::needs_zone_support(const rpc::Control& wanted) const {
 
 /// Zones that were added to the topology file reach the register with the first change.
 std::uint64_t StewardActor::format_question() const {
-  return !topology_->is_changed() && has_zones(*topology_) ? kAsksForExtendedFormat : 0;
+  return !topology_->is_changed() && has_zones(*topology_) ? compat::kAsksForExtendedFormat : 0;
 }
 
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.

@@ -6,7 +6,6 @@
 #include "topology/inner.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
-#include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
@@ -118,7 +117,7 @@ bool ClusterView::takes_writes(ShardId shard) const {
   const NodeInfo* server = server_of(shard);
   if (server == nullptr) return false;
   const MemberStatus& primary = *member(server->id, shard);
-  return primary.ready && primary.state != kTooFewCopiesState;
+  return primary.ready && !compat::lacks_copies(primary);
 }
 
 std::size_t ClusterView::slots_of(ShardId shard) const {

@@ -8,7 +8,6 @@
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
-#include "topology/min_in_sync.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv {
@@ -97,7 +96,7 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
            ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
            member.shard_name + ".";
   }
-  if (member.state == kTooFewCopiesState) {
+  if (compat::lacks_copies(member)) {
     const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
                                        [](const ReplicaStatus& one) { return one.in_sync; });
     return where + member.problem +

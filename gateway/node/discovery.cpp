@@ -10,6 +10,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/addresses.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "messages/compat.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/inner.hpp"
 
@@ -80,9 +81,10 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
                  endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
   if (known->id != cluster) return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
+  rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
   // Otherwise the zone would need an answer from every node. announce_zone() waits for that instead.
-  if (!zone.empty() && needs_extended_format(*known)) names.push_back(zone);
-  const auto added = client.control(endpoint, {rpc::ControlAction::add_node, "", node, std::move(names), 0});
+  if (needs_extended_format(*known)) compat::add_zone(command, zone);
+  const auto added = client.control(endpoint, command);
   if (!added) return added.error();
   return {};
 }

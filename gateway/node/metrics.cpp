@@ -14,7 +14,6 @@
 
 #include "actors/runtime/node_usage.hpp"
 #include "messages/compat.hpp"
-#include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
@@ -167,7 +166,7 @@ void add_members(const NodeStatus& status, Page& page) {
   family("distrikv_copy_leased", "1 if this node is the primary and may acknowledge writes.",
          [](const auto& one) { return one.leased ? 1U : 0U; });
   family("distrikv_below_min_in_sync", "1 if this node is the primary and refuses writes for lack of copies.",
-         [](const auto& one) { return one.state == kTooFewCopiesState ? 1U : 0U; });
+         [](const auto& one) { return compat::lacks_copies(one) ? 1U : 0U; });
   family("distrikv_copy_epoch", "The shard's epoch. It increases with each new primary.",
          [](const auto& one) { return one.epoch.value; });
   family("distrikv_copy_head", "Sequence number of the last event in the local log.",

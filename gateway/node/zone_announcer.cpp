@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "gateway/client/client.hpp"
+#include "messages/compat.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {
@@ -32,7 +33,8 @@ std::jthread announce_zone(const NodeSecurity& security, const NodeInfo& self, c
   if (zone.empty() || zone == self.zone) return {};
   const std::string endpoint = inner_addresses(self).rpc;
   const ClientOptions options = security.client_options({endpoint}, kZoneAnswerWithin);
-  const rpc::Control command{rpc::ControlAction::set_zone, "", self.name, {zone}};
+  rpc::Control command{rpc::ControlAction::set_zone, "", self.name};
+  compat::add_zone(command, zone);
   return std::jthread([endpoint, options, command, zone, say = std::move(log)](const std::stop_token& stop) {
     for (int attempt = 1; !stop.stop_requested(); ++attempt) {
       const auto done = Client(options).control(endpoint, command);

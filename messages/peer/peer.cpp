@@ -6,6 +6,7 @@
 #include "messages/codec/pack.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/codec/unpack.hpp"
+#include "messages/compat.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/pack_ballot.hpp"
 
@@ -674,7 +675,8 @@ Body read_body(Type type, Unpacker& in) {
 }  // namespace
 
 std::uint64_t feature_of(const Body& body) {
-  if (const auto* query = std::get_if<NodeQuery>(&body); query && (query->request & kAsksForUsers) != 0)
+  if (const auto* query = std::get_if<NodeQuery>(&body);
+      query && (query->request & compat::kAsksForUsers) != 0)
     return 4;
   const Type type = std::visit([](const auto& one) { return type_of(one); }, body);
   if (type <= Type::hello) return 0;

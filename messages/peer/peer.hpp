@@ -336,9 +336,6 @@ struct RegisterChosen {
   bool operator==(const RegisterChosen&) const = default;
 };
 
-/// In NodeQuery::request: only a release that can read a topology with users is asked.
-inline constexpr std::uint64_t kAsksForUsers = std::uint64_t{1} << 61;
-
 /// Steward to a node's keeper: are you there, and do you understand a layout that has changed? Whose release
 /// does not is never asked.
 struct NodeQuery {

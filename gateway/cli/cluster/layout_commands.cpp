@@ -71,7 +71,7 @@ class AddressCommand : public LayoutCommand {
     auto addresses = node_addresses(host_, clients_, ports_);
     if (!addresses) return report(addresses.error(), options.json);
     request_.names = std::move(*addresses);
-    if (!zone_.empty()) request_.names.push_back(zone_);
+    compat::add_zone(request_, zone_);
     return send(options, action);
   }
 
@@ -145,7 +145,7 @@ class NodeZoneCommand final : public LayoutCommand {
     if (!clears_) {
       if (zone_.empty()) return report(Error{Errc::bad_request, "give a ZONE, or --none"}, options.json);
       if (auto valid = check_zone_name(zone_); !valid) return report(valid.error(), options.json);
-      request_.names = {zone_};
+      compat::add_zone(request_, zone_);
     }
     return send(options, rpc::ControlAction::set_zone);
   }
@@ -321,14 +321,18 @@ class MinInSyncCommand final : public LayoutCommand {
   }
 
   void declare(Usage& usage) override {
-    usage.argument("N", request_.amount, "Copies, including the primary's; a new cluster has 1")
+    usage.argument("N", copies_, "Copies, including the primary's; a new cluster has 1")
         .range(1, kMaxMinInSync);
     declare_dry_run(usage);
   }
 
   int run(const GlobalOptions& options) override {
+    compat::set_min_in_sync(request_, copies_);
     return send(options, rpc::ControlAction::set_min_in_sync);
   }
+
+ private:
+  std::uint64_t copies_ = 0;
 };
 
 }  // namespace

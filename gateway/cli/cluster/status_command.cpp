@@ -12,7 +12,6 @@
 #include "gateway/diagnosis/security_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
-#include "topology/min_in_sync.hpp"
 
 namespace dkv::cli {
 
@@ -57,7 +56,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
                {"-"}});
     return;
   }
-  const Tone tone = member->ready && member->state != kTooFewCopiesState ? Tone::good
+  const Tone tone = member->ready && !compat::lacks_copies(*member)      ? Tone::good
                     : compat::state_of(*member) == compat::State::failed ? Tone::bad
                                                                          : Tone::warning;
   const std::uint64_t lag = lag_of(*member);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "messages/compat.hpp"
 
 namespace dkv::cli {
 
@@ -50,11 +51,12 @@ Result<void> check_new_epochs(const ClusterView& view, std::uint64_t version) {
 
 /// Asks the nodes that reach the keepers, until one has an answer.
 Result<void> send_raise(Client& client, const ClusterView& view, std::uint64_t version) {
+  rpc::Control command{rpc::ControlAction::raise_epochs, "", ""};
+  compat::set_min_version(command, version);
   Error failure{Errc::unavailable, "no node reaches a majority of the keepers"};
   for (const Answer& answer : view.answers) {
     if (!answer.status || answer.status->isolated) continue;
-    const auto done =
-        client.control(answer.node->rpc, {rpc::ControlAction::raise_epochs, "", "", {}, version});
+    const auto done = client.control(answer.node->rpc, command);
     if (done) return {};
     failure = done.error();
     if (failure.code == Errc::bad_request)

@@ -4,8 +4,8 @@
 #include "gateway/http/admin/openapi.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/compat.hpp"
 #include "topology/codec.hpp"
-#include "topology/min_in_sync.hpp"
 
 namespace dkv::http {
 
@@ -77,7 +77,7 @@ constexpr std::string_view kReadyButIsolated =
 std::string ready_text(const NodeStatus& status) {
   if (status.isolated) return std::string(kReadyButIsolated);
   for (const MemberStatus& member : status.members) {
-    if (member.state == kTooFewCopiesState) return "ready, but " + member.problem + "\n";
+    if (compat::lacks_copies(member)) return "ready, but " + member.problem + "\n";
   }
   return "ready\n";
 }
@@ -164,8 +164,12 @@ Answer handle_layout(const Context& context, const Request& request, const Targe
   asked.control = std::make_shared<const rpc::Control>(std::move(*command));
   const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
   if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
-  if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
-  return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
+  const auto* error = std::get_if<Error>(&reply.body);
+  if (error == nullptr)
+    return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
+  Answer answer = answer_to(*error);
+  if (compat::step_in_progress(*error)) answer.headers.emplace_back("X-In-Progress", "true");
+  return answer;
 }
 
 }  // namespace dkv::http

@@ -78,7 +78,7 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   const std::string* zone = parameters.find("zone");
   if (zone != nullptr && !has_addresses(parameters)) {
     command.action = rpc::ControlAction::set_zone;
-    if (!zone->empty()) command.names.push_back(*zone);
+    compat::add_zone(command, *zone);
     return command;
   }
   const auto moves = read_confirmation(parameters, "move");
@@ -87,7 +87,7 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   auto addresses = addresses_of(parameters);
   if (!addresses) return addresses.error();
   command.names = std::move(*addresses);
-  if (zone != nullptr && !zone->empty()) command.names.push_back(*zone);
+  if (zone != nullptr) compat::add_zone(command, *zone);
   return command;
 }
 
@@ -192,7 +192,9 @@ Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& paramete
   if (!copies) return copies.error();
   if (*copies == 0)
     return Error{Errc::bad_request, "the parameter 'copies' is missing; give the number that a write needs"};
-  return rpc::Control{rpc::ControlAction::set_min_in_sync, "", "", {}, *copies};
+  rpc::Control command{rpc::ControlAction::set_min_in_sync, "", ""};
+  compat::set_min_in_sync(command, *copies);
+  return command;
 }
 
 }  // namespace

@@ -9,9 +9,10 @@ const TIMEOUT_MS = 30_000;
 
 export class ApiError extends Error {
   /** @param {number} status 0 if there was no response. @param {string} message */
-  constructor(status, message) {
+  constructor(status, message, isInProgress = false) {
     super(message);
     this.status = status;
+    this.isInProgress = isInProgress;
   }
 }
 
@@ -30,7 +31,8 @@ export function setToken(token) {
 /** @param {Response} response */
 async function errorOf(response) {
   const body = await response.json().catch(() => undefined); // a proxy's errors are not JSON
-  return new ApiError(response.status, body?.error?.message ?? `HTTP ${response.status} ${response.statusText}`.trim());
+  const message = body?.error?.message ?? `HTTP ${response.status} ${response.statusText}`.trim();
+  return new ApiError(response.status, message, response.headers.has('X-In-Progress'));
 }
 
 /**

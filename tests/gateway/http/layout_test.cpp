@@ -75,6 +75,7 @@ TEST_F(LayoutPaths, SayThatACommandIsUnderWay) {
   const auto response = ask("POST", "/v1/rebalance");
   EXPECT_EQ(response.status, 503);
   EXPECT_EQ(response.header("retry-after"), "1");
+  EXPECT_EQ(response.header("x-in-progress"), "true");
   EXPECT_NE(response.body.find("under way: 820 slots"), std::string::npos) << response.body;
 }
 

@@ -1,6 +1,6 @@
 // What an admin can do to the cluster. Each command asks first.
 
-import { messageOf, request, sleep } from "../api.js";
+import {ApiError, request, sleep} from '../api.js';
 import { confirmAction, toast } from "../dialog.js";
 import { field, h } from "../dom.js";
 
@@ -30,7 +30,7 @@ async function changeRebalance(flag, closed) {
     try {
       return await request("POST", "v1/rebalance", { [flag]: "true" }, { signal: closed });
     } catch (error) {
-      if (!messageOf(error).startsWith("Under way")) throw error;
+      if (!(error instanceof ApiError && error.isInProgress)) throw error;
       await sleep(250);
     }
   }
