@@ -16,7 +16,7 @@ class Faults:
         self.cluster, self.commands, self.choice, self.journal = cluster, commands, choice, cluster.journal
         self._overlapping = [self.kill, self.kill, self.terminate, self.freeze, self.freeze, self.cut_link, self.partition]
         # A full disk shortens the log. The gaps that follow hide missing watch events, so most seeds do without.
-        if choice.random() < 0.4:
+        if choice.random() < 0.4 and not cluster.short_of_memory:
             self._overlapping += [self.fill_disk] * 3
         self._rotations = choice.sample([self.rotate_ca, self.rotate_node_key], 2) if cluster.credentials else []
         self._injected = 0
@@ -31,6 +31,8 @@ class Faults:
         else:
             faults = self.choice.choices(self._overlapping, k=self.choice.choice([1, 1, 2]))
         nodes = self.cluster.nodes()
+        for node in nodes:
+            self.cluster.evict(node)
         with contextlib.ExitStack() as active:
             for fault, node in zip(faults, self.choice.sample(nodes, len(faults))):
                 self.journal.note(f"fault: {fault.__name__} {node}")

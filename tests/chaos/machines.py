@@ -40,7 +40,8 @@ def by_name(entries: Sequence[Any]) -> dict[str, Any]:
 
 class Machines(Cluster):
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 journal: Journal, named: bool = False) -> None:
+                 journal: Journal, named: bool = False, short_of_memory: bool = False) -> None:
+        self.short_of_memory = short_of_memory
         if named:
             (folder / "hosts").write_text("".join(f"{NETWORK}{n} {NAME_PREFIX}{n}\n" for n in range(2, 255)), encoding="utf-8")
             system("mount -n --bind", folder / "hosts", "/etc/hosts")
@@ -56,6 +57,8 @@ class Machines(Cluster):
         super().__init__(folder, shards, keepers, network=NAME_PREFIX if named else NETWORK)
         # Small limits make checkpoints and new log segments frequent.
         self.options = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
+        if short_of_memory:
+            self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
 
     def new_host(self, node: str) -> str:
         with self.lock:
@@ -65,7 +68,8 @@ class Machines(Cluster):
                 for device in ("lo", "eth0"):
                     system(f"ip -n {node} link set {device} up")
                 self.data(node).parent.mkdir()
-                system(f"mount -n -t tmpfs -o size={DISK_BYTES} none", self.data(node).parent)
+                if not self.short_of_memory:  # a tmpfs is always cached
+                    system(f"mount -n -t tmpfs -o size={DISK_BYTES} none", self.data(node).parent)
             host = super().new_host(node)
             system(f"ip -n {node} address add {address_of(host)}/24 dev eth0")
             return host
@@ -92,6 +96,7 @@ class Machines(Cluster):
             others = ",".join(self.rpc(other) for other in self.hosts if other != node)
             is_empty = not (self.data(node) / "node.json").exists()
             self.journal.note(f"start {node}")
+            self.evict(node)
             self.start(node, source=["--join", others] if by_join or node not in self.first_nodes else None)
             if is_empty:
                 self._may_refuse.add(self.processes[node])  # it cannot know whether it was removed

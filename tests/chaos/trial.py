@@ -20,18 +20,18 @@ from nodes import PROGRAMS, ROOT
 from users import Users, add_client_user
 
 
-def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal, named: bool) -> Machines:
+def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal, named: bool, short_of_memory: bool) -> Machines:
     nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
     shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
-    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named)
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named, short_of_memory)
 
 
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float) -> None:
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
-    named = seed % 3 == 0 and PROGRAMS == tools.resolve()  # other programs may be too old for host names
-    cluster = random_cluster(folder, choice("cluster"), journal, named)
+    is_current = PROGRAMS == tools.resolve()  # other programs may be too old for host names and --memory
+    cluster = random_cluster(folder, choice("cluster"), journal, is_current and seed % 3 == 0, is_current and seed % 4 == 0)
     if secure:
         cluster.secure()
     cluster.start(*cluster.first_nodes)

@@ -3,6 +3,7 @@
 DKV_PROGRAMS names the folder of the programs under test.
 """
 
+import contextlib
 import dataclasses
 import functools
 import hashlib
@@ -11,6 +12,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -242,12 +244,23 @@ class Cluster:
     def thaw(self, node: str) -> None:
         self.processes[node].send_signal(signal.SIGCONT)
 
+    def evict(self, node: str) -> None:
+        """Drops the node's stores from the page cache. The kernel keeps the pages that the node has mapped."""
+        for path in self.data(node).glob("*/store/data.mdb"):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
     def wipe(self, node: str) -> None:
         shutil.rmtree(self.data(node), ignore_errors=True)
 
     def http(self, node: str, method: str, target: str, body: bytes | None = None,
              headers: Mapping[str, str] | None = None, credentials: pathlib.Path | None = None) -> Response:
         return request(f"{self.hosts[node]}:8080", method, target, body, headers, credentials=credentials or self.credentials)
+
+    def metric(self, node: str, name: str) -> float:
+        """The sum over all labels."""
+        page = self.http(node, "GET", "/metrics").body.decode()
+        return sum(map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", page, re.MULTILINE)))
 
     def command(self, *arguments: str, through: Sequence[str] = (), credentials: pathlib.Path | None = None) -> list[str]:
         """A command line of `distrikv` that asks `through`, or else all running nodes."""

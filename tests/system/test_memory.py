@@ -24,11 +24,6 @@ def anonymous_bytes(cluster: Cluster, node: str) -> int:
     return int(re.findall(r"RssAnon:\s*(\d+) kB", status)[0]) * 1024
 
 
-def metric(cluster: Cluster, node: str, name: str) -> float:
-    page = cluster.http(node, "GET", "/metrics").body.decode()
-    return sum(map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", page, re.MULTILINE)))
-
-
 @contextlib.contextmanager
 def sampling(cluster: Cluster) -> Iterator[list[int]]:
     """Collects the memory use of all nodes."""
@@ -76,8 +71,8 @@ class Memory(SystemTest):
             write(cluster, 8_000)
             self.assert_has(cluster, 8_000)
         self.assertLess(max(samples), 64 * MIB)
-        self.assertEqual(metric(cluster, "a", "distrikv_memory_budget_bytes"), 64 * MIB)
-        self.assertGreater(metric(cluster, "a", "distrikv_memory_used_bytes"), MIB)
+        self.assertEqual(cluster.metric("a", "distrikv_memory_budget_bytes"), 64 * MIB)
+        self.assertGreater(cluster.metric("a", "distrikv_memory_used_bytes"), MIB)
         self.assertIn("memory budget: 64 MiB (--memory)", cluster.log("a"))
         largest = b"x" * (16 * MIB)
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/largest", largest).status, 201)
@@ -98,7 +93,7 @@ class Memory(SystemTest):
         self.start(cluster, "--idle-after", "0.5")
         write(cluster, 3_200)
         for node in "ab":
-            eventually(lambda: metric(cluster, node, "distrikv_memtable_bytes") == 0, f"{node} has checkpointed")
+            eventually(lambda: cluster.metric(node, "distrikv_memtable_bytes") == 0, f"{node} has checkpointed")
             eventually(lambda: anonymous_bytes(cluster, node) < 32 * MIB, f"{node} has released its memory")
         self.assert_has(cluster, 3_200)
 
