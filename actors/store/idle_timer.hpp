@@ -14,6 +14,7 @@ class IdleTimer {
 
   void note_write(std::uint64_t bytes) {
     written_bytes_ += bytes;
+    unfrozen_bytes_ += bytes;
     is_written_ = true;
   }
   void note_read() { ++reads_; }
@@ -21,6 +22,8 @@ class IdleTimer {
   /// At the end of each turn. True if a period has ended without writes, and with hardly any reads.
   bool tick(TimePoint now) {
     if (period_ == Duration{}) return false;
+    if (unfrozen_bytes_ >= kManyBytes && overdue_at_ == kNever)
+      overdue_at_ = now + kPeriodsToOverdue * period_;
     const bool restarts = is_written_ || ends_at_ == kNever;
     if (!restarts && now < ends_at_) return false;
     const bool is_unused = !restarts && reads_ < kFewReads;
@@ -42,15 +45,26 @@ class IdleTimer {
     repeats_at_ = now + kPeriodsToRepeat * period_;
   }
 
+  /// Much was written long ago. Without a checkpoint, a trickle of later writes would keep deleted records on
+  /// disk until the memtable is full.
+  bool is_overdue(TimePoint now) const { return now >= overdue_at_; }
+  void note_freeze() {
+    unfrozen_bytes_ = 0;
+    overdue_at_ = kNever;
+  }
+
  private:
   static constexpr std::uint64_t kManyBytes = std::uint64_t{1} << 20;
   /// Health checks and the like do not justify a cache.
   static constexpr std::uint64_t kFewReads = 100;
   static constexpr int kPeriodsToRepeat = 6;
+  static constexpr int kPeriodsToOverdue = 30;
 
   Duration period_;
   TimePoint ends_at_ = kNever;
   TimePoint repeats_at_{};
+  TimePoint overdue_at_ = kNever;
+  std::uint64_t unfrozen_bytes_ = 0;
   std::uint64_t written_bytes_ = 0;  // since settle()
   std::uint64_t reads_ = 0;          // in this period
   bool is_written_ = false;          // in this turn

@@ -448,11 +448,13 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   const bool time_to_freeze =
       bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
       active_->outcomes().horizons >= kMaxHorizons ||
-      ((now_please || idle_.is_due() || unwritten_bytes() >= room_ / 2) && last_ > store_applied_);
+      ((now_please || idle_.is_due() || idle_.is_overdue(now) || unwritten_bytes() >= room_ / 2) &&
+       last_ > store_applied_);
   if (!frozen_ && time_to_freeze) {
     // What has been read may have taken the room that two memtables need now.
     if (written_ && written_->bytes() > freeze_bytes() / 4 * 5)
       out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
+    idle_.note_freeze();
     active_->seal();
     frozen_ = std::move(active_);
     frozen_last_ = last_;

@@ -207,6 +207,16 @@ TEST(ShardCopy, CheckpointsWhenIdleButNotAfterEachWriteOfATrickle) {
   EXPECT_EQ(shard.idles, 3);
 }
 
+TEST(ShardCopy, ATrickleDoesNotPostponeTheCheckpointOfMuchDataForEver) {
+  Idling shard;
+  shard.put(2 << 20);
+  for (int seconds = 0; seconds < 900; seconds += 5) {
+    shard.put(10);
+    shard.wait(5);
+    EXPECT_EQ(shard.checkpoints(), seconds < 300 ? 0U : 1U) << seconds;
+  }
+}
+
 TEST(ShardCopy, KeepsItsCacheOnlyWhileItIsRead) {
   Idling shard;
   shard.put(10);
