@@ -51,6 +51,7 @@ void ReplicaActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
 }
 
 TimePoint ReplicaActor::wake_at() const {
+  if (waiting_.may_resume()) return {};
   TimePoint wake = copy_.wake_at();
   if (!parked_.empty()) wake = std::min(wake, parked_.front().until);
   if (backlog_) wake = std::min(wake, backlog_->due_at());

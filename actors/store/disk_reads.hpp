@@ -25,6 +25,7 @@ class DiskWait {
  public:
   /// The last attempt stopped for lack of pages, and they have not arrived yet.
   bool is_pending() const { return load_ && !load_->is_done; }
+  bool has_waited() const { return attempts_ > 0; }
 
  private:
   friend class DiskReads;

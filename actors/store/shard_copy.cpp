@@ -63,6 +63,7 @@ void ShardCopy::read_note() {
 
 /// Keys are all over the memory: looked up one after the other, each would wait for it.
 bool ShardCopy::prepare(const rpc::Request& request, DiskWait& wait) {
+  is_reading_cold_ = wait.has_waited();
   read_set_.assign(request, has_types(), highest_numbers());
   if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
   if (read_set_.blind_puts.size() > 1) prefetch_writes(read_set_.blind_puts);
@@ -123,9 +124,12 @@ const Record* ShardCopy::find_or_recall(const HashedKey& key) const {
   return written_ ? written_->find(key) : nullptr;
 }
 
-/// As the store has it.
+/// As the store has it. A record that has just come from the disk is rarely read again soon, and the page
+/// cache has it now.
 void ShardCopy::remember(const HashedKey& key, const StoredRecord& record) {
-  if (dropped_ || record.size > kMostRememberedBytes || record.value.size() != record.size) return;
+  if (dropped_ || is_reading_cold_ || record.size > kMostRememberedBytes ||
+      record.value.size() != record.size)
+    return;
   if (!written_) {
     written_ = std::make_shared<Memtable>(spare_);
     written_->seal();

@@ -249,6 +249,7 @@ class ShardCopy {
   std::shared_ptr<Memtable> written_;
   std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last grow()
   DiskReads disk_reads_;
+  bool is_reading_cold_ = false;  // the last prepared request has waited for the disk
   // Of prepare() and apply(); kept for their memory.
   ReadSet read_set_;
   std::vector<HashedKey> to_write_;

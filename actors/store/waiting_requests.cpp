@@ -5,6 +5,8 @@ namespace dkv {
 namespace {
 // The gateway gives up after this time, so the client may have moved on.
 constexpr Duration kMaxDiskWait = 5s;
+// A turn resumes about so many operations, because requests for cached keys wait until it ends.
+constexpr std::size_t kResumedPerTurn = 64;
 
 std::size_t bytes_while_waiting(const rpc::Request& request) {
   constexpr std::size_t kFixedBytes = 1024;
@@ -28,11 +30,17 @@ void WaitingRequests::add(Request waiting, Effects& out) {
 }
 
 void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>& run, Effects& out) {
-  may_resume_ = false;
-  for (auto at = queues_.begin(); at != queues_.end();) {
+  std::size_t resumed = 0;
+  auto at = queues_.upper_bound(last_resumed_);
+  for (std::size_t left = queues_.size(); left > 0 && resumed < kResumedPerTurn; --left) {
+    if (at == queues_.end()) at = queues_.begin();
     auto& queue = at->second;
-    for (; !queue.empty() && !queue.front().first.disk.is_pending(); queue.pop_front()) {
+    for (; !queue.empty() && !queue.front().first.disk.is_pending() && resumed < kResumedPerTurn;
+         queue.pop_front()) {
       auto& [waiting, bytes] = queue.front();
+      const std::size_t operations = waiting.request.operations.size();
+      resumed += operations > 0 ? operations : kResumedPerTurn;  // a scan takes a whole turn
+      last_resumed_ = at->first;
       if (now - waiting.since >= kMaxDiskWait) {
         refuse(waiting, {Errc::unavailable, "the request waited more than 5 s for the disk; retry"}, out);
       } else if (!run(waiting)) {
@@ -42,6 +50,7 @@ void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>&
     }
     at = queue.empty() ? queues_.erase(at) : std::next(at);
   }
+  may_resume_ = resumed >= kResumedPerTurn && !queues_.empty();
 }
 
 std::vector<WaitingRequests::Request> WaitingRequests::take_all() {

@@ -43,9 +43,9 @@ class WaitingRequests {
   /// Removes all, each connection's in their order.
   std::vector<Request> take_all();
   void on_pages_loaded() { may_resume_ = true; }
-  /// resume() may find something to run.
+  /// resume() may find something to run, so the next turn is due at once.
   bool may_resume() const { return may_resume_; }
-  /// Offers each request whose turn has come. `run` returns false if the request waits for the disk again.
+  /// Offers some of the requests that can go on. `run` returns false if the request waits for the disk again.
   void resume(TimePoint now, const std::function<bool(Request&)>& run, Effects& out);
   void refuse_all(const std::string& reason, Effects& out);
 
@@ -60,6 +60,7 @@ class WaitingRequests {
   const Ceiling& ceiling_;
   SafetyRule keeps_order_;
   std::map<QueueName, std::deque<std::pair<Request, std::size_t>>> queues_;  // with their sizes
+  QueueName last_resumed_;                                                   // queues take turns
   std::uint64_t last_number_ = 0;
   std::size_t bytes_ = 0;
   bool may_resume_ = false;
