@@ -54,11 +54,12 @@ class RangeHasher {
 
   bool visit(const RecordView& record) {
     if (record.key >= next_ && is_below(record.key, query_.to)) {
-      answer_.bytes += record.key.size() + record.value.size();
-      // Each copy drops expired outcomes at its own checkpoints.
+      // Each copy drops expired outcomes at its own checkpoints. Their bytes do not count either,
+      // because writers add them faster than a limited rate would pass them.
       if (is_outcome_key(record.key)) return pass(record.key);
       const std::uint64_t hash = hash_record(record);
       if (!is_reserved(record.key)) ++answer_.user_keys;
+      answer_.bytes += record.key.size() + record.value.size();
       answer_.hash += hash;
       if (query_.lists_keys) answer_.keys.push_back({std::string(record.key), hash});
     }
