@@ -70,7 +70,8 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
 Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
   const Seq head_before = state_.head.seq;
   records_.begin(now);
-  state_.copy.highest_numbers().advance(now, options_.keep_outcomes);
+  state_.copy.highest_numbers().advance(now,
+                                        options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
   Results executed;
   executed.reserve(request.operations.size());
   if (request.atomic) {

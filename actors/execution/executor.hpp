@@ -24,6 +24,7 @@ struct ExecutorOptions {
   Duration keep_outcomes{};      // how long retries of an idempotent write are recognized
   SafetyRule scans_wait{};       // R1
   SafetyRule outcomes_of_all{};  // R19
+  SafetyRule stored_outcomes{};  // R19
 };
 
 /// A reply, and the conditions for sending it.

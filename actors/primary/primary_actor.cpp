@@ -59,9 +59,9 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
       replicas_(state_, std::move(counted), options.ack_of_process),
       heartbeats_(state_, commits_),
       pulls_(state_, commits_),
-      executor_(
-          state_, commits_,
-          {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all}),
+      executor_(state_, commits_,
+                {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
+                 options.stored_outcomes}),
       sweeper_(state_, commits_, options.moves.owner_expires),
       backups_(state_, options.cuts),
       migration_source_(state_, options.moves),

@@ -33,6 +33,7 @@ struct PrimaryOptions {
   SafetyRule ack_of_process{};   // R24: an acknowledgement counts only for the process that sent it
   SafetyRule enough_copies{};    // a write is acknowledged only if min_in_sync copies have it
   SafetyRule connection_order{};  // R26: no request overtakes one of its connection that waits for the disk
+  SafetyRule stored_outcomes{};   // R19: after a restart, outcomes are looked up in the store
   MoveRules moves{};
   CutRules cuts{};
 };
