@@ -32,6 +32,8 @@ constexpr std::size_t kFewestPrefetched = 4;
 constexpr std::size_t kEventsPrefetched = 64;
 // Only a checkpoint drops expired outcomes, so this many horizons start one. They take a minute.
 constexpr std::uint64_t kMaxHorizons = 60;
+// A delete may free a large value, but only at a checkpoint. So it counts as a large write.
+constexpr std::uint64_t kDeletedBytesGuess = std::uint64_t{1} << 20;
 }  // namespace
 
 ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options)
@@ -216,7 +218,8 @@ void ShardCopy::apply(const Event& event, Position position) {
   last_ = position;
   const std::uint64_t bytes = event.key.size() + event.value.size() + kEventOverheadBytes;
   log_bytes_ += bytes;
-  idle_.note_write(bytes);
+  const bool may_free_space = event.type == EventType::remove && !is_reserved(event.key);
+  idle_.note_write(may_free_space ? kDeletedBytesGuess : bytes);
   reserved_.observe(event);
   switch (event.type) {
     case EventType::put: {

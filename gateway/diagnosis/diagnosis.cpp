@@ -426,10 +426,32 @@ void add_keeper_notice(const ClusterView& view, Findings& notices) {
                     keeper + " " + others[0] + " " + others[1]);
 }
 
+/// Both normally pass by themselves.
+void add_capacity_notices(const Answer& node, Findings& notices) {
+  constexpr std::uint64_t kNotableUnusedBytes = std::uint64_t{128} << 20;
+  if (!node.status || !node.status->usage) return;
+  const auto mib = [](std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; };
+  const std::string& name = node.node->name;
+  if (const NodeUsage& usage = *node.status->usage; usage.memory_used > usage.memory_budget) {
+    notices.push_back("Node " + name + " uses " + mib(usage.memory_used) +
+                      " of memory, above its budget of " + mib(usage.memory_budget) +
+                      ". If this lasts, raise --memory or move shards to other nodes.");
+  }
+  for (const MemberStatus& member : node.status->members) {
+    const ShardUsage& usage = member.usage;
+    if (usage.is_compacting || usage.allocated_bytes < 3 * usage.live_bytes + kNotableUnusedBytes) continue;
+    notices.push_back("Shard " + member.shard_name + " on " + name + " has " +
+                      mib(usage.allocated_bytes - usage.live_bytes) +
+                      " of unused disk space. To free it now, run: distrikv compact --shard " +
+                      member.shard_name + " --on " + name);
+  }
+}
+
 Findings notices_of(const ClusterView& view) {
   const Topology& topology = *view.topology;
   Findings notices;
   add_keeper_notice(view, notices);
+  for (const Answer& node : view.answers) add_capacity_notices(node, notices);
   for (const Move& move : moves_of(view)) notices.push_back("Migrating " + describe(move) + ".");
   if (const std::string rate = describe_rate(topology); !rate.empty())
     notices.push_back("Migration is " + rate + ". For normal speed, run: distrikv rebalance --resume");

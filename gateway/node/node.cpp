@@ -20,6 +20,7 @@
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/foreign_nodes.hpp"
 #include "gateway/node/layout.hpp"
+#include "gateway/node/machine_memory.hpp"
 #include "gateway/node/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/saved_state.hpp"
@@ -391,9 +392,14 @@ class Node::Impl {
     for (const ShardInfo& shard : setup_.topology->shards) {
       if (is_member(shard, self_.id)) memory_.add_copy(shard.id);
     }
-    if (auto fits = memory_.check(); !fits && setup_.memory.is_explicit) return fits;
     setup_.log(LogLevel::info, memory_.description());
-    warn_if_over_budget();
+    if (const std::uint64_t available = machine_memory();
+        setup_.memory.is_explicit && setup_.memory.budget > available) {
+      setup_.log(LogLevel::warning,
+                 "--memory exceeds the " + std::to_string(available >> 20) +
+                     " MiB of this machine or cgroup, so the node may be killed; lower it");
+    }
+    warn_if_over_budget();  // no refusal: the shards may have been added while it ran
     std::vector<std::string> clocks;
     for (const ShardInfo& shard : setup_.topology->shards) clocks.push_back(clock_file(shard));
     hand_down_clock(data_.path() + "/clock", clocks);

@@ -18,11 +18,22 @@ namespace {
 
 constexpr std::uint64_t kOptionMiB = 1 << 20;
 
+CLI::Validator size_in_bytes() {
+  const auto convert = [](std::string& text) -> std::string {
+    try {
+      return CLI::AsSizeValue(false)(text);
+    } catch (const CLI::ValidationError&) {
+      return "must be a whole number, with a unit as in 512MiB or 4GiB";
+    }
+  };
+  return {convert, "SIZE"};
+}
+
 template <class Bytes>
 void add_limit(CLI::App& app, const char* name, Bytes& value, std::uint64_t least, std::uint64_t most,
                const std::string& what) {
   app.add_option(name, value, what)
-      ->transform(CLI::AsSizeValue(false))
+      ->transform(size_in_bytes())
       ->check(CLI::Range(least, most))
       ->option_text("SIZE=" + std::to_string(value / kOptionMiB) + "MiB")
       ->group("Limits per shard on this node (SIZE is in bytes, KiB, MiB or GiB)");
@@ -58,7 +69,7 @@ void add_memory_options(CLI::App& app, DaemonOptions& options) {
          "--memory", options.memory.budget,
          "Memory for the whole node, apart from the page cache. Lowers the limits below unless you set "
          "them. Default: half of the machine's or the cgroup's memory")
-      ->transform(CLI::AsSizeValue(false))
+      ->transform(size_in_bytes())
       ->check([](const std::string& text) {
         std::uint64_t bytes = 0;
         const bool is_valid =
@@ -76,6 +87,10 @@ void add_memory_options(CLI::App& app, DaemonOptions& options) {
   app.add_option_function<double>("--idle-after", take_idle_after,
                                   "Time without writes after which a shard checkpoints, trims its log and "
                                   "releases memory; 0 for never")
+      ->check([](const std::string& text) {
+        double seconds = 0;
+        return CLI::detail::lexical_cast(text, seconds) ? "" : "must be a number of seconds, without a unit";
+      })
       ->option_text("SECONDS=10");
 }
 

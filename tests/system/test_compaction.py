@@ -62,6 +62,21 @@ class Compaction(SystemTest):
         done = cluster.cli("compact", "--on", "b", "--timeout", "1")
         self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
 
+    def test_status_points_out_unused_space(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a"], start=False)
+        cluster.options = ["--idle-after", "0", "--memtable", "1MiB"]
+        cluster.start("a")
+        cluster.wait_healthy()
+        for number in range(20):
+            self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/gone/{number}", b"v" * 8 * MIB).status, 201)
+        eventually(lambda: int(self.disk(cluster, "a")["live_bytes"]) > 160 * MIB, "the values are in the store")
+        self.succeeds(cluster.cli("del-all", "gone/"))
+        self.put(cluster, "kept/", 20)  # starts a checkpoint
+        advice = "distrikv compact --shard s --on a"
+        eventually(lambda: advice in " ".join(cluster.cli("status").stdout.split()), "status gives the command")
+        self.compact(cluster, 0, *advice.split()[2:])
+        self.assertNotIn("unused", cluster.cli("status").stdout)
+
     def test_a_kill_during_a_compaction_loses_nothing(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"])
         self.put(cluster, "k/", 150)

@@ -100,13 +100,14 @@ class Memory(SystemTest):
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
         for options, message in ((["--memory", "256"], "at least 64MiB"),
+                                 (["--memory", "0.5GiB"], "a whole number"),
+                                 (["--memory", "50%"], "a whole number"),
+                                 (["--idle-after", "10s"], "a number of seconds"),
                                  (["--memory", "256MiB", "--memtable", "128MiB"], "lower --memtable")):
             done = subprocess.run([str(PROGRAMS / "distrikvd"), "--data", str(data), *options],
                                   capture_output=True, text=True, timeout=PATIENCE_S, check=False)
             self.assertEqual(done.returncode, 2)
             self.assertIn(message, done.stderr)
         crowded = self.cluster({f"s{number}": ["a"] for number in range(10)}, keepers=["a"], start=False)
-        crowded.options = ["--memory", "64MiB"]
-        crowded.start("a")
-        self.assertEqual(crowded.processes["a"].wait(PATIENCE_S), 2)
+        self.start(crowded, "--memory", "64MiB")  # shards that were added later must not prevent a restart
         self.assertIn("10 shards need 60 MiB; raise --memory", crowded.log("a"))

@@ -217,6 +217,16 @@ TEST(ShardCopy, ATrickleDoesNotPostponeTheCheckpointOfMuchDataForEver) {
   }
 }
 
+TEST(ShardCopy, ATrickleDoesNotPostponeTheCheckpointOfADeleteForEver) {
+  Idling shard;
+  shard.kept.apply(EventType::remove, "large", "");
+  for (int seconds = 0; seconds < 310; seconds += 5) {
+    shard.put(10);
+    shard.wait(5);
+  }
+  EXPECT_EQ(shard.checkpoints(), 1U);
+}
+
 TEST(ShardCopy, KeepsItsCacheOnlyWhileItIsRead) {
   Idling shard;
   shard.put(10);
