@@ -1,5 +1,7 @@
 """Nodes whose stores are not in the page cache give the same answers."""
 
+import subprocess
+
 import distrikv
 from nodes import PATIENCE_S, Cluster, eventually
 from system_test import SystemTest
@@ -24,6 +26,8 @@ class ColdReads(SystemTest):
 
     def test_every_kind_of_read(self) -> None:
         cluster = self.cluster({"s": ["a", "b"]}, keepers=("c",), start=False)
+        if subprocess.check_output(["stat", "-f", "-c", "%T", cluster.folder], text=True).strip() in ("tmpfs", "ramfs"):
+            self.skipTest("this file system keeps files in memory")
         cluster.options = ["--idle-after", "1"]
         cluster.start(*cluster.first_nodes)
         cluster.wait_healthy()
@@ -37,10 +41,9 @@ class ColdReads(SystemTest):
 
         self.restart_cold(cluster)
         self.assertEqual(client.increment("counter"), 42)
-        if self.waits(cluster) == 0:
-            self.skipTest("this file system keeps files in memory")
         for node in ("a", "b"):
-            self.assertEqual(cluster.http(node, "GET", "/v1/kv/key-1500?read=replica").body, value_of(1500))
+            for number in range(1000, 1100, 5):
+                self.assertEqual(cluster.http(node, "GET", f"/v1/kv/key-{number}?read=replica").body, value_of(number))
             self.assertGreater(cluster.metric(node, "distrikv_disk_waits_total"), 0)
         some = list(records)[::37]
         self.assertEqual(client.get_many(some), [records[key] for key in some])
