@@ -1,6 +1,6 @@
 """scripts/bench large: one node with more data than it may keep in memory.
 
-All rows use one store, which is filled once. The rows get and latency have rounds; the others run once."""
+All rows use one store, which is filled once. The rows get, latency and cached have rounds; the others run once."""
 
 import argparse
 import json
@@ -29,6 +29,7 @@ BUDGET_TIMES = 5  # each load under --memory lasts this many times --seconds, to
 KEPT_KEYS = 101
 IDLE_SECONDS, QUICK_IDLE_SECONDS, STEADY_SECONDS = 180, 0.2, 3
 GOAL_GET, GOAL_P99, GOAL_SCAN, GOAL_EXPORT, GOAL_DISK, GOAL_IDLE_MIB = 0.7, 20, 0.5, 4, 0.05, 100
+GOAL_CACHED = 0.95
 FRAMES, SINGLES = f"frames of {FRAME}", f"single GETs, {DEPTH} clients"
 CURRENT, BASELINE = "this build", "baseline"
 NOTES = f"""\
@@ -153,6 +154,26 @@ def measure_export(setup: Setup) -> Figures:
     return take_turns({BASELINE: baseline, CURRENT: lambda: build(options.programs)}, BASELINE)
 
 
+def measure_cached(setup: Setup) -> Figures:
+    """What the check for cached pages costs. The read cache is tiny, so that every GET reaches the store."""
+    node, options = setup.node, setup.options
+
+    def build(programs: Path, *form: object) -> Figures:
+        node.programs = programs
+        node.restart("--memtable", "1MiB", "--memtable-max", "1MiB")
+        node.programs = options.programs
+        read_in_sequence(node.store_file())
+        gets = ("--gets", "--keys", node.keys, "--callers", DEPTH, "--seconds", options.seconds)
+        run(node.load(*gets, "--batch", FRAME))  # maps the pages
+        return load_figures(json.loads(run(node.load(*gets, *form))))
+
+    def compare(*form: object) -> Figures:
+        baseline: Turn = (lambda: build(options.baseline, *form)) if options.baseline else "skipped: needs --baseline"
+        return take_turns({BASELINE: baseline, CURRENT: lambda: build(options.programs, *form)}, BASELINE, options.rounds)
+
+    return {FRAMES: compare("--batch", FRAME), SINGLES: compare("--separate")}
+
+
 def measure_memory(setup: Setup) -> Figures:
     node = setup.node
 
@@ -229,6 +250,11 @@ def export_lines(row: Figures) -> list[Line]:
             *turn_lines(row, time_cells, {CURRENT: GOAL_EXPORT})]
 
 
+def cached_lines(row: Figures) -> list[Line]:
+    return [line for form, builds in row.items()
+            for line in [(f"Cached GETs, {form}", "op/s", "to baseline", "goal"), *turn_lines(builds, lambda _: (), {CURRENT: GOAL_CACHED})]]
+
+
 def memory_lines(row: Figures) -> list[Line]:
     def cells(one: Figures) -> Line:
         return spread_text(one, "p99_ms"), spread_text(one, "peak_mib"), f"<= {BUDGET_MIB} {verdict(one['peak_mib'] <= BUDGET_MIB)}"
@@ -248,7 +274,8 @@ def delete_lines(row: Figures) -> list[Line]:
 
 # The rows that change the store come last.
 ROWS = {"get": (measure_gets, get_lines), "latency": (measure_latency, latency_lines), "scan": (measure_scans, scan_lines),
-        "export": (measure_export, export_lines), "memory": (measure_memory, memory_lines), "delete": (measure_delete, delete_lines)}
+        "export": (measure_export, export_lines), "cached": (measure_cached, cached_lines),
+        "memory": (measure_memory, memory_lines), "delete": (measure_delete, delete_lines)}
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:

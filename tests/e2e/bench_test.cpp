@@ -266,7 +266,7 @@ TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
   const Finished done = quick({"bench", "large", "--baseline", DKV_PROGRAMS});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
-  ASSERT_EQ(keys_of(rows), (Names{"get", "latency", "scan", "export", "memory", "delete"}));
+  ASSERT_EQ(keys_of(rows), (Names{"get", "latency", "scan", "export", "cached", "memory", "delete"}));
   const Json& gets = rows["get"];
   EXPECT_GT(gets["frames of 64"]["ops_per_second"], 0.0);
   if (gets["fio"].is_object()) expect_ratio(gets["frames of 64"]["ratio"], gets["frames of 64"], gets["fio"]);
