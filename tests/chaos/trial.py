@@ -62,8 +62,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         users.check()
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
+        restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
         recovery.check_failover(cluster, choice("failover"))
-        restores.join()
     finally:
         cluster.check_exits()
 

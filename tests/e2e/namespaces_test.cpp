@@ -159,6 +159,8 @@ TEST_F(NamespacesScript, WhoMayNotMakeNamespacesIsToldSo) {
   const std::string path = DKV_SOURCE "/scripts/namespaces";
   const Finished user =
       run({"setpriv", "--reuid", "65534", "--clear-groups", path, "up", "--no-build", "--prefix", "nobody"});
+  constexpr int kNotExecutable = 126;
+  if (user.code == kNotExecutable) GTEST_SKIP() << "other users cannot read the sources, as under /root";
   EXPECT_EQ(user.code, 3) << user.err;
   EXPECT_NE(user.err.find("root"), std::string::npos) << user.err;
   const Finished contained = run({"setpriv", "--bounding-set", "-sys_admin", "--inh-caps", "-sys_admin", path,
