@@ -38,6 +38,8 @@ class FakeNode:
         self.senders = []  # a connection each
         self.scan_script = self.serve_scan
         self.scans = []  # what was asked
+        self.releases = []  # client id, shard, first and end of each
+        self.knows_releases = True
         self.knows_groups = True  # else it is of an older release
         self._stop = threading.Event()
         self._context = zmq.Context()
@@ -71,6 +73,10 @@ class FakeNode:
             elif type_ == protocol.TYPE_SCAN:
                 self.scans.append(body)
                 replies = self.scan_script(body, request_id)
+            elif type_ == protocol.TYPE_RELEASE:
+                self.releases.append((client_id, body[0], number, body[1]))
+                replies = [msgpack.packb([1, type_, request_id, []] if self.knows_releases else
+                                         [1, 0, request_id, [3, "unknown request type"]])]
             else:
                 self.requests += 1
                 self.atomic = body[3:4] == [True]

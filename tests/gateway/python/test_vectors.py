@@ -99,6 +99,8 @@ def expected_control(meaning):
 
 
 def expected_body(meaning):
+    if "release" in meaning:
+        return None
     if "error" in meaning:
         return protocol.Refusal(meaning["error"]["code"], meaning["error"]["message"])
     if "topology" in meaning:
@@ -119,6 +121,11 @@ class Vectors(unittest.TestCase):
         for vector in VECTORS["rpc_requests"]:
             with self.subTest(vector["name"]):
                 meaning = vector["request"]
+                if meaning["type"] == "release":
+                    data = protocol.encode_release(meaning["request_id"], meaning["client_id"], meaning["release"]["shard"],
+                                                   meaning["number"], meaning["release"]["end"])
+                    self.assertEqual(data.hex(), vector["hex"])
+                    continue
                 data = protocol.encode_request(
                     TYPES[meaning["type"]], meaning["request_id"],
                     [operation(one) for one in meaning.get("operations", [])],
