@@ -57,6 +57,8 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
       return authorize(caller, scan.down ? KeyRange{scan.to, scan.from} : KeyRange{scan.from, scan.to},
                        Access::read);
     }
+    case rpc::Type::release:  // the port has scoped its client id to the user
+      return require_grant(caller, Access::write, "any key", [](const std::string&) { return true; });
     case rpc::Type::topology:
       return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
     case rpc::Type::status:

@@ -29,6 +29,15 @@ struct OnceId {
   static OnceId of(std::string_view text);
 };
 
+/// A client's promise that its writes with `first <= number < end` will not arrive again (R27). Their
+/// outcomes may be dropped.
+struct Release {
+  std::uint64_t client_id = 0;
+  std::uint64_t first = 0;
+  std::uint64_t end = 0;
+  bool operator==(const Release&) const = default;
+};
+
 /// A client's choice: 1 to 255 bytes.
 inline constexpr std::size_t kMaxIdempotencyKeyBytes = 255;
 

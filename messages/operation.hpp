@@ -128,6 +128,12 @@ inline bool is_blind_put(const Operation& operation) {
          operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
 }
 
+/// A put or delete that needs to know at most whether its key exists.
+inline bool ignores_old_record(const Operation& operation) {
+  return (operation.code == OpCode::put || operation.code == OpCode::remove) &&
+         operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
+}
+
 /// Where a key that is not ours lives.
 struct Moved {
   ShardId shard;

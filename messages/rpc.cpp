@@ -5,6 +5,7 @@
 #include "messages/codec/pack.hpp"
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/pack_position.hpp"
+#include "messages/codec/pack_status.hpp"
 #include "messages/codec/pack_user.hpp"
 #include "messages/codec/unpack.hpp"
 #include "messages/content_type.hpp"
@@ -27,9 +28,6 @@ static_assert(kMaxScanItems <= kMaxOperations);
 // What an envelope takes, and the numbers beside an operation's or a result's bytes: to ask for memory once.
 constexpr std::size_t kMostEnvelopeBytes = 64;
 constexpr std::size_t kMostNumbersBytes = 48;
-constexpr std::size_t kMaxMembers = 4096;
-constexpr std::size_t kMaxKeepers = 16;
-constexpr std::size_t kMaxLatencyBuckets = 64;
 
 std::size_t most_bytes(const std::vector<OperationResult>& results) {
   std::size_t most = kMostEnvelopeBytes;
@@ -59,124 +57,9 @@ void pack_body(Packer& out, const TopologyReply& topology) {
   out.array(2).uint(topology.version).bytes(topology.encoded);
 }
 
-void pack_replica(Packer& out, const ReplicaStatus& replica) {
-  out.array(7).text(replica.node).boolean(replica.in_sync).boolean(replica.counted);
-  out.boolean(replica.heard).uint(replica.durable.value);
-  out.uint(replica.lag_events).uint(replica.silent_ms);
-}
+void pack_body(Packer& out, const NodeStatus& status) { pack_status(out, status); }
 
-ReplicaStatus read_replica(Unpacker& in) {
-  ReplicaStatus replica;
-  in.array(7);
-  replica.node = std::string(in.bytes(kMaxWireNameBytes));
-  replica.in_sync = in.boolean();
-  replica.counted = in.boolean();
-  replica.heard = in.boolean();
-  replica.durable = Seq{in.uint()};
-  replica.lag_events = in.uint();
-  replica.silent_ms = in.uint();
-  return replica;
-}
-
-void pack_member(Packer& out, const MemberStatus& member) {
-  out.array(19)
-      .uint(member.shard.value)
-      .text(member.shard_name)
-      .boolean(member.primary)
-      .boolean(member.ready);
-  out.text(member.state).text(member.problem).uint(member.epoch.value).uint(member.head.value);
-  out.uint(member.durable.value).uint(member.commit.value).uint(member.applied.value);
-  out.uint(member.lag_events)
-      .uint(member.gaps_repaired)
-      .uint(member.copied_records)
-      .uint(member.copied_bytes);
-  out.boolean(member.is_volatile).boolean(member.leased).uint(member.lease_ms);
-  out.array(member.replicas.size());
-  for (const ReplicaStatus& replica : member.replicas) pack_replica(out, replica);
-}
-
-MemberStatus read_member(Unpacker& in) {
-  MemberStatus member;
-  in.array(19);
-  member.shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  member.shard_name = std::string(in.bytes(kMaxWireNameBytes));
-  member.primary = in.boolean();
-  member.ready = in.boolean();
-  member.state = std::string(in.bytes(kMaxWireNameBytes));
-  member.problem = std::string(in.bytes(kMaxRequestBytes));
-  member.epoch = Epoch{in.uint()};
-  member.head = Seq{in.uint()};
-  member.durable = Seq{in.uint()};
-  member.commit = Seq{in.uint()};
-  member.applied = Seq{in.uint()};
-  member.lag_events = in.uint();
-  member.gaps_repaired = in.uint();
-  member.copied_records = in.uint();
-  member.copied_bytes = in.uint();
-  member.is_volatile = in.boolean();
-  member.leased = in.boolean();
-  member.lease_ms = in.uint();
-  const std::size_t replicas = in.array();
-  for (std::size_t i = 0; i < replicas && in.ok(); ++i) member.replicas.push_back(read_replica(in));
-  return member;
-}
-
-void pack_usage(Packer& out, const NodeUsage& usage, const std::vector<MemberStatus>& members) {
-  out.array(9).uint(usage.uptime_ms).uint(usage.reads).uint(usage.writes).uint(usage.errors);
-  out.array(usage.latency.size());
-  for (const std::uint64_t requests : usage.latency) out.uint(requests);
-  out.array(members.size());
-  for (const MemberStatus& member : members) {
-    const ShardUsage& shard = member.usage;
-    out.array(7).uint(shard.keys).uint(shard.bytes).uint(shard.backed_up_ms);
-    out.uint(shard.live_bytes).uint(shard.allocated_bytes).uint(shard.log_bytes).boolean(shard.is_compacting);
-  }
-  out.uint(usage.memory_budget).uint(usage.memory_used).boolean(usage.is_exposed);
-}
-
-void read_usage(Unpacker& in, NodeStatus& status) {
-  NodeUsage& usage = status.usage.emplace();
-  in.array(9);
-  usage.uptime_ms = in.uint();
-  usage.reads = in.uint();
-  usage.writes = in.uint();
-  usage.errors = in.uint();
-  const std::size_t buckets = in.array();
-  if (buckets > kMaxLatencyBuckets) in.fail();
-  for (std::size_t i = 0; i < buckets && in.ok(); ++i) usage.latency.push_back(in.uint());
-  in.array(status.members.size());
-  for (MemberStatus& member : status.members) {
-    in.array(7);
-    member.usage.keys = in.uint();
-    member.usage.bytes = in.uint();
-    member.usage.backed_up_ms = in.uint();
-    member.usage.live_bytes = in.uint();
-    member.usage.allocated_bytes = in.uint();
-    member.usage.log_bytes = in.uint();
-    member.usage.is_compacting = in.boolean();
-  }
-  usage.memory_budget = in.uint();
-  usage.memory_used = in.uint();
-  usage.is_exposed = in.boolean();
-}
-
-void pack_body(Packer& out, const NodeStatus& status) {
-  out.array(!status.security ? 8 : status.usage ? 10 : 9);
-  out.text(status.node).text(status.version).uint(status.topology_version);
-  out.uint(status.topology_change).boolean(status.ready).boolean(status.isolated);
-  out.array(status.keepers.size());
-  for (const KeeperStatus& keeper : status.keepers)
-    out.array(3).text(keeper.node).boolean(keeper.reached).uint(keeper.silent_ms);
-  out.array(status.members.size());
-  for (const MemberStatus& member : status.members) pack_member(out, member);
-  if (!status.security) return;
-  out.array(5).text(status.security->mode).array(status.security->open_ports.size());
-  for (const std::string& port : status.security->open_ports) out.text(port);
-  out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(status.security->certificate_expires, 0)));
-  out.bytes(status.security->certificate_pem).array(status.security->problems.size());
-  for (const std::string& problem : status.security->problems) out.text(problem);
-  if (status.usage) pack_usage(out, *status.usage, status.members);
-}
+void pack_body(Packer& out, const ReleaseReply&) { out.array(0); }
 
 void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
 
@@ -226,52 +109,6 @@ ScanReply read_page(Unpacker& in) {
   return page;
 }
 
-KeeperStatus read_keeper(Unpacker& in) {
-  KeeperStatus keeper;
-  in.array(3);
-  keeper.node = std::string(in.bytes(kMaxWireNameBytes));
-  keeper.reached = in.boolean();
-  keeper.silent_ms = in.uint();
-  return keeper;
-}
-
-SecurityStatus read_security(Unpacker& in) {
-  SecurityStatus security;
-  in.array(5);
-  security.mode = std::string(in.bytes(kMaxWireNameBytes));
-  const std::size_t ports = in.array();
-  if (ports > kNodeAddresses) in.fail();
-  for (std::size_t i = 0; i < ports && in.ok(); ++i)
-    security.open_ports.emplace_back(in.bytes(kMaxWireNameBytes));
-  security.certificate_expires = static_cast<std::int64_t>(in.uint(INT64_MAX));
-  security.certificate_pem = std::string(in.bytes(kMaxRequestBytes));
-  const std::size_t problems = in.array();
-  for (std::size_t i = 0; i < problems && in.ok(); ++i)
-    security.problems.emplace_back(in.bytes(kMaxRequestBytes));
-  return security;
-}
-
-NodeStatus read_status(Unpacker& in) {
-  NodeStatus status;
-  const std::size_t fields = in.array();
-  if (fields < 8 || fields > 10) in.fail();
-  status.node = std::string(in.bytes(kMaxWireNameBytes));
-  status.version = std::string(in.bytes(kMaxWireNameBytes));
-  status.topology_version = in.uint();
-  status.topology_change = in.uint();
-  status.ready = in.boolean();
-  status.isolated = in.boolean();
-  const std::size_t keepers = in.array();
-  if (keepers > kMaxKeepers) in.fail();
-  for (std::size_t i = 0; i < keepers && in.ok(); ++i) status.keepers.push_back(read_keeper(in));
-  const std::size_t members = in.array();
-  for (std::size_t i = 0; i < members && i < kMaxMembers && in.ok(); ++i)
-    status.members.push_back(read_member(in));
-  if (fields >= 9) status.security = read_security(in);
-  if (fields == 10) read_usage(in, status);
-  return status;
-}
-
 Type type_of(const Error&) { return Type::error; }
 Type type_of(const std::vector<OperationResult>&) { return Type::operations; }
 Type type_of(const TopologyReply&) { return Type::topology; }
@@ -279,6 +116,7 @@ Type type_of(const NodeStatus&) { return Type::status; }
 Type type_of(const ControlReply&) { return Type::control; }
 Type type_of(const ScanReply&) { return Type::scan; }
 Type type_of(const MaintenanceReply&) { return Type::maintenance; }
+Type type_of(const ReleaseReply&) { return Type::release; }
 
 /// Version and, wherever possible, the id: the part that may never change between versions.
 /// `has_session`: there is one more field than need be.
@@ -302,7 +140,7 @@ Result<void> read_envelope(Unpacker& in, std::size_t fields, std::uint64_t& requ
                  "a float, a negative number or an extension"};
   }
   has_session = count == fields + 1;
-  if ((count != fields && !has_session) || type_number > static_cast<std::uint64_t>(Type::maintenance)) {
+  if ((count != fields && !has_session) || type_number > static_cast<std::uint64_t>(kLastType)) {
     return Error{Errc::bad_request, "the rpc envelope has an unknown type or a wrong number of fields"};
   }
   type = static_cast<Type>(type_number);
@@ -519,6 +357,15 @@ void pack_maintenance(Packer& out, const Request& request) {
   out.uint(static_cast<std::uint64_t>(maintenance.service)).bytes(maintenance.query);
 }
 
+void read_release(Unpacker& in, Request& request) {
+  auto range = std::make_shared<ReleaseRange>();
+  in.array(2);
+  range->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
+  range->end = in.uint();
+  if (request.client_id == 0 || request.number == 0 || request.number > range->end) in.fail();
+  request.release = std::move(range);
+}
+
 }  // namespace
 
 std::string encode(const Request& request) {
@@ -547,6 +394,10 @@ std::string encode(const Request& request) {
       break;
     case Type::maintenance:
       pack_maintenance(out, request);
+      break;
+    case Type::release:
+      DKV_ASSERT(request.release != nullptr);
+      out.array(2).uint(request.release->shard.value).uint(request.release->end);
       break;
     case Type::topology:
     case Type::status: {
@@ -595,6 +446,9 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
       break;
     case Type::maintenance:
       read_maintenance(in, request);
+      break;
+    case Type::release:
+      read_release(in, request);
       break;
     case Type::error:
       in.fail();
@@ -702,6 +556,10 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
     case Type::maintenance:
       in.array(1);
       reply.body = MaintenanceReply{std::string(in.bytes(kMaxMessageBytes))};
+      break;
+    case Type::release:
+      in.array(0);
+      reply.body = ReleaseReply{};
       break;
   }
   if (has_session) reply.session = read_session(in, type);

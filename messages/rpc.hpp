@@ -27,7 +27,9 @@ enum class Type : std::uint8_t {
   control = 4,
   scan = 5,
   maintenance = 6,
+  release = 7,
 };
+inline constexpr Type kLastType = Type::release;
 
 /// Keys that share everything up to the first delimiter, looked for from a byte on, are a group.
 struct Grouping {
@@ -131,6 +133,13 @@ struct Maintenance {
   bool operator==(const Maintenance&) const = default;
 };
 
+/// Releases the outcomes of Request::client_id from Request::number up to, but not including, `end`.
+struct ReleaseRange {
+  ShardId shard;
+  std::uint64_t end = 0;
+  bool operator==(const ReleaseRange&) const = default;
+};
+
 /// A request. `operations` hold views into the bytes it was decoded from; whoever hands the request on
 /// to another thread sets `owner` to what keeps them alive.
 struct Request {
@@ -157,6 +166,7 @@ struct Request {
   std::shared_ptr<const Control> control;
   std::shared_ptr<const Scan> scan;
   std::shared_ptr<const Maintenance> maintenance;
+  std::shared_ptr<const ReleaseRange> release;
   /// What must be shown at least, by a replica; set, the reply says what it has shown. Of operations and
   /// scans.
   std::shared_ptr<const Session> session;
@@ -182,6 +192,10 @@ struct MaintenanceReply {
   bool operator==(const MaintenanceReply&) const = default;
 };
 
+struct ReleaseReply {
+  bool operator==(const ReleaseReply&) const = default;
+};
+
 struct ScanItem {
   std::string key;
   Position version;
@@ -205,7 +219,7 @@ struct ScanReply {
 struct Reply {
   std::uint64_t request_id = 0;
   std::variant<Error, std::vector<OperationResult>, TopologyReply, NodeStatus, ControlReply, ScanReply,
-               MaintenanceReply>
+               MaintenanceReply, ReleaseReply>
       body;
   std::shared_ptr<const Session> session{};  // where it was asked for: what this depends on
 };

@@ -22,14 +22,14 @@ IdempotentWrite::IdempotentWrite(PrimaryState& state, OnceId id, std::span<const
 
 bool IdempotentWrite::has_outcome() const {
   if (!may_exist_) return false;
-  const auto found = state_.copy.look_up(key_.view(), Store::Check::header);
-  return found && found->version && !state_.copy.is_over(found->expires_ms, now_);
+  const auto found = state_.copy.get_outcome(key_.view());
+  return !found || (*found && !state_.copy.is_over((*found)->expires_ms, now_));
 }
 
 std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& records) const {
   if (!may_exist_) return std::nullopt;
   const auto fail_all = [&](const Error& error) { return Results(operations_.size(), failed_result(error)); };
-  const auto found = state_.copy.get(key_.view());
+  const auto found = state_.copy.get_outcome(key_.view());
   if (!found) return fail_all(found.error());
   // An expired outcome needs no delete, because the new one replaces it.
   if (!*found || state_.copy.is_over((*found)->expires_ms, now_)) return std::nullopt;

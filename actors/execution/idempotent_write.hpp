@@ -20,7 +20,7 @@ class IdempotentWrite {
   /// `operations` must not be empty, must share a slot, and must outlive this object.
   IdempotentWrite(PrimaryState& state, OnceId id, std::span<const Operation> operations, TimePoint now);
 
-  /// Whether an earlier attempt left an outcome. Does not read it.
+  /// Whether an earlier attempt left an outcome, or one that cannot be read.
   bool has_outcome() const;
   /// The results of the first attempt, or nothing if the write must be executed. If the outcome is unreadable
   /// or belongs to different operations, or the shard lacks copies, every result is an error.

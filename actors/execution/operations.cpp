@@ -50,8 +50,8 @@ std::optional<OperationResult> check_condition(const Operation& operation, Worki
 
 /// A damaged record can be replaced or deleted, but nothing else may be decided by it.
 Result<ShardCopy::Presence> look_up_replaced(const Operation& operation, WorkingSet& records) {
-  const bool uses_record = is_conditional(operation) || operation.ttl.kind == Ttl::Kind::keep;
-  return records.look_up(operation.key, uses_record ? Store::Check::record : Store::Check::header);
+  return records.look_up(operation.key,
+                         ignores_old_record(operation) ? Store::Check::header : Store::Check::record);
 }
 
 OperationResult run_put(const Operation& operation, WorkingSet& records) {

@@ -151,6 +151,7 @@ std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsReq
     packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
     return true;
   };
+  state_.copy.expose_outcomes();
   const auto scanned = state_.copy.scan(
       request.from_key, ShardCopy::Direction::up, add_record, count_key,
       [&](std::string_view key) { return is_moving(key, request.taker); }, &disk);

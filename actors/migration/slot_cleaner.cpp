@@ -69,6 +69,7 @@ Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) {
     if (!stays(key)) step.foreign_keys.emplace_back(key);
     return true;
   };
+  state_.copy.expose_outcomes();
   const auto scanned = state_.copy.scan(
       next_key_, ShardCopy::Direction::up, [](const RecordView&) { return true; }, examine,
       [](std::string_view) { return false; }, &disk_);

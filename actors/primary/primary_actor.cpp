@@ -5,6 +5,8 @@
 
 #include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
+#include "messages/release.hpp"
+#include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
@@ -193,12 +195,24 @@ TimePoint PrimaryActor::wake_at() const {
 // ---- requests
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
+  if (message.request.release) return release_outcomes(message, out);
   std::string connection = message.origin.connection;
   serve({std::move(message.origin), std::move(message.request), std::move(connection), now}, out);
 }
 
 void PrimaryActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
   serve({message.token, std::move(message.request), std::move(message.connection), now}, out);
+}
+
+/// A release is a hint, so the reply does not wait for its commit, and does not say whether it was logged.
+void PrimaryActor::release_outcomes(ClientRequest& message, Effects& out) {
+  const rpc::Request& request = message.request;
+  // A release is a record of slot 0, which may be held.
+  if (is_serving() && !handing_over_ && !migration_source_.is_holding() && !commits_.backpressure()) {
+    const std::string key = release_key(release_of(request));
+    commits_.append({EventType::remove, key, {}}, out);
+  }
+  send_reply(state_.self.node, std::move(message.origin), {request.request_id, rpc::ReleaseReply{}}, out);
 }
 
 /// A call requests its pages even if it must wait for its turn, so that the reads overlap.

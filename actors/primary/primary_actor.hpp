@@ -116,6 +116,7 @@ class PrimaryActor : public Actor {
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);
 
+  void release_outcomes(ClientRequest& message, Effects& out);
   void serve(WaitingRequests::Request&& call, Effects& out);
   /// False if the call must wait for the disk. Then it has had no effect.
   bool try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out);

@@ -83,7 +83,9 @@ void RouterActor::handle(ClientRequest message, Effects& out) {
     case rpc::Type::scan:
       return route_scan(std::move(message), out);
     case rpc::Type::maintenance:
-      return route_maintenance(std::move(message), out);
+      return route_to(message.request.maintenance->shard, message, out);
+    case rpc::Type::release:
+      return route_to(message.request.release->shard, message, out);
     case rpc::Type::topology:
       return reply(std::move(message.origin),
                    {id, rpc::TopologyReply{topology_->version, encoded_topology_for(message.request)}}, out);
@@ -157,9 +159,9 @@ void RouterActor::route_scan(ClientRequest message, Effects& out) {
   reply(std::move(message.origin), moved_reply(request, place.moved), out);
 }
 
-void RouterActor::route_maintenance(ClientRequest message, Effects& out) {
+void RouterActor::route_to(ShardId shard, ClientRequest& message, Effects& out) {
   const rpc::Request& request = message.request;
-  const auto found = places_.find(request.maintenance->shard);
+  const auto found = places_.find(shard);
   const Place::Local local = found == places_.end() ? Place::Local::none : found->second.local;
   if (local == Place::Local::primary || (local == Place::Local::replica && request.read == ReadMode::replica))
     return out.send(member(found->first), std::move(message));

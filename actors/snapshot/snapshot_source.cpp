@@ -35,6 +35,7 @@ void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest reque
 
 void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out) {
   Request& next = requests_.front();
+  copy.expose_outcomes();
   auto scanned = read_record_chunk(copy, next.request.from_key, next.request.max_bytes, next.disk);
   if (next.disk.is_pending()) return;
   const Request oldest = std::move(requests_.front());

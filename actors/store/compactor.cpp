@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/size_text.hpp"
+
 namespace dkv {
 
 namespace {
@@ -20,8 +22,6 @@ constexpr Duration kLongestCompactionRetry = 1h;
 // Checkpoints can follow each other without a pause. Each earns steps by its size, so that a compaction ends.
 constexpr std::size_t kWrittenBytesPerStep = std::size_t{4} << 20;
 constexpr std::size_t kMostOwedSteps = 32;
-
-std::string rounded_mib(std::uint64_t bytes) { return std::to_string((bytes + (1U << 19U)) >> 20U) + " MiB"; }
 
 }  // namespace
 
@@ -109,7 +109,7 @@ void Compactor::begin(TimePoint now, Effects& out) {
   options_.measures->compacting.set(1);
   if (auto begun = space_.begin_compaction(); !begun) return end(begun.error(), now, out);
   out.log(LogLevel::info, "shard " + options_.shard_name + ": compacting a store of " +
-                              rounded_mib(sizes_.allocated) + ", of which about " + rounded_mib(sizes_.live) +
+                              format_size(sizes_.allocated) + ", of which about " + format_size(sizes_.live) +
                               " is live");
 }
 
@@ -124,7 +124,7 @@ void Compactor::end(const std::optional<Error>& error, TimePoint now, Effects& o
   if (error) {
     out.log(LogLevel::warning, shard + ": compaction failed: " + error->message);
   } else {
-    out.log(LogLevel::info, shard + ": compacted the store to " + rounded_mib(sizes_.allocated));
+    out.log(LogLevel::info, shard + ": compacted the store to " + format_size(sizes_.allocated));
   }
   retry_delay_ = error ? std::clamp(2 * retry_delay_, kFirstCompactionRetry, kLongestCompactionRetry) : 0s;
   retry_at_ = now + retry_delay_;

@@ -118,6 +118,11 @@ class Memtable {
   /// Copies key and value.
   Set set(const HashedKey& key, const Record& record);
   Set set(std::string_view key, const Record& record) { return set(HashedKey(key), record); }
+  /// Also notes its expiry in outcomes().
+  void set_outcome(std::string_view key, const Record& record) {
+    set(key, record);
+    if (record.expires_ms != 0) outcomes_.add_outcome(record.expires_ms);
+  }
   /// What is left to sort is sorted. Cursors pass over what is set from then on.
   void seal();
 

@@ -6,14 +6,6 @@
 
 namespace dkv {
 
-namespace {
-/// It needs to know only whether the key exists.
-bool ignores_old_value(const Operation& operation) {
-  return (operation.code == OpCode::put || operation.code == OpCode::remove) &&
-         operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
-}
-}  // namespace
-
 void ReadSet::assign(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
   records.clear();
   heads.clear();
@@ -21,9 +13,8 @@ void ReadSet::assign(const rpc::Request& request, bool has_types, const HighestN
   outcome_keys_.clear();
   type_keys_.clear();
   const auto add_outcome = [&](const Operation& operation, OnceId id) {
-    if (!id) return;
-    const OutcomeKey& key = outcome_keys_.emplace_back(slot_of(operation.key).value, id);
-    (numbers.may_have(id) ? records : blind_puts).emplace_back(key.view());
+    if (id && numbers.may_have(id))
+      records.emplace_back(outcome_keys_.emplace_back(slot_of(operation.key).value, id).view());
   };
   if (request.atomic && !request.operations.empty())
     add_outcome(request.operations.front(), {request.client_id, request.number});
@@ -33,7 +24,7 @@ void ReadSet::assign(const rpc::Request& request, bool has_types, const HighestN
     if (is_blind_put(operation) && !request.atomic && !id) {
       blind_puts.emplace_back(operation.key);
     } else {
-      (ignores_old_value(operation) ? heads : records).emplace_back(operation.key);
+      (ignores_old_record(operation) ? heads : records).emplace_back(operation.key);
     }
     has_types = has_types || !operation.content_type.empty();
     if (has_types && (writes(operation) || operation.tells_type))

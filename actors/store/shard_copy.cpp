@@ -34,6 +34,8 @@ constexpr std::size_t kEventsPrefetched = 64;
 constexpr std::uint64_t kMaxHorizons = 60;
 // A delete may free a large value, but only at a checkpoint. So it counts as a large write.
 constexpr std::uint64_t kDeletedBytesGuess = std::uint64_t{1} << 20;
+// Outcomes of 30,000 writes in flight. Spilling them all takes about 10 ms.
+constexpr std::size_t kMaxHeldOutcomeBytes = std::size_t{4} << 20;
 }  // namespace
 
 ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options)
@@ -42,6 +44,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       options_(options),
       spare_(new_spare()),
       active_(std::make_unique<Memtable>(spare_)),
+      held_(std::min(kMaxHeldOutcomeBytes, freeze_bytes() / 2)),
       disk_reads_(self.node, options.has_readers),
       store_applied_(store_->applied()),
       store_reached_(store_->reached()),
@@ -224,22 +227,16 @@ void ShardCopy::apply(const Event& event, Position position) {
   switch (event.type) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
+      if (is_outcome_key(event.key)) return put_outcome(event, version);
       const auto set = active_->set(event.key, {version, false, event.value, event.expires_ms});
-      if (event.expires_ms == 0) break;
-      if (is_outcome_key(event.key)) {
-        active_->outcomes().add_outcome(event.expires_ms);
-      } else if (set.expired_ms == 0 || event.expires_ms < set.expired_ms) {
-        // Else its place in the queue comes early enough: a key that is written again and again has one.
+      // Else its place in the queue comes early enough: a key that is written again and again has one.
+      if (event.expires_ms != 0 && (set.expired_ms == 0 || event.expires_ms < set.expired_ms))
         active_due_.push({event.expires_ms, set.key});
-      }
       break;
     }
     case EventType::remove:
-      if (const auto horizon = horizon_in(event)) {
-        active_->outcomes().add_horizon(*horizon);
-      } else {
-        active_->set(event.key, {position, true, {}});
-      }
+      if (is_reserved(event.key)) return remove_reserved(event, position);
+      active_->set(event.key, {position, true, {}});
       break;
     case EventType::epoch_start:
       break;
@@ -358,7 +355,7 @@ std::size_t ShardCopy::bytes_of(const Memtable& table, const Queue& queue) {
 }
 
 std::size_t ShardCopy::unwritten_bytes() const {
-  return bytes_of(*active_, active_due_) + (frozen_ ? bytes_of(*frozen_, frozen_due_) : 0);
+  return bytes_of(*active_, active_due_) + held_.bytes() + (frozen_ ? bytes_of(*frozen_, frozen_due_) : 0);
 }
 
 bool ShardCopy::full() const {
@@ -400,6 +397,7 @@ void ShardCopy::drop(Effects& out) {
     memtable->reset();
   }
   out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
+  held_.clear();
   forget_expiries();
 }
 
@@ -462,6 +460,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     if (written_ && written_->bytes() > freeze_bytes() / 4 * 5)
       out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
     idle_.note_freeze();
+    if (options_.checkpoints_outcomes) held_.spill(*active_);
     active_->seal();
     frozen_ = std::move(active_);
     frozen_last_ = last_;

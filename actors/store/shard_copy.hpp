@@ -15,7 +15,9 @@
 
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/safety_rule.hpp"
 #include "actors/store/disk_reads.hpp"
+#include "actors/store/held_outcomes.hpp"
 #include "actors/store/idle_timer.hpp"
 #include "actors/store/memory_share.hpp"
 #include "actors/store/memtable.hpp"
@@ -48,6 +50,10 @@ struct CopyOptions {
   bool has_readers = false;
   /// See ReservedSummary.
   std::shared_ptr<bool> has_types{};
+
+  SafetyRule exact_release{};         // R27: a release drops only the outcomes that it names
+  SafetyRule checkpoints_outcomes{};  // R27: a checkpoint includes the held outcomes
+  SafetyRule exports_outcomes{};      // R27: so do snapshots and migrations
 };
 
 /// A user record as the layers above the store see it.
@@ -85,6 +91,11 @@ class ShardCopy {
   /// One is about to be written.
   void expect_types() { reserved_.expect_types(); }
   HighestNumbers& highest_numbers() { return reserved_.highest_numbers(); }
+  /// Like get(), which does not see held outcomes. Requires is_outcome_key(key).
+  Result<std::optional<StoredRecord>> get_outcome(std::string_view key);
+  const HeldOutcomes& held_outcomes() const { return held_; }
+  /// Makes the held outcomes visible to scans. Call it before a scan whose records must be complete.
+  void expose_outcomes();
   /// A get as a client sees it; `version` is set for a removed key too, while its removal is in a
   /// memtable. `room`: the bytes that values of this reply may still take; reduced. A record whose time is
   /// over is answered like any other, or, where `expired` is given, that is set instead: its primary removes
@@ -218,6 +229,10 @@ class ShardCopy {
   std::size_t freeze_bytes() const { return share().memtable.cap(options_.freeze_bytes * growth_); }
   std::size_t max_bytes() const { return share().unwritten.cap(options_.max_bytes * growth_); }
 
+  // In shard_copy_outcomes.cpp.
+  void put_outcome(const Event& event, Position version);
+  void remove_reserved(const Event& event, Position position);
+
   void prefetch_writes(std::span<const HashedKey> keys);
   void add_unless_in_memory(std::span<const HashedKey> keys);
   bool await(Uncached&& missing, DiskWait& wait);
@@ -244,6 +259,7 @@ class ShardCopy {
   std::shared_ptr<SpareMemory> spare_;
   std::unique_ptr<Memtable> active_;
   std::shared_ptr<Memtable> frozen_;
+  HeldOutcomes held_;  // newer than active_
   // The last one that went to the store, with what has been read from there since. It holds nothing that the
   // store has not, and answers faster.
   std::shared_ptr<Memtable> written_;

@@ -42,16 +42,6 @@ Result<std::uint64_t> parse_byte_rate(const std::string& text) {
 
 }  // namespace
 
-std::string format_size(std::uint64_t bytes) {
-  constexpr std::array kUnits{"bytes", "KiB", "MiB", "GiB", "TiB"};
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), unit == 0 ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
-  return text.data();
-}
-
 std::string format_duration(std::chrono::milliseconds duration) {
   const long long ms = std::max<long long>(duration.count(), 0);
   const long long seconds = ms / 1000;

@@ -6,11 +6,9 @@
 #include <string>
 
 #include "gateway/cli/usage.hpp"
+#include "messages/size_text.hpp"
 
 namespace dkv::cli {
-
-/// "17 bytes", "1.5 MiB".
-std::string format_size(std::uint64_t bytes);
 
 /// "0.4s", "12s", "3m 05s", "2h 10m", "3d 4h".
 std::string format_duration(std::chrono::milliseconds duration);

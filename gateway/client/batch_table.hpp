@@ -34,6 +34,8 @@ struct Batch {
   std::uint32_t moves = 0;
   LoginGrace login_grace;
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
+  std::size_t replies = 0;             // to those flights
+  std::uint64_t next_number = 0;       // the client's next automatic number when it began
 
   // The table's own.
   Ticket ticket;

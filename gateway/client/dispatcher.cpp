@@ -191,6 +191,8 @@ Batch& Dispatcher::new_batch(std::size_t operations) {
   batch.setbacks = batch.moves = 0;
   batch.login_grace = {};
   batch.flights.clear();
+  batch.replies = 0;
+  batch.next_number = next_once_.number;
   return batch;
 }
 
@@ -356,6 +358,9 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
   if (!reply && reply.error().code != Errc::wrong_version) return;
   const Flight flight = std::move(holder->extract(found).mapped());
   if (!reply) return on_refusal(flight, reply.error());
+  for (const Share& share : flight.shares) {
+    if (Batch* batch = batches_.find(share.ticket)) ++batch->replies;
+  }
   on_reply(flight, std::move(*reply));
 }
 
@@ -368,7 +373,12 @@ void Dispatcher::on_identity(Peer peer, std::string_view bytes) {
 }
 
 void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
-  if (const auto* error = std::get_if<Error>(&reply.body)) return on_refusal(flight, *error);
+  const auto* error = std::get_if<Error>(&reply.body);
+  if (flight.kind == Kind::release) {
+    if (error != nullptr && error->code == Errc::bad_request) releaser_.pause();
+    return;
+  }
+  if (error != nullptr) return on_refusal(flight, *error);
   if (flight.is_question()) {
     answers_[flight.answer] = std::move(reply);
     return;
@@ -703,6 +713,7 @@ void Dispatcher::retry_all(const Flight& flight, const std::string& problem, boo
 
 void Dispatcher::complete_if_done(Batch& batch) {
   if (batch.unfinished > 0) return;
+  if (is_automatic(batch.once)) releaser_.on_end(batch);
   completed_.push_back({batch.ticket, std::move(batch.results)});
   batches_.end(batch);
 }

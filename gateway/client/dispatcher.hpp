@@ -28,6 +28,7 @@
 
 #include "gateway/client/batch_table.hpp"
 #include "gateway/client/options.hpp"
+#include "gateway/client/releaser.hpp"
 #include "gateway/client/topology_source.hpp"
 #include "messages/content_type.hpp"
 #include "messages/rpc.hpp"
@@ -100,7 +101,7 @@ class Dispatcher {
     bool atomic = false;
     OnceId once{};  // of an atomic batch its name; else of all its operations the client id
   };
-  enum class Kind : std::uint8_t { operations, topology, direct, scan };
+  enum class Kind : std::uint8_t { operations, topology, direct, scan, release };
   struct Flight {
     Kind kind = Kind::operations;
     Peer peer;
@@ -120,6 +121,7 @@ class Dispatcher {
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic, Storage storage);
   Batch& new_batch(std::size_t operations);
   void name(Batch& batch, OnceId once);
+  bool is_automatic(OnceId once) const { return once && once.client_id == next_once_.client_id; }
 
   // Sending: sending.cpp.
   void dispatch(const Share& share);
@@ -130,6 +132,7 @@ class Dispatcher {
   void gather(const Batch& batch, const Share& share);
   Gathering& gathering_for(const Target& target, bool writes, const Batch& batch);
   void send(Gathering& gathering);
+  void send_release(const Target& target);
   void send_due(Time now);
   Time gathering_due() const;
   bool is_flying(const Gathering& gathering) const;
@@ -209,6 +212,7 @@ class Dispatcher {
 
   std::uint64_t last_request_ = 0;
   OnceId next_once_;        // of exactly_once
+  Releaser releaser_;
   std::uint64_t rotation_;  // takes turns among replicas
 };
 

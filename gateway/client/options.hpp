@@ -23,7 +23,7 @@ struct ClientOptions {
   AckMode ack = AckMode::committed;
   /// Each write has a name of its own, by which it is done once however often it is sent: one that is not
   /// answered is sent again until its deadline, where it would have ended as unknown_outcome. It costs the
-  /// node a second, short record, which is kept for ten minutes.
+  /// node a second, short record, until the client releases it or for ten minutes.
   /// Atomic batches that hold gets have no name.
   bool exactly_once = false;
   /// Frames on their way at once; submit() waits while there are more.

@@ -3,6 +3,7 @@
 
 #include "gateway/client/dispatcher.hpp"
 #include "messages/limits.hpp"
+#include "messages/release.hpp"
 
 namespace dkv::client {
 
@@ -202,9 +203,23 @@ void Dispatcher::send(Gathering& open) {
   for (const Operation& operation : request.operations) flight.codes.push_back(operation.code);
   if (fly(flight.peer, request)) {
     flights_.emplace_hint(flights_.end(), request.request_id, std::move(flight));
+    if (open.writes && is_automatic(open.once) &&
+        releaser_.is_due_after(open.target.shard, request.operations.size()))
+      send_release(open.target);
   } else {
     retry_all(flight, last_problem_, false);
   }
+}
+
+/// Requires a batch that has not ended. A release that is lost is covered by the next one.
+void Dispatcher::send_release(const Target& target) {
+  rpc::Request request =
+      release_request(target.shard, releaser_.releasable(next_once_.client_id, *batches_.oldest()));
+  request.request_id = ++last_request_;
+  if (!fly(target.peer, request)) return;
+  flights_.emplace_hint(
+      flights_.end(), request.request_id,
+      Flight{Kind::release, target.peer, Clock::now() + try_time_, false, false, {}, {}, 0});
 }
 
 /// What the sessions of its batches have seen, together; nothing where none has one.

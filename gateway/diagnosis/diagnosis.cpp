@@ -5,6 +5,7 @@
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
+#include "messages/size_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
@@ -430,18 +431,17 @@ void add_keeper_notice(const ClusterView& view, Findings& notices) {
 void add_capacity_notices(const Answer& node, Findings& notices) {
   constexpr std::uint64_t kNotableUnusedBytes = std::uint64_t{128} << 20;
   if (!node.status || !node.status->usage) return;
-  const auto mib = [](std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; };
   const std::string& name = node.node->name;
   if (const NodeUsage& usage = *node.status->usage; usage.memory_used > usage.memory_budget) {
-    notices.push_back("Node " + name + " uses " + mib(usage.memory_used) +
-                      " of memory, above its budget of " + mib(usage.memory_budget) +
+    notices.push_back("Node " + name + " uses " + format_size(usage.memory_used) +
+                      " of memory, above its budget of " + format_size(usage.memory_budget) +
                       ". If this lasts, raise --memory or move shards to other nodes.");
   }
   for (const MemberStatus& member : node.status->members) {
     const ShardUsage& usage = member.usage;
     if (usage.is_compacting || usage.allocated_bytes < 3 * usage.live_bytes + kNotableUnusedBytes) continue;
     notices.push_back("Shard " + member.shard_name + " on " + name + " has " +
-                      mib(usage.allocated_bytes - usage.live_bytes) +
+                      format_size(usage.allocated_bytes - usage.live_bytes) +
                       " of unused disk space. To free it now, run: distrikv compact --shard " +
                       member.shard_name + " --on " + name);
   }

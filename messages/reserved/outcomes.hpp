@@ -1,8 +1,8 @@
 // The outcomes of idempotent writes as a shard handles them: their keys and values without allocations, and
-// the event that expires them.
+// the two events that end them. Both are deletes of keys that never exist, so older releases ignore them.
 //
-// A horizon is a delete of the key `prefix zero:2 ff:8 'h' time_ms:8`, which never exists. It says that every
-// earlier outcome that expires by that time may be dropped. For older releases it deletes nothing.
+//   prefix zero:2 ff:8 'h' time_ms:8                  a horizon: earlier outcomes that expire by then may go
+//   prefix zero:2 ff:8 'r' client_id:8 first:8 end:8  a Release
 #pragma once
 
 #include <array>
@@ -27,6 +27,8 @@ inline bool is_outcome_key(std::string_view key) { return record_kind(key) == Re
 class OutcomeKey {
  public:
   OutcomeKey(std::uint16_t slot, OnceId id);
+  /// Requires is_outcome_key(key).
+  explicit OutcomeKey(std::string_view key) { key.copy(bytes_.data(), bytes_.size()); }
   std::string_view view() const { return {bytes_.data(), bytes_.size()}; }
 
  private:
@@ -44,5 +46,10 @@ std::string horizon_key(std::uint64_t time_ms);
 /// The time of a horizon. Nothing for other events, and for a horizon that a migration has forwarded: another
 /// shard's clock does not count.
 std::optional<std::uint64_t> horizon_in(const Event& event);
+
+/// The key whose delete logs a release.
+std::string release_key(const Release& release);
+/// Nothing for other events.
+std::optional<Release> release_in(const Event& event);
 
 }  // namespace dkv

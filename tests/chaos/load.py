@@ -34,7 +34,7 @@ class Load:
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
-                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S)]
+                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True)]
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:

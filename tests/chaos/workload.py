@@ -10,7 +10,7 @@ from typing import Any
 import clients
 import distrikv
 from clients import TRANSIENT, Failed, call
-from doors import Answer, Door, Python
+from doors import Answer, Asyncio, Door, Python
 from history import LINEAR, Call, History
 from journal import Journal
 
@@ -21,6 +21,7 @@ TTL_TOLERANCE_S = 2.0  # a shard's clock may lose the time that a message takes
 CONTENT_TYPE = "text/css"
 # Stored before the first fault, with LONG_TTL_S and CONTENT_TYPE, and never changed. Some values are empty.
 FIXED = {b"fixed/%d/%03d" % (group, number): b"%d" % number * (number % 30) for group in range(10) for number in range(120)}
+BULK_INCREMENTS = 150
 ANSWERS = ("ok", "not_found", "condition_failed", "not_a_counter")
 Interval = tuple[float, float]
 
@@ -46,6 +47,7 @@ class Worker:
         self.versions: dict[bytes, tuple[int, int]] = {}  # the last that this client saw
         self.deletable: list[bytes] = []
         self.increments = 0
+        self.bulk_counters: list[bytes] = []  # of the last increment_many()
         self.steps: dict[Callable[[], None], int] = {
             self.contend: 12, self.insert_and_delete: 4, self.expire: 3, self.transfer: 2, self.increment_once: 2,
             self.read_own_write: 2, self.read_fixed: 2, self.touch: 1, self.scan: 1, self.count: 1,
@@ -54,6 +56,8 @@ class Worker:
             self.steps.update({self.export: 2, self.copy: 1})
         if isinstance(client, Python):
             self.steps[self.put_and_get_many] = 1
+        if isinstance(client, Asyncio):  # it has exactly_once
+            self.steps[self.increment_many] = 1
 
     def step(self) -> None:
         self.attempt(self.choice.choices(list(self.steps), list(self.steps.values()))[0])
@@ -195,6 +199,18 @@ class Worker:
                     del expected[key]
         found = call(library.get_many, expected)
         self.expect(found == list(expected.values()), "put_many", f"expected {expected}, read {found}")
+
+    def increment_many(self) -> None:
+        """Enough increments for releases. None counts twice, not even later."""
+        library, earlier = self.client.client, self.bulk_counters
+        keys = self.bulk_counters = [b"many/%s/counter" % self.unique() for _ in range(4)]
+        results = call(library.execute, [distrikv.increment(key) for key in keys] * BULK_INCREMENTS)
+        for place, key in enumerate(keys):
+            sums = [int(result.value) for result in results[place::len(keys)] if result.ok]
+            self.expect(len(set(sums)) == len(sums) and max(sums, default=0) <= BULK_INCREMENTS, "idempotent write",
+                        f"{BULK_INCREMENTS} increments of {key!r} returned {sums}")
+        for key, value in zip(earlier, call(library.get_many, earlier)):
+            self.expect(int(value or 0) <= BULK_INCREMENTS, "idempotent write", f"{key!r} has reached {value!r}")
 
     def send_bad_input(self) -> None:
         """Keys of different slots, or a key that is too long, fail an atomic batch before its first write."""

@@ -268,8 +268,8 @@ class Python(Door):
     name = "python"
     client_type: Any = distrikv.Client
 
-    def __init__(self, endpoint: str, timeout: float = 20.0) -> None:
-        self.client = self.client_type([endpoint], timeout)
+    def __init__(self, endpoint: str, timeout: float = 20.0, **options: Any) -> None:
+        self.client = self.client_type([endpoint], timeout, **options)
         self.session = distrikv.Session()
 
     def close(self) -> None:

@@ -2,6 +2,7 @@
 // meanwhile.
 #include <atomic>
 #include <gtest/gtest.h>
+#include <set>
 #include <thread>
 
 #include "gateway/client/client.hpp"
@@ -11,6 +12,7 @@ namespace dkv::e2e {
 namespace {
 
 constexpr int kPrimariesKilled = 4;
+constexpr std::int64_t kIncrementsPerBatch = 40;
 
 class Once : public City {
  protected:
@@ -36,22 +38,29 @@ TEST_F(Once, EveryIncrementIsCountedOnceWhilePrimariesAreKilled) {
                                           cluster_.rpc("witness")};
   std::thread caller([&] {
     Client client({.seeds = seeds, .deadline = 60s, .exactly_once = true});
+    // The client releases outcomes after every few batches.
+    std::vector<Operation> increments(kIncrementsPerBatch, {OpCode::increment, "n", {}});
+    for (Operation& increment : increments) increment.amount = 1;
     while (!stop && complaint.empty()) {
-      const auto sum = client.increment("n");
-      if (!sum) {
-        complaint = sum.error().message;
-      } else if (sum->number != ++counted) {
-        complaint = "increment " + std::to_string(counted) + " came to " + std::to_string(sum->number);
+      std::set<std::int64_t> sums;
+      for (const OperationResult& result : client.execute(increments)) {
+        if (result.code != Errc::ok) complaint = result.message;
+        sums.insert(parse_counter(result.value).value_or(0));
       }
+      if (complaint.empty() &&
+          (std::ssize(sums) != kIncrementsPerBatch || *sums.rbegin() != counted + kIncrementsPerBatch))
+        complaint =
+            "the batch after " + std::to_string(counted) + " came to " + std::to_string(*sums.rbegin());
+      counted += kIncrementsPerBatch;
     }
   });
   for (int i = 0; i < kPrimariesKilled; ++i) {
     const std::int64_t before = counted;
-    EXPECT_TRUE(eventually(30s, [&] { return counted > before + 50; }));
+    EXPECT_TRUE(eventually(30s, [&] { return counted > before + 50 * kIncrementsPerBatch; }));
     const std::string dead = primary();
     cluster_.kill(dead);
     const std::int64_t at_death = counted;
-    EXPECT_TRUE(eventually(30s, [&] { return counted > at_death + 1; }));
+    EXPECT_TRUE(eventually(30s, [&] { return counted > at_death + kIncrementsPerBatch; }));
     cluster_.start({dead});
     EXPECT_TRUE(becomes_in_sync());
   }

@@ -42,6 +42,13 @@ TEST(Authorizer, EveryRequestTypeNeedsItsRole) {
   EXPECT_EQ(least_role(rpc::Type::error, false), "nobody");
 }
 
+TEST(Authorizer, AReleaseNeedsAnyWriteGrant) {
+  rpc::Request request;
+  request.type = rpc::Type::release;
+  EXPECT_TRUE(authorize(caller_with(UserRole::user, {{"a/", Access::write}}), request));
+  EXPECT_FALSE(authorize(caller_with(UserRole::monitor, {{"", Access::read}}), request));
+}
+
 TEST(Authorizer, AnAllowedScanContainsOnlyGrantedKeys) {
   std::vector<std::string> texts{""};
   for (std::size_t i = 0; texts[i].size() < 3; ++i) {

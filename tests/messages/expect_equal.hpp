@@ -34,6 +34,10 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
   if (wanted.scan) {
     EXPECT_EQ(*got.scan, *wanted.scan);
   }
+  ASSERT_EQ(got.release == nullptr, wanted.release == nullptr);
+  if (wanted.release) {
+    EXPECT_EQ(*got.release, *wanted.release);
+  }
   ASSERT_EQ(got.operations.size(), wanted.operations.size());
   for (std::size_t i = 0; i < wanted.operations.size(); ++i) {
     EXPECT_EQ(got.operations[i].code, wanted.operations[i].code) << "operation " << i;
@@ -91,7 +95,9 @@ inline void expect_equal(const rpc::Reply& got, const rpc::Reply& wanted) {
       [&](const auto& body) {
         using Body = std::decay_t<decltype(body)>;
         if constexpr (std::is_same_v<Body, rpc::TopologyReply> || std::is_same_v<Body, NodeStatus> ||
-                      std::is_same_v<Body, rpc::ControlReply> || std::is_same_v<Body, rpc::MaintenanceReply>) {
+                      std::is_same_v<Body, rpc::ControlReply> ||
+                      std::is_same_v<Body, rpc::MaintenanceReply> ||
+                      std::is_same_v<Body, rpc::ReleaseReply>) {
           EXPECT_EQ(std::get<Body>(got.body), body);
         } else {
           expect_equal(std::get<Body>(got.body), body);

@@ -409,6 +409,13 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
                   scan.value("with_types", false)});
     return request;
   }
+  if (type == "release") {
+    const json& range = meaning.at("release");
+    request.type = rpc::Type::release;
+    request.release = std::make_shared<const rpc::ReleaseRange>(
+        rpc::ReleaseRange{ShardId{range.at("shard")}, range.at("end")});
+    return request;
+  }
   if (type != "operations") {
     request.type = type == "topology" ? rpc::Type::topology : rpc::Type::status;
     request.whole = meaning.value("whole", false);
@@ -440,6 +447,8 @@ rpc::Reply reply_of(const json& meaning) {
     reply.body = status_of(meaning.at("status"));
   } else if (meaning.contains("control")) {
     reply.body = rpc::ControlReply{meaning.at("control").at("text")};
+  } else if (meaning.contains("release")) {
+    reply.body = rpc::ReleaseReply{};
   } else if (meaning.contains("page")) {
     reply.body = page_of(meaning.at("page"));
   } else {

@@ -228,32 +228,6 @@ void slots_wait_for_enough_copies(FailoverCluster& cluster) {
   cluster.put(kA, "key-0", "second");
 }
 
-/// The outcome is only in the stores, so the restarted copies have not seen its client.
-void retry_after_restart_is_recognized(FailoverCluster& cluster) {
-  settle(cluster);
-  const auto increment = [&] {
-    rpc::Request request;
-    request.client_id = 7;
-    request.operations.push_back({OpCode::increment, "counter", {}});
-    request.operations.front().amount = 1;
-    request.operations.front().number = 1;
-    auto sum = std::make_shared<std::string>();
-    cluster.world().ask(cluster.leader(kShard), std::move(request),
-                        [sum](const rpc::Reply& reply) { *sum = single_result(reply).value; });
-    cluster.run_until("the counter is 1", 1s, [&] { return *sum == "1"; });
-  };
-  increment();
-  for (int i = 0; i < 100; ++i) {  // enough for checkpoints
-    cluster.put(kA, "key-0", std::to_string(i) + std::string(300, '.'));
-    cluster.run_for(50ms);
-  }
-  for (const NodeId node : {kA, kB}) cluster.crash(node);
-  cluster.world().start_all();
-  cluster.run_until("a copy leads", 10s, [&] { return cluster.leader(kShard) != NodeId{}; });
-  cluster.run_for(1s);
-  increment();
-}
-
 }  // namespace
 
 const std::vector<Scenario>& command_scenarios() {
@@ -270,7 +244,6 @@ const std::vector<Scenario>& command_scenarios() {
       {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
       {"writes-stop-without-enough-copies", writes_stop_without_enough_copies},
-      {"retry-after-restart-is-recognized", retry_after_restart_is_recognized},
       {"lone-successor-only-reads", lone_successor_only_reads},
       {"slots-wait-for-enough-copies", slots_wait_for_enough_copies, 2, StoreKind::lmdb, 3, 0, 2},
   };

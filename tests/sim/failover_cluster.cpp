@@ -784,7 +784,8 @@ void FailoverCluster::check_slots() {
     const NodeId node = leader(shard.id);
     if (node == NodeId{}) continue;
     const auto read = member(node, shard.id)->primary()->copy().scan("", [&](const RecordView& record) {
-      if (record.key != kSlotsKey && !newest->owns(shard.id, record.key))
+      if (record.key != kSlotsKey && !newest->owns(shard.id, record.key) &&
+          !prefixes_.is_released(record.key))
         violated("in the end " + shard.name +
                  " has a record of a slot that is not its own: " + std::string(record.key));
       return true;

@@ -28,6 +28,7 @@ const std::vector<Scenario>& folder_scenarios();
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
+const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
 /// Of any. nullptr when there is none of that name.

@@ -153,7 +153,7 @@ int main(int argc, char** argv) {
   if (!scenario.empty()) {
     bool held = true;
     for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-                            &backup_scenarios(), &slow_read_scenarios()}) {
+                            &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

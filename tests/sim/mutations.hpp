@@ -1,4 +1,4 @@
-// The mutation table: for each safety rule R1 to R24, ways to break just that rule, and by which seed of the
+// The mutation table: for each safety rule, ways to break just that rule, and by which seed of the
 // random lives, or which scenario, that is noticed.
 #pragma once
 

@@ -29,6 +29,10 @@ std::string PrefixCheck::appended(ShardId shard, const FrameBytes& bytes) {
       keys_[shard].emplace(event.key);
       values_.insert_or_assign({std::string(event.key), at.first->second.version(position)}, event.value);
     }
+    if (const auto release = release_in(event)) {
+      std::uint64_t& end = released_[{release->client_id, release->first}];
+      end = std::max(end, release->end);
+    }
     before = &*at.first;
     prev = position;
   }
@@ -55,6 +59,16 @@ Position PrefixCheck::event_at(ShardId shard, Position last, Seq seq) const {
     last = change->second.prev;
   }
   return last.seq == seq ? last : Position{};
+}
+
+/// A client's ranges do not overlap, unless they begin with the same number.
+bool PrefixCheck::is_released(std::string_view key) const {
+  if (!is_outcome_key(key)) return false;
+  const OnceId id = once_id_in(key);
+  auto range = released_.upper_bound({id.client_id, id.number});
+  if (range == released_.begin()) return false;
+  --range;
+  return range->first.first == id.client_id && id.number < range->second;
 }
 
 std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, ShardCopy& copy) {
@@ -89,6 +103,11 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
     return true;
   });
   if (!scanned) return name + " cannot be read: " + scanned.error().message;
+  for (const auto& [key, record] : follower.records) {
+    if (!is_outcome_key(key)) continue;
+    if (const auto* held = copy.held_outcomes().find(key)) found[key] = {held->version, held->value};
+    if (is_released(key)) found.try_emplace(key, record);
+  }
   // Each copy drops expired outcomes at its own checkpoints.
   if (follower.has_horizon)
     std::erase_if(follower.records,

@@ -35,6 +35,8 @@ class PrefixCheck {
   std::string appended(ShardId shard, const FrameBytes& bytes);
   /// Empty, or how the copy that `name` names differs from the history up to its last event.
   std::string problem_of(const std::string& name, ShardId shard, ShardCopy& copy);
+  /// Whether the key is that of an outcome that its client has released. A copy may or may not have it.
+  bool is_released(std::string_view key) const;
   /// The position before this event.
   Position before(ShardId shard, Position position) { return histories_[shard].at(position).prev; }
   /// The event of that number in the history that ends at `last`; zero where there is none.
@@ -89,6 +91,7 @@ class PrefixCheck {
   std::map<std::pair<std::string, Position>, std::string> values_;  // by key and version
   std::map<std::string, Follower> followers_;
   std::map<ShardId, std::map<Position, std::string>> shown_;  // by whom
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> released_;  // the end, by client and first
 };
 
 }  // namespace dkv::sim

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "messages/once.hpp"
+#include "messages/release.hpp"
 
 namespace dkv::sim {
 
@@ -73,6 +73,7 @@ void Repeaters::act(std::size_t index) {
   attempt(index);
   // Copies of it that were long on their way.
   for (std::uint64_t copies = random_.below(4); copies > 2; --copies) {
+    repeater.releases_from = repeater.write_number + 1;
     world_.at(world_.now() + random_.between(Duration{1ms}, Duration{3s}),
               [this, index, copy = repeater.request] {
                 world_.ask(repeaters_[index].guess, copy, [](const rpc::Reply&) {});
@@ -92,7 +93,7 @@ void Repeaters::choose_write(Repeater& repeater) {
   rpc::Request& request = repeater.request;
   request = {};
   request.client_id = kFirstClient + static_cast<std::uint64_t>(&repeater - repeaters_.data());
-  const std::uint64_t number = ++writes_;
+  const std::uint64_t number = repeater.write_number = ++writes_;
   auto& expected = repeater.expected;
   expected.clear();
   const bool is_there = repeater.number.has_value();
@@ -138,6 +139,7 @@ void Repeaters::attempt(std::size_t index) {
   world_.at(world_.now() + kTry, [this, index, attempt] {
     Repeater& one = repeaters_[index];
     if (!one.is_waiting || one.asked != attempt) return;
+    one.releases_from = one.write_number + 1;
     guess_again(one);
     ++repeated_;
     this->attempt(index);
@@ -157,9 +159,11 @@ void Repeaters::take(std::size_t index, std::uint64_t attempt, const rpc::Reply&
     }
     if (reply.session) repeater.session.take(*reply.session);
     repeater.is_waiting = false;
+    if (repeater.write_number % 3 == 0) release(repeater);
     return act_later(index);
   }
   const OperationResult first = single_result(reply);
+  if (first.code == Errc::unknown_outcome) repeater.releases_from = repeater.write_number + 1;
   if (first.code == Errc::moved) {
     repeater.guess = world_.topology().find_node(first.moved->node_name)->id;
     repeater.shard = first.moved->shard;
@@ -170,6 +174,11 @@ void Repeaters::take(std::size_t index, std::uint64_t attempt, const rpc::Reply&
   world_.at(world_.now() + random_.between(Duration{5ms}, Duration{60ms}), [this, index, attempt] {
     if (repeaters_[index].is_waiting && repeaters_[index].asked == attempt) this->attempt(index);
   });
+}
+
+void Repeaters::release(const Repeater& repeater) {
+  const Release release{repeater.request.client_id, repeater.releases_from, repeater.write_number + 1};
+  world_.ask(repeater.guess, release_request(repeater.shard, release), [](const rpc::Reply&) {});
 }
 
 /// At any member of its shard.

@@ -1,7 +1,7 @@
 // Clients of a simulated cluster who send each write by a name until it is answered, and now and then copies
 // of it that come when it is long over; each has keys that nobody else writes. So it knows what each answer
 // must be: that of a write that was done once, in its turn (R19). And it reads at any copy what it has
-// written, by its session: exactly that (R20).
+// written, by its session: exactly that (R20). It releases the writes of which no attempt is left (R27).
 #pragma once
 
 #include <functional>
@@ -41,6 +41,8 @@ class Repeaters {
     std::vector<OperationResult> expected;
     std::uint64_t asked = 0;  // requests
     bool is_waiting = false;
+    std::uint64_t write_number = 0;  // of `request`
+    std::uint64_t releases_from = 1;
   };
 
   void act_later(std::size_t index);
@@ -50,6 +52,7 @@ class Repeaters {
   void add(rpc::Request& request, OpCode code, const std::string& key, std::int64_t amount);
   void attempt(std::size_t index);
   void take(std::size_t index, std::uint64_t attempt, const rpc::Reply& reply);
+  void release(const Repeater& repeater);
   void take_read(std::size_t index, const rpc::Reply& reply);
   void guess_again(Repeater& repeater);
 

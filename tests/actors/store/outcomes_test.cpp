@@ -46,6 +46,9 @@ class StoredOutcomes : public testing::TestWithParam<bool> {
                   [&](const auto& one) { return is_outcome_key(one.first) && one.second <= time_ms; });
   }
 
+  void release(const Release& release) { apply({EventType::remove, release_key(release), {}}); }
+  bool has_outcome(const std::string& key) { return copy_->get_outcome(key)->has_value(); }
+
   void checkpoint() {
     Effects out;
     copy_->end_turn(Seq{seq_}, {}, out, true);
@@ -92,6 +95,53 @@ class StoredOutcomes : public testing::TestWithParam<bool> {
   DiskWait wait_;
 };
 INSTANTIATE_TEST_SUITE_P(Stores, StoredOutcomes, testing::Bool());
+
+TEST_P(StoredOutcomes, AReleaseDropsExactlyTheHeldOutcomesInItsRange) {
+  put(outcome_key(1, {7, 1}), 900);  // not held, because the client has sent no release yet
+  release({7, 1, 1});
+  for (std::uint64_t number = 2; number <= 9; ++number) {
+    put(outcome_key(1, {7, number}), 900);
+    put(outcome_key(1, {8, number}), 900);
+  }
+  put(outcome_key(2, {7, 5}), 900);  // not held, because its number is not the highest
+  release({7, 1, 3});
+  release({7, 4, 8});
+  for (const std::uint64_t number : {2U, 4U, 5U, 6U, 7U}) {
+    EXPECT_FALSE(has_outcome(outcome_key(1, {7, number}))) << number;
+    expected_.erase(outcome_key(1, {7, number}));
+  }
+  for (const auto& [key, expires_ms] : expected_) EXPECT_TRUE(has_outcome(key));
+  EXPECT_FALSE(has_outcome(outcome_key(2, {7, 9})));
+  checkpoint();
+  expect_stored();
+  horizon(900);
+  checkpoint();
+  expect_stored();
+}
+
+TEST_P(StoredOutcomes, ALaterEventReplacesAHeldOutcome) {
+  release({7, 1, 1});
+  for (const std::uint64_t number : {1U, 2U, 3U}) put(outcome_key(1, {7, number}), 100);
+  put(outcome_key(1, {7, 1}), 900);
+  apply({EventType::remove, outcome_key(1, {7, 2}), {}});
+  expected_.erase(outcome_key(1, {7, 2}));
+  EXPECT_EQ((*copy_->get_outcome(outcome_key(1, {7, 1})))->expires_ms, 900U);
+  EXPECT_FALSE(has_outcome(outcome_key(1, {7, 2})));
+  checkpoint();
+  expect_stored();
+}
+
+TEST_P(StoredOutcomes, ClientsThatStopReleasingTakeBoundedMemory) {
+  release({7, 1, 1});
+  for (std::uint64_t number = 1; number <= 40'000; ++number) put(outcome_key(1, {7, number}), 900);
+  for (std::uint64_t client = 8; client < 10'000; ++client) release({client, 1, 1});
+  EXPECT_LT(copy_->held_outcomes().bytes(), 5U << 20);
+  checkpoint();
+  expect_stored();
+  put("key", 900);
+  checkpoint();
+  EXPECT_EQ(copy_->held_outcomes().bytes(), 0U);
+}
 
 TEST_P(StoredOutcomes, AHorizonDropsExactlyTheOutcomesUpToIt) {
   for (std::uint64_t number = 1; number <= 12'000; ++number) {

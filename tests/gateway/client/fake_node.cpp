@@ -91,6 +91,8 @@ void FakeNode::run(std::string bind_to, std::function<void(std::string)> bound) 
     std::vector<std::string> replies;
     if (request->type == rpc::Type::topology) {
       replies.push_back(rpc::encode(topology));
+    } else if (request->type == rpc::Type::release) {
+      replies.push_back(take_release(*request));
     } else {
       ++requests_;
       replies = script ? script(*request) : std::vector<std::string>{answer(*request)};
@@ -102,6 +104,19 @@ void FakeNode::run(std::string bind_to, std::function<void(std::string)> bound) 
       socket.send(zmq::const_buffer(reply.data(), reply.size()), zmq::send_flags::none);
     }
   }
+}
+
+std::string FakeNode::take_release(const rpc::Request& request) {
+  const std::lock_guard lock(mutex_);
+  releases_.push_back(release_of(request));
+  if (refuses_releases_)
+    return rpc::encode(rpc::Reply{request.request_id, Error{Errc::bad_request, "unknown type"}});
+  return rpc::encode(rpc::Reply{request.request_id, rpc::ReleaseReply{}});
+}
+
+std::vector<Release> FakeNode::releases() {
+  const std::lock_guard lock(mutex_);
+  return releases_;
 }
 
 std::string FakeNode::answer(const rpc::Request& request) {

@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "messages/release.hpp"
 #include "messages/rpc.hpp"
 #include "topology/topology.hpp"
 
@@ -30,6 +31,10 @@ class FakeNode {
   void set_topology(const Topology& topology);
   /// Operation requests that came so far.
   int requests() const { return requests_; }
+  /// Releases that came so far. They do not reach the script.
+  std::vector<Release> releases();
+  /// As an older node does.
+  void refuse_releases() { refuses_releases_ = true; }
   /// Stops listening, forgetting every connection; start() listens on the same port again.
   void stop();
   void start();
@@ -43,6 +48,7 @@ class FakeNode {
 
  private:
   void run(std::string bind_to, std::function<void(std::string)> bound);
+  std::string take_release(const rpc::Request& request);
 
   std::string endpoint_;
   std::string secret_key_;
@@ -53,6 +59,8 @@ class FakeNode {
   std::uint64_t topology_version_ = 0;
   std::map<std::string, std::string> records_;  // touched by the thread alone
   std::uint64_t seq_ = 0;
+  std::vector<Release> releases_;
+  std::atomic<bool> refuses_releases_ = false;
   std::atomic<int> requests_ = 0;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;

@@ -39,6 +39,14 @@ class ClientOnce : public ::testing::Test {
     return std::exchange(names_, {});
   }
 
+  /// Writes enough for one release, and returns all that the node has received.
+  std::vector<Release> write_and_release(Client& client, const CallOptions& options = {}) {
+    const std::vector<Operation> puts(512, {OpCode::put, "k", "v"});
+    EXPECT_EQ(client.execute(puts, options).back().code, Errc::ok);
+    EXPECT_TRUE(client.get("k"));  // follows the release on its connection
+    return node_.releases();
+  }
+
   FakeNode node_;
   std::mutex mutex_;
   std::vector<Name> names_;
@@ -62,6 +70,45 @@ TEST_F(ClientOnce, AWriteWithoutAnAnswerIsSentAgainByTheSameName) {
   EXPECT_NE(second[0].second, first[0].second);
   EXPECT_TRUE(one.get("k"));
   EXPECT_EQ(names(), std::vector<Name>{Name{}});
+}
+
+TEST_F(ClientOnce, ReleasesTheWritesBeforeTheOldestOpenBatch) {  // R27
+  Client one = client();
+  write_and_release(one);
+  const std::uint64_t id = names().front().first;
+  EXPECT_EQ(write_and_release(one), (std::vector<Release>{{id, 1, 1}, {id, 1, 513}}));
+  unanswered_ = 1;
+  const Operation put{OpCode::put, "open", "v"};
+  one.submit({&put, 1});
+  one.flush();
+  write_and_release(one);
+  // On a slow machine the open write may have been repeated and answered, and then it is skipped.
+  const Release last = write_and_release(one).back();
+  EXPECT_TRUE(last.end <= 1025 || last.first > 1025) << last.first << " to " << last.end;
+}
+
+TEST_F(ClientOnce, NeverReleasesAWriteWithAnUnansweredAttempt) {  // R27
+  Client one = client(true, 4s);
+  unanswered_ = 1;
+  EXPECT_TRUE(one.put("k", "v"));
+  write_and_release(one);
+  const auto releases = write_and_release(one);
+  ASSERT_FALSE(releases.empty());
+  for (const Release& release : releases) EXPECT_GE(release.first, 2U);
+}
+
+TEST_F(ClientOnce, NeverReleasesACallersOwnKey) {  // R27
+  Client one = client();
+  CallOptions options;
+  options.once = {7, 1};
+  EXPECT_EQ(write_and_release(one, options), std::vector<Release>{});
+}
+
+TEST_F(ClientOnce, WritesGoOnWhenAnOlderNodeRefusesReleases) {
+  node_.refuse_releases();
+  Client one = client();
+  EXPECT_EQ(write_and_release(one).size(), 1U);
+  write_and_release(one);
 }
 
 TEST_F(ClientOnce, AWriteThatMayHaveBeenDoneIsUnknownAtTheDeadlineWhateverLaterTriesWereTold) {
