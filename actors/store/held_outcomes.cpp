@@ -48,9 +48,7 @@ void HeldOutcomes::erase(std::string_view key) {
 void HeldOutcomes::release(const Release& release, Memtable& to) {
   const auto client = clients_.find(release.client_id);
   if (client == clients_.end()) {
-    if (bytes_ >= max_bytes_) return;
-    clients_.try_emplace(release.client_id);
-    bytes_ += kHeldClientBytes;
+    if (clients_.size() * kHeldClientBytes < max_bytes_) clients_.try_emplace(release.client_id);
     return;
   }
   Queue& queue = client->second;
@@ -59,7 +57,7 @@ void HeldOutcomes::release(const Release& release, Memtable& to) {
 }
 
 void HeldOutcomes::spill(Memtable& to) {
-  bytes_ -= kHeldClientBytes * std::erase_if(clients_, [](const auto& one) { return one.second.empty(); });
+  std::erase_if(clients_, [](const auto& one) { return one.second.empty(); });
   for (auto& [client_id, queue] : clients_) {
     while (!queue.empty()) pop(queue, &to);
   }

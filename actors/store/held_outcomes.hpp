@@ -27,7 +27,7 @@ class HeldOutcomes {
     std::string value;
   };
 
-  /// Nothing is added once bytes() has reached `max_bytes`.
+  /// Nothing is added once bytes() has reached `max_bytes`. The table of clients has the same limit.
   explicit HeldOutcomes(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
   /// False if the outcome belongs in the memtable: its client sends no releases, its number is not the

@@ -134,13 +134,13 @@ TEST_P(StoredOutcomes, ALaterEventReplacesAHeldOutcome) {
 TEST_P(StoredOutcomes, ClientsThatStopReleasingTakeBoundedMemory) {
   release({7, 1, 1});
   for (std::uint64_t number = 1; number <= 40'000; ++number) put(outcome_key(1, {7, number}), 900);
-  for (std::uint64_t client = 8; client < 10'000; ++client) release({client, 1, 1});
   EXPECT_LT(copy_->held_outcomes().bytes(), 5U << 20);
   checkpoint();
   expect_stored();
-  put("key", 900);
-  checkpoint();
-  EXPECT_EQ(copy_->held_outcomes().bytes(), 0U);
+  EXPECT_EQ(copy_->unwritten_bytes(), 0U);
+  for (std::uint64_t client = 8; client <= 10'000; ++client) release({client, 1, 1});
+  put(outcome_key(1, {10'000, 1}), 900);
+  EXPECT_EQ(copy_->held_outcomes().bytes(), 0U) << "the last client found no room";
 }
 
 TEST_P(StoredOutcomes, AHorizonDropsExactlyTheOutcomesUpToIt) {
