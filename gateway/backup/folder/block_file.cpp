@@ -68,32 +68,44 @@ Result<void> StagedFile::write_back() {
 
 Result<void> StagedFile::publish(const std::filesystem::path& target) {
   if (::fdatasync(file_.get()) != 0) return system_error(errno, "cannot sync", path_);
+  // The file is rarely read, and its pages would displace those of a node on this machine.
+  static_cast<void>(::posix_fadvise(file_.get(), 0, 0, POSIX_FADV_DONTNEED));
   if (auto made = make_durable_folder(target.parent_path()); !made) return made;
   if (::rename(path_.c_str(), target.c_str()) != 0) return system_error(errno, "cannot create", target);
   file_.close();
   return sync_folder(target.parent_path());
 }
 
-Result<void> BlockWriter::add(std::uint64_t stream, std::string_view bytes) {
+Result<std::string_view> compress_block(std::string_view bytes) {
   if (bytes.size() > kMaxBlockBytes) return Error{Errc::too_large, "a backup block is larger than 128 MiB"};
   thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
                                                                                   ZSTD_freeCCtx);
   thread_local std::string buffer;
-  buffer.resize(std::max(buffer.size(), kBlockHeaderBytes + ZSTD_compressBound(bytes.size())));
-  char* const header = buffer.data();
-  char* const payload = header + kBlockHeaderBytes;
-  const std::size_t stored = ZSTD_compressCCtx(context.get(), payload, buffer.size() - kBlockHeaderBytes,
-                                               bytes.data(), bytes.size(), kBlockZstdLevel);
+  buffer.resize(std::max(buffer.size(), ZSTD_compressBound(bytes.size())));
+  const std::size_t stored = ZSTD_compressCCtx(context.get(), buffer.data(), buffer.size(), bytes.data(),
+                                               bytes.size(), kBlockZstdLevel);
   if (ZSTD_isError(stored) != 0)
     return Error{Errc::internal, std::string("cannot compress: ") + ZSTD_getErrorName(stored)};
+  return std::string_view(buffer.data(), stored);
+}
+
+Result<void> BlockWriter::add(std::uint64_t stream, std::string_view bytes) {
+  const auto payload = compress_block(bytes);
+  return payload ? add_compressed(stream, bytes.size(), *payload) : payload.error();
+}
+
+Result<void> BlockWriter::add_compressed(std::uint64_t stream, std::size_t plain_bytes,
+                                         std::string_view payload) {
   last_block_ = file_.size();
-  put_little_endian(header, stream);
-  put_little_endian(header + 8, static_cast<std::uint32_t>(stored));
-  put_little_endian(header + 12, static_cast<std::uint32_t>(bytes.size()));
-  put_little_endian<std::uint64_t>(header + 16, XXH3_64bits(payload, stored));
-  put_little_endian<std::uint64_t>(header + kBlockFieldBytes,
-                                   XXH3_64bits_withSeed(header, kBlockFieldBytes, last_block_));
-  return file_.append({header, kBlockHeaderBytes + stored});
+  std::string header;
+  append_little_endian(header, stream);
+  append_little_endian(header, static_cast<std::uint32_t>(payload.size()));
+  append_little_endian(header, static_cast<std::uint32_t>(plain_bytes));
+  append_little_endian<std::uint64_t>(header, XXH3_64bits(payload.data(), payload.size()));
+  append_little_endian<std::uint64_t>(header,
+                                      XXH3_64bits_withSeed(header.data(), kBlockFieldBytes, last_block_));
+  if (auto written = file_.append(header); !written) return written;
+  return file_.append(payload);
 }
 
 Result<void> BlockWriter::publish(const std::filesystem::path& folder, const std::string& name) {

@@ -2,6 +2,7 @@
 // file is complete and has its own name. Every error names the file.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
@@ -40,12 +41,17 @@ class StagedFile {
   std::uint64_t written_back_ = 0;
 };
 
+/// The result is valid until the thread's next call. Errors: too_large.
+Result<std::string_view> compress_block(std::string_view bytes);
+
 class BlockWriter {
  public:
   explicit BlockWriter(std::filesystem::path temporary) : file_(std::move(temporary)) {}
 
   /// Readers select blocks by `stream`. Errors: disk_full, io_error, too_large.
   Result<void> add(std::uint64_t stream, std::string_view bytes);
+  /// Like add(), with the result of compress_block().
+  Result<void> add_compressed(std::uint64_t stream, std::size_t plain_bytes, std::string_view payload);
   /// Completes the file, and makes it durable as `name`, which is relative to the backup folder.
   Result<void> publish(const std::filesystem::path& folder, const std::string& name);
   std::uint64_t size() const { return file_.size(); }

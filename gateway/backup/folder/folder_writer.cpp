@@ -116,6 +116,7 @@ Result<std::vector<ChainEnd>> FolderWriter::resume(
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
   chains_.clear();
   log_.reset();
+  unwritten_log_.clear();
   builds_on_last_ = false;
   std::vector<ChainEnd> ends;
   if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
@@ -150,7 +151,8 @@ Result<void> FolderWriter::add_frames(ShardId shard, std::string frames, Positio
     base.entry.log_bytes += frames.size();
   }
   if (!log_) log_ = new_file();
-  return log_->add(chain.id, frames);
+  unwritten_log_.add(chain.id, std::move(frames));
+  return unwritten_log_.write_some(*log_);
 }
 
 Result<void> FolderWriter::begin_base(ShardId shard, Position start) {
@@ -215,6 +217,7 @@ Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t 
 
 Result<void> FolderWriter::store_point(Manifest manifest) {
   const std::unique_ptr<BlockWriter> file = log_ ? std::move(log_) : new_file();
+  if (auto written = unwritten_log_.write_all(*file); !written) return written;
   if (auto added = file->add(kPlainStream, encode_manifest(manifest)); !added) return added;
   if (auto published = publish(*file, point_file(manifest.self)); !published) return published;
   newest_ = manifest.self;
@@ -226,6 +229,7 @@ Result<void> FolderWriter::store_point(Manifest manifest) {
 Result<bool> FolderWriter::abandon_and_expire(std::uint64_t now_ms) {
   chains_.clear();
   log_.reset();
+  unwritten_log_.clear();
   if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
   if (!builds_on_last_) return false;
   // Only a new manifest can let points expire, so the newest point is repeated.

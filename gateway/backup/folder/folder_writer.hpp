@@ -12,6 +12,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "gateway/backup/folder/block_file.hpp"
+#include "gateway/backup/folder/idle_compressor.hpp"
 #include "gateway/backup/folder/manifest.hpp"
 
 namespace dkv::backup {
@@ -93,6 +94,7 @@ class FolderWriter final : public ChainSink {
   bool builds_on_last_ = false;  // its files are known to be intact
   std::map<ShardId, Chain> chains_;
   std::unique_ptr<BlockWriter> log_;  // becomes the next point file
+  IdleCompressor unwritten_log_;      // blocks for log_
   std::uint64_t files_begun_ = 0;
   std::uint64_t stored_bytes_ = 0;
   std::uint64_t next_expiry_ms_ = 0;

@@ -130,6 +130,22 @@ class BackupFolder : public testing::Test {
   std::map<std::uint64_t, std::string> expected_;  // by time
 };
 
+TEST_F(BackupFolder, KeepsTheOrderOfLogBlocksWhoeverCompressesThem) {
+  start_run();
+  std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): repeatable
+  // The large block exceeds what may wait for the compressor's thread.
+  for (const std::size_t size : {10U, 300'000U, 20U, 9'000'000U, 30U, 300'000U}) {
+    std::string frames(size, '\0');
+    for (char& byte : frames) byte = static_cast<char>('a' + random() % 26);
+    ++heads_[kBusyShard].seq.value;
+    ASSERT_TRUE(writer_->add_frames(kBusyShard, frames, heads_[kBusyShard]));
+    contents_[kBusyShard] += frames;
+  }
+  const PointInfo point = add_point();
+  EXPECT_TRUE(restore(point.time_ms) == expected_[point.time_ms]);
+  EXPECT_EQ(problems(), "");
+}
+
 TEST_F(BackupFolder, EveryPointKeepsItsContentsOverRunsBasesAndChains) {
   start_run();
   const PointInfo first = add_point();

@@ -1,0 +1,54 @@
+// Compresses blocks on a thread that runs only when a processor is idle, because a backup that follows the
+// logs often shares its machine with a node. If that thread gets no time, the caller does the work.
+#pragma once
+
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "gateway/backup/folder/block_file.hpp"
+
+namespace dkv::backup {
+
+class IdleCompressor {
+ public:
+  /// The first call starts the thread, with the caller's signal mask.
+  void add(std::uint64_t stream, std::string bytes);
+  /// Writes the oldest blocks in their order: those that are compressed, and enough to bound the memory.
+  /// Errors: those of BlockWriter::add().
+  Result<void> write_some(BlockWriter& file);
+  Result<void> write_all(BlockWriter& file);
+  void clear();
+
+ private:
+  using Payload = Result<std::string>;
+  struct Queued {
+    std::uint64_t stream = 0;
+    std::shared_ptr<const std::string> plain;
+    std::future<Payload> payload;
+  };
+  struct Task {
+    std::weak_ptr<const std::string> plain;  // expires when the caller no longer waits for it
+    std::promise<Payload> payload;
+  };
+
+  Result<void> write_oldest(BlockWriter& file);
+  void work(const std::stop_token& stop);
+
+  std::deque<Queued> queued_;
+  std::size_t queued_bytes_ = 0;
+  bool is_starved_ = false;  // the thread was late with the last block
+
+  std::mutex mutex_;
+  std::condition_variable_any has_task_;
+  std::deque<Task> tasks_;
+  std::jthread thread_;
+};
+
+}  // namespace dkv::backup
