@@ -24,9 +24,13 @@ void DiskReads::request(Uncached pages, DiskWait& wait) {
   }
   std::vector<ByteRange>& ranges = unsent_.back().ranges;
   ranges.insert(ranges.end(), pages.needed.begin(), pages.needed.end());
-  if (!pages.ahead.empty()) unsent_ahead_.push_back({0, std::move(pages.file), std::move(pages.ahead)});
+  read_ahead(std::move(pages));
   wait.load_ = pending_.rbegin()->second;
   ++wait.attempts_;
+}
+
+void DiskReads::read_ahead(Uncached pages) {
+  if (!pages.ahead.empty()) unsent_ahead_.push_back({0, std::move(pages.file), std::move(pages.ahead)});
 }
 
 void DiskReads::end_turn(Effects& out) {

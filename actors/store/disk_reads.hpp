@@ -46,6 +46,8 @@ class DiskReads {
   bool may_wait(const DiskWait* wait) const;
   /// Makes `wait` pending until the pages are loaded. Requires !pages.empty().
   void request(Uncached pages, DiskWait& wait);
+  /// Requests only `pages.ahead`, for a read that need not wait.
+  void read_ahead(Uncached pages);
   /// Sends this turn's requests.
   void end_turn(Effects& out);
   void on_loaded(const PagesLoaded& message);

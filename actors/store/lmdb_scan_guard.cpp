@@ -83,6 +83,16 @@ ScanGuard::Reach ScanGuard::find(std::string_view key) {
 
 bool ScanGuard::seek(std::string_view from) {
   if (is_off_) return true;
+  if (!position(from)) return false;
+  if (is_off_ || path_.size < 2) return true;
+  Path parent = path_;
+  --parent.size;
+  if (ScanWindow::is_due(streams_, place_of(parent), is_up_))
+    list_leaves(parent, ScanWindow::Cause::next_leaves);
+  return true;
+}
+
+bool ScanGuard::position(std::string_view from) {
   if (from.empty()) return arrive(descend(path_, tree_.depth, is_up_));
   const Reach reach = find(from);
   if (is_up_ || reach == Reach::uncached || path_.size < tree_.depth) return arrive(reach);
@@ -94,7 +104,7 @@ bool ScanGuard::arrive(Reach reach) {
   if (reach != Reach::uncached) return true;
   missing_.file = cache_.file();
   if (path_.size > 0 && path_.size + 1 == tree_.depth) {
-    list_leaves();
+    list_leaves(path_, ScanWindow::Cause::missing_leaf);
   } else {
     missing_.needed.push_back(page_below(path_));
   }
@@ -126,11 +136,11 @@ double ScanGuard::place_of(const Path& path) const {
   return place;
 }
 
-/// Requires that path_ ends at a parent of leaves.
-void ScanGuard::list_leaves() {
-  Path path = path_;
+/// Requires that the path ends at a parent of leaves.
+void ScanGuard::list_leaves(Path path, ScanWindow::Cause cause) {
+  missing_.file = cache_.file();
   const std::size_t parents = path.size;
-  ScanWindow window(streams_, place_of(path), is_up_, missing_);
+  ScanWindow window(streams_, place_of(path), is_up_, cause, missing_);
   Reach reach = Reach::found;
   for (; reach == Reach::found && !window.is_full(); reach = move(path, parents, is_up_)) {
     const ByteRange leaf = page_below(path);
@@ -147,7 +157,7 @@ void ScanGuard::list_leaves() {
 
 void ScanGuard::list_values() {
   Path path = path_;
-  ScanWindow window(streams_, place_of(path), is_up_, missing_);
+  ScanWindow window(streams_, place_of(path), is_up_, ScanWindow::Cause::missing_value, missing_);
   Reach reach = Reach::found;
   for (int i = 0; i < kMaxListedNodes && reach == Reach::found && !window.is_full(); ++i) {
     if (const ByteRange value = large_value_at(path); value.size != 0) window.add(value, place_of(path));

@@ -24,7 +24,7 @@ class ScanGuard {
   ScanGuard(const MappedTree& tree, bool is_up, PageCache& cache, ScanStreams& streams, Uncached& missing);
 
   /// Up: to the first key at or after `from`. Down: to the last key before it. Empty: to that end of the
-  /// tree.
+  /// tree. Even if it returns true, `missing` may name pages to read ahead.
   bool seek(std::string_view from);
   bool step() { return is_off_ || arrive(move(path_, tree_.depth, is_up_)); }
   /// Reads the current value.
@@ -54,7 +54,8 @@ class ScanGuard {
   bool arrive(Reach reach);
   double place_of(const Path& path) const;
   ByteRange large_value_at(const Path& path) const;
-  void list_leaves();
+  bool position(std::string_view from);
+  void list_leaves(Path path, ScanWindow::Cause cause);
   void list_values();
 
   const MappedTree tree_;

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <climits>
 #include <ctime>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
@@ -24,8 +26,8 @@ constexpr std::uint32_t kColdPeriodMs = 1000;
 constexpr std::uint64_t kMaxRememberedChunks = std::uint64_t{1} << 16;
 // The kernel may cut a longer request for readahead short.
 constexpr std::uint64_t kLoadPieceBytes = std::uint64_t{128} << 10;
-// MADV_POPULATE_READ of Linux 5.14, which older C libraries do not define.
-constexpr int kPopulateRead = 22;
+// The most that one system call takes.
+constexpr std::size_t kMaxTouchedPages = IOV_MAX;
 
 class MappedFileLoader : public CachedFile {
  public:
@@ -45,20 +47,35 @@ class MappedFileLoader : public CachedFile {
   }
 
   bool finish_loading(std::span<const ByteRange> ranges) override {
-    return std::all_of(ranges.begin(), ranges.end(),
-                       [this](const ByteRange& range) { return finish(range); });
+    std::vector<iovec> pages;
+    for (const ByteRange& range : ranges) {
+      for (std::uint64_t at = range.offset / page_bytes_ * page_bytes_; at < range.offset + range.size;
+           at += page_bytes_)
+        pages.push_back({map_ + at, 1});
+    }
+    for (std::span<const iovec> left = pages; !left.empty();) {
+      const auto some = left.first(std::min(left.size(), kMaxTouchedPages));
+      if (!touch(some) && !read_from_file(some)) return false;
+      left = left.subspan(some.size());
+    }
+    return true;
   }
 
  private:
-  /// Populating also maps the pages, which spares the main thread a minor fault. It changes no memory, and
-  /// reports errors instead of raising signals, so it is safe for an address that is no longer the file's.
-  bool finish(const ByteRange& range) const {
-    const std::uint64_t start = range.offset / page_bytes_ * page_bytes_;
-    const std::uint64_t end = range.offset + range.size;
-    if (::madvise(map_ + start, end - start, kPopulateRead) == 0) return true;
-    for (std::uint64_t at = start; at < end; at += page_bytes_) {
+  /// Reads a byte of each page through the map. That spares the main thread a minor fault, and in a virtual
+  /// machine perhaps the hypervisor's too. The call reports errors instead of raising signals, so it is safe
+  /// for an address that is no longer the file's.
+  static bool touch(std::span<const iovec> pages) {
+    std::array<char, kMaxTouchedPages> bytes{};
+    const iovec into{bytes.data(), pages.size()};
+    return ::process_vm_readv(::getpid(), &into, 1, pages.data(), pages.size(), 0) == std::ssize(pages);
+  }
+
+  bool read_from_file(std::span<const iovec> pages) const {
+    for (const iovec& page : pages) {
       char byte = 0;
-      if (::pread(file_.get(), &byte, 1, static_cast<off_t>(at)) != 1) return was_replaced();
+      if (::pread(file_.get(), &byte, 1, static_cast<char*>(page.iov_base) - map_) != 1)
+        return was_replaced();
     }
     return true;
   }

@@ -25,7 +25,16 @@ void ReaderActor::on_message(Envelope envelope, TimePoint, Effects&) {
 }
 
 void ReaderActor::on_turn_end(TimePoint, Effects& out) {
-  for (; !ahead_.empty(); ahead_.pop_front()) ahead_.front().file->start_loading(ahead_.front().ranges);
+  for (; !ahead_.empty(); ahead_.pop_front()) {
+    ahead_.front().file->start_loading(ahead_.front().ranges);
+    if (started_ahead_.size() == kMaxQueuedAhead) started_ahead_.pop_front();
+    started_ahead_.push_back(std::move(ahead_.front()));
+  }
+  if (started_.empty() && !started_ahead_.empty()) {
+    // This maps the pages, which would otherwise cost the scan a fault each.
+    started_ahead_.front().file->finish_loading(started_ahead_.front().ranges);
+    started_ahead_.pop_front();
+  }
   if (started_.empty()) return;
   const auto& [member, load] = started_.front();
   out.send(member, PagesLoaded{load.token, !load.file->finish_loading(load.ranges)});

@@ -14,7 +14,9 @@ class ReaderActor : public Actor {
  public:
   void on_message(Envelope envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
-  TimePoint wake_at() const override { return started_.empty() ? kNever : TimePoint{}; }
+  TimePoint wake_at() const override {
+    return started_.empty() && started_ahead_.empty() ? kNever : TimePoint{};
+  }
 
  private:
   struct Started {
@@ -23,6 +25,7 @@ class ReaderActor : public Actor {
   };
   std::deque<Started> started_;
   std::deque<LoadPages> ahead_;
+  std::deque<LoadPages> started_ahead_;
 };
 
 }  // namespace dkv

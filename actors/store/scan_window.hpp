@@ -1,5 +1,6 @@
 // Decides how much to load when a scan meets a page that is not cached. A long scan comes as many short ones,
-// so the window doubles whenever one continues where a recent window lay.
+// so the window doubles whenever one continues where a recent window lay. A long scan of leaves then requests
+// each next window before it misses.
 //
 // A place in the tree is a fraction from 0 to 1, counted in the scan's direction.
 #pragma once
@@ -16,6 +17,7 @@ struct ScanStream {
   double end = -1;
   bool is_up = true;
   std::uint64_t window_bytes = 0;
+  bool is_of_leaves = false;  // otherwise of large values
 };
 
 /// The most recently used first.
@@ -25,7 +27,12 @@ using ScanStreams = std::array<ScanStream, 8>;
 /// works through these while the others load.
 class ScanWindow {
  public:
-  ScanWindow(ScanStreams& streams, double place, bool is_up, Uncached& out);
+  enum class Cause : std::uint8_t { missing_leaf, missing_value, next_leaves };
+
+  ScanWindow(ScanStreams& streams, double place, bool is_up, Cause cause, Uncached& out);
+
+  /// Whether a scan at this place should request the next leaves now.
+  static bool is_due(const ScanStreams& streams, double place, bool is_up);
 
   void add(const ByteRange& range, double place);
   bool is_full() const { return bytes_ >= stream_.window_bytes; }
@@ -35,6 +42,7 @@ class ScanWindow {
  private:
   ScanStream& stream_;
   Uncached& out_;
+  bool waits_;
   double requested_upto_ = -1;  // by earlier windows
   std::uint64_t bytes_ = 0;
 };

@@ -112,7 +112,10 @@ void ShardCopy::add_unless_in_memory(std::span<const HashedKey> keys) {
 
 /// Returns whether any pages are missing.
 bool ShardCopy::await(Uncached&& missing, DiskWait& wait) {
-  if (missing.empty()) return false;
+  if (missing.empty()) {
+    disk_reads_.read_ahead(std::move(missing));
+    return false;
+  }
   measures().disk_waits.add();
   disk_reads_.request(std::move(missing), wait);
   return true;

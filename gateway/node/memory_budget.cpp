@@ -5,14 +5,18 @@
 #include <utility>
 
 #include "actors/runtime/node_usage.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv {
 
 void configure_allocator(std::uint64_t budget) {
   // Large values go back to the system when they are freed. Otherwise glibc raises this threshold with the
   // first large block, and keeps what the threads have freed: 60 answers of 16 MiB held 750 MB.
-  constexpr int kLargeBlockBytes = 1 << 20;
+  // A page of a scan stays below both limits, or each would cost 500 page faults.
+  constexpr int kLargeBlockBytes = kScanPageBytes / 2 * 3;
+  static_assert(kLargeBlockBytes < SpareMemory::kBlockBytes);
   mallopt(M_MMAP_THRESHOLD, kLargeBlockBytes);
+  mallopt(M_TRIM_THRESHOLD, 2 * kLargeBlockBytes);
   // Each arena keeps free memory of its own, and glibc allows eight per core.
   constexpr std::uint64_t kBudgetPerArena = std::uint64_t{64} << 20;
   constexpr std::uint64_t kAmpleArenas = 32;

@@ -139,6 +139,27 @@ TEST_F(UncachedStore, ALongScanLoadsManyPagesAtOnce) {
   EXPECT_LE(waits_, kUnrelatedWaits);
 }
 
+TEST_F(UncachedStore, ALongScanRequestsPagesBeforeItMissesThem) {
+  Expiry after;
+  std::size_t count = 0;
+  int early_requests = 0;
+  for (bool goes_on = true; goes_on;) {
+    Uncached missing;
+    const std::size_t before = count;
+    const auto take = [&](std::uint64_t at_ms, std::string_view key) {
+      after = {at_ms, std::string(key)};
+      return ++count % 20 != 0;
+    };
+    ASSERT_TRUE(store_->scan_cached_expiries(Expiry(after), take, &missing));
+    goes_on = count > before || !missing.empty();
+    early_requests += missing.empty() && !missing.ahead.empty();
+    missing.needed.insert(missing.needed.end(), missing.ahead.begin(), missing.ahead.end());
+    ASSERT_TRUE(missing.load());
+  }
+  EXPECT_EQ(count, values_.size());
+  EXPECT_GT(early_requests, 0);
+}
+
 TEST(MergeRanges, JoinsThoseThatTouchOrOverlap) {
   std::vector<ByteRange> ranges{{30, 5}, {0, 10}, {10, 5}, {2, 3}, {30, 5}, {16, 1}};
   merge_ranges(ranges);
