@@ -50,6 +50,21 @@ Result<bool> prepare_backup_folder(const std::filesystem::path& folder) {
   return false;
 }
 
+/// Files that cannot be examined are left out.
+std::uint64_t bytes_in_backup(const std::filesystem::path& folder) {
+  std::uint64_t total = 0;
+  for (const char* kind : {kBasesFolder, kPointsFolder}) {
+    std::error_code failure;
+    for (std::filesystem::recursive_directory_iterator at(folder / kind, failure), end; !failure && at != end;
+         at.increment(failure)) {
+      std::error_code not_a_file;
+      const std::uintmax_t size = at->file_size(not_a_file);
+      if (!not_a_file) total += size;
+    }
+  }
+  return total;
+}
+
 std::uint64_t new_chain_id() {
   std::random_device source;
   return std::uniform_int_distribution<std::uint64_t>(kPlainStream + 1, UINT64_MAX)(source);
@@ -238,11 +253,11 @@ Result<bool> FolderWriter::abandon_and_expire(std::uint64_t now_ms) {
   repeated.self = {newest_.number + 1, newest_.time_ms + 1};
   next_expiry_ms_ = 0;
   if (const auto expired = expire(repeated, now_ms); !expired) return expired.error();
-  const bool has_expired = repeated.oldest != last_.oldest;
-  Result<void> done = has_expired ? store_point(std::move(repeated)) : Result<void>{};
+  const std::uint64_t before = bytes_in_backup(folder_);
+  Result<void> done = repeated.oldest != last_.oldest ? store_point(std::move(repeated)) : Result<void>{};
   if (done) done = prune(SIZE_MAX);
   if (!done) return done.error();
-  return has_expired;
+  return bytes_in_backup(folder_) < before;
 }
 
 void FolderWriter::date_new_logs(PointInfo point) {

@@ -49,7 +49,7 @@ class FolderWriter final : public ChainSink {
   /// Deletes up to about `max_files` files of expired points. An error leaves the writer usable.
   Result<void> prune(std::size_t max_files);
   /// Makes room on a full disk: deletes what was written since the last point, and applies the retention
-  /// without a new cut. Returns whether points have expired. It must be the last call.
+  /// without a new cut. Returns whether that has freed any space. It must be the last call.
   Result<bool> abandon_and_expire(std::uint64_t now_ms);
 
   /// A quick look at the newest point's files. If some are gone, resume() names one and starts over.

@@ -81,12 +81,12 @@ Result<void> BackupRun::run() {
 
 /// Otherwise a full disk would stay full, because points expire only when one is added.
 Error BackupRun::make_room(Error full) {
-  const auto has_expired = writer_.abandon_and_expire(backup_time_ms());
-  if (has_expired && *has_expired) {
+  const auto has_freed = writer_.abandon_and_expire(backup_time_ms());
+  if (has_freed && *has_freed) {
     full.message += ". Expired restore points were deleted; run the backup again";
   } else {
-    full.message +=
-        has_expired ? ". Free some space, or run again with a shorter --keep" : ". Free some space";
+    full.message += ". Free some space, or move the folder to a larger disk";
+    if (has_freed) full.message += ". A shorter --keep helps only if the folder holds an older base";
   }
   return full;
 }

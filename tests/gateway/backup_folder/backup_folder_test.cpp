@@ -229,6 +229,14 @@ TEST_F(BackupFolder, PointsCanExpireWithoutANewCut) {
   EXPECT_EQ(problems(), "");
 }
 
+TEST_F(BackupFolder, ExpiryFreesNothingWhileTheNewestPointNeedsAllFiles) {
+  start_run();
+  for (int i = 0; i < 3; ++i) add_point();
+  start_run(1000);
+  EXPECT_FALSE(*writer_->abandon_and_expire(now_ms_ + 1000));
+  EXPECT_EQ(restore(std::nullopt), expected_[now_ms_]);
+}
+
 TEST_F(BackupFolder, ADamagedLastPointIsNotBuiltOn) {
   start_run();
   const PointInfo first = add_point();
