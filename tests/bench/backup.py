@@ -26,7 +26,7 @@ SHARDS = 4
 SIZES, QUICK_SIZES = (1_000_000, 10_000_000), (5_000,)
 CALLERS = 256
 # Each series follows a new backup. In a longer one, the log would pass the 1 GiB at which --follow reads new bases.
-SERIES, ROUNDS_PER_SERIES = 2, 6
+SERIES, ROUNDS_PER_SERIES = 6, 6
 # A window opens this long after its mode has started. A backup needs that time to notice the load.
 SETTLE_SECONDS = {"alone": 0.1, "during a backup": 0.5, "under --follow": 0.1}
 # Each speed, what it is compared with, and the goal for the ratio. That of backup holds for the export of --baseline.
