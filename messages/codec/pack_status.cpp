@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/codec/pack_operation.hpp"
 #include "messages/limits.hpp"
 #include "messages/rpc.hpp"
 
