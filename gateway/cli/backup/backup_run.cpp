@@ -32,7 +32,7 @@ constexpr std::size_t kShardsPacedTogether = 4;
 constexpr int kBusyPauseFactor = 6;
 /// With --follow, a round reads about this much log. Reading a whole second's worth at once would stall the
 /// primaries' clients.
-constexpr std::int64_t kLogBytesPerRound = 256 << 10;
+constexpr std::int64_t kLogBytesPerRound = 512 << 10;
 constexpr std::chrono::milliseconds kShortestLogPause{5};
 /// Bounds the delay of the next point.
 constexpr std::size_t kFilesPrunedPerPoint = 1000;
