@@ -50,19 +50,8 @@ Result<bool> prepare_backup_folder(const std::filesystem::path& folder) {
   return false;
 }
 
-/// Files that cannot be examined are left out.
 std::uint64_t bytes_in_backup(const std::filesystem::path& folder) {
-  std::uint64_t total = 0;
-  for (const char* kind : {kBasesFolder, kPointsFolder}) {
-    std::error_code failure;
-    for (std::filesystem::recursive_directory_iterator at(folder / kind, failure), end; !failure && at != end;
-         at.increment(failure)) {
-      std::error_code not_a_file;
-      const std::uintmax_t size = at->file_size(not_a_file);
-      if (!not_a_file) total += size;
-    }
-  }
-  return total;
+  return bytes_below(folder / kBasesFolder) + bytes_below(folder / kPointsFolder);
 }
 
 std::uint64_t new_chain_id() {

@@ -174,4 +174,16 @@ Result<Descriptor> pin_folder(const std::filesystem::path& folder) {
   return file;
 }
 
+std::uint64_t bytes_below(const std::filesystem::path& folder) {
+  std::uint64_t bytes = 0;
+  std::error_code failure;
+  for (std::filesystem::recursive_directory_iterator entry(folder, failure), end; !failure && entry != end;
+       entry.increment(failure)) {
+    std::error_code no_file;
+    const std::uint64_t size = entry->file_size(no_file);
+    if (!no_file) bytes += size;
+  }
+  return bytes;
+}
+
 }  // namespace dkv::backup

@@ -33,6 +33,8 @@ std::optional<PointInfo> point_in_name(std::string_view name);
 
 /// The sorted entries of a folder. A missing folder has none, because rclone does not copy empty ones.
 Result<std::vector<std::string>> names_in(const std::filesystem::path& folder);
+/// The size of all files in it and its subfolders. Files that cannot be examined are left out.
+std::uint64_t bytes_below(const std::filesystem::path& folder);
 
 /// The point files in one subfolder of kPointsFolder, oldest first.
 Result<std::vector<PointInfo>> point_files_in(const std::filesystem::path& folder, const std::string& hour);
