@@ -358,8 +358,10 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
   if (!reply && reply.error().code != Errc::wrong_version) return;
   const Flight flight = std::move(holder->extract(found).mapped());
   if (!reply) return on_refusal(flight, reply.error());
-  for (const Share& share : flight.shares) {
-    if (Batch* batch = batches_.find(share.ticket)) ++batch->replies;
+  if (flight.once) {
+    for (const Share& share : flight.shares) {
+      if (Batch* batch = batches_.find(share.ticket)) ++batch->replies;
+    }
   }
   on_reply(flight, std::move(*reply));
 }
