@@ -47,8 +47,8 @@ TEST_F(Once, EveryIncrementIsCountedOnceWhilePrimariesAreKilled) {
         if (result.code != Errc::ok) complaint = result.message;
         sums.insert(parse_counter(result.value).value_or(0));
       }
-      if (complaint.empty() &&
-          (std::ssize(sums) != kIncrementsPerBatch || *sums.rbegin() != counted + kIncrementsPerBatch))
+      if (complaint.empty() && (std::ssize(sums) != kIncrementsPerBatch || *sums.begin() != counted + 1 ||
+                                *sums.rbegin() != counted + kIncrementsPerBatch))
         complaint =
             "the batch after " + std::to_string(counted) + " came to " + std::to_string(*sums.rbegin());
       counted += kIncrementsPerBatch;
