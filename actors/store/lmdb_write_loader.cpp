@@ -1,19 +1,10 @@
 #include "actors/store/lmdb_write_loader.hpp"
 
 #include <string_view>
-#include <sys/resource.h>
 #include <utility>
 #include <vector>
 
 namespace dkv::lmdb {
-
-namespace {
-long major_faults_of_thread() {
-  rusage usage{};
-  ::getrusage(RUSAGE_THREAD, &usage);
-  return usage.ru_majflt;
-}
-}  // namespace
 
 WriteLoader::WriteLoader(PageCache cache) : cache_(std::move(cache)), faults_(major_faults_of_thread()) {}
 

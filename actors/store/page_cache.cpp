@@ -7,9 +7,11 @@
 #include <ctime>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include <utility>
 
 #include "actors/runtime/descriptor.hpp"
 
@@ -22,6 +24,10 @@ namespace {
 constexpr std::uint32_t kWarmTrustMs = 1000;
 constexpr std::uint32_t kColdTrustMs = 20;
 constexpr std::uint32_t kColdPeriodMs = 1000;
+// In a large store most lookups find an expired answer, and a system call costs as much as the lookup. So
+// after this long without a sign of evictions, a batch may use a few expired answers before each check.
+constexpr std::uint32_t kCalmAfterMs = 600'000;
+constexpr int kMaxSkippedChecks = 7;
 // 1 MiB, for 16 GiB of the file. Beyond that, chunks share entries.
 constexpr std::uint64_t kMaxRememberedChunks = std::uint64_t{1} << 16;
 // The kernel may cut a longer request for readahead short.
@@ -93,6 +99,12 @@ class MappedFileLoader : public CachedFile {
 
 }  // namespace
 
+long major_faults_of_thread() {
+  rusage usage{};
+  ::getrusage(RUSAGE_THREAD, &usage);
+  return usage.ru_majflt;
+}
+
 PageCache::PageCache(std::span<char> map, int descriptor)
     : map_(map),
       descriptor_(descriptor),
@@ -101,9 +113,33 @@ PageCache::PageCache(std::span<char> map, int descriptor)
 void PageCache::begin_batch() {
   timespec time{};
   ::clock_gettime(CLOCK_MONOTONIC_COARSE, &time);
-  now_ms_ = static_cast<std::uint32_t>(std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000);
+  begin_batch(static_cast<std::uint32_t>(std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000));
+}
+
+void PageCache::begin_batch(std::uint32_t now_ms) {
+  if (std::exchange(now_ms_, now_ms) != now_ms || !faults_) {
+    const long faults = major_faults_of_thread();
+    if (std::exchange(faults_, faults).value_or(faults) != faults) note_shortage();
+  }
+  if (!is_calm_ && now_ms_ - shortage_ms_ >= kCalmAfterMs) {
+    is_calm_ = true;
+    chunks_.assign(chunks_.size(), {});  // some answers may be older than the evictions
+  }
+  skips_left_ = kMaxSkippedChecks;
   is_cold_ = is_cold_ && now_ms_ - missed_ms_ < kColdPeriodMs;
   trust_ms_ = is_cold_ ? kColdTrustMs : kWarmTrustMs;
+}
+
+bool PageCache::may_skip_check() {
+  if (!is_calm_) return false;
+  if (skips_left_-- > 0) return true;
+  skips_left_ = kMaxSkippedChecks;
+  return false;
+}
+
+void PageCache::note_shortage() {
+  is_calm_ = false;
+  shortage_ms_ = now_ms_;
 }
 
 bool PageCache::has(const ByteRange& range) {
@@ -120,10 +156,12 @@ bool PageCache::ask_kernel(std::uint64_t page) {
   if (number >= chunks_.size() && chunks_.size() < kMaxRememberedChunks)
     chunks_.assign(std::min(std::bit_ceil(number + 1), kMaxRememberedChunks), {});
   Chunk& chunk = chunks_[number & (chunks_.size() - 1)];
-  if (!is_current(chunk, page)) chunk = {0, static_cast<std::uint32_t>(number), now_ms_};
+  const std::uint64_t cached_before = chunk.covers(page) ? chunk.cached : 0;
+  if (!chunk.covers(page) || !is_fresh(chunk)) chunk = {0, static_cast<std::uint32_t>(number), now_ms_};
   const std::uint64_t place = page % kChunkPages;
   chunk.cached |= is_cold_ ? cached_among(page, 1) << place : cached_among(page - place, kChunkPages);
-  if (((chunk.cached >> place) & 1) != 0) return true;
+  if (!chunk.has(page) || (cached_before & ~chunk.cached) != 0) note_shortage();
+  if (chunk.has(page)) return true;
   is_cold_ = true;
   missed_ms_ = now_ms_;
   trust_ms_ = kColdTrustMs;
