@@ -18,6 +18,7 @@ constexpr std::size_t kLineBytes = 64;
 constexpr std::size_t kSearchesAtOnce = 64;
 // Of a page's offsets, or of a value. The processor sees by itself that more is read in order.
 constexpr std::size_t kMostFetchedBytes = 5 * kLineBytes;
+constexpr int kStepsAhead = 3;
 
 void fetch(std::string_view bytes) {
   bytes = bytes.substr(0, kMostFetchedBytes);
@@ -34,7 +35,9 @@ bool is_cached(const ByteRange& range, const CacheCheck& check) {
 /// Empty where the file has none of that number, or where it fails the check.
 std::string_view page_in(const MappedTree& tree, std::uint32_t number, const CacheCheck* check) {
   const ByteRange range = tree.range_of(number);
-  if (range.size == 0 || (check != nullptr && !is_cached(range, *check))) return {};
+  if (range.size == 0) return {};
+  __builtin_prefetch(&tree.file[range.offset]);  // overlaps with the check, and never causes a page fault
+  if (check != nullptr && !is_cached(range, *check)) return {};
   return tree.file.substr(range.offset, range.size);
 }
 
@@ -84,6 +87,14 @@ class KeySearch {
     return true;
   }
 
+  /// Takes all steps on this page. No other search can overlap its waits, so it fetches the nodes of the next
+  /// few steps at once, whichever way they go.
+  void step_alone() {
+    for (int steps = 0; step(); ++steps) {
+      if (steps % kStepsAhead == 0) fetch_middles<kStepsAhead>(low_, end_);
+    }
+  }
+
   /// False when the search is over.
   bool descend(const MappedTree& tree, const CacheCheck* check) {
     const bool goes_on = !page_.empty() && !is_leaf_ && go_to_node(low_ - 1);
@@ -105,6 +116,17 @@ class KeySearch {
     fetch(node_.substr(kNodeHeaderBytes + key.size(), u16(node_, 0)));
   }
 
+  template <int Steps>
+  void fetch_middles(std::size_t low, std::size_t end) const {
+    if constexpr (Steps > 0) {
+      if (low >= end) return;
+      const std::size_t at = middle_of(low, end);
+      __builtin_prefetch(page_.data() + (u16(page_, kPageHeaderBytes + 2 * at) & (page_.size() - 1)));
+      fetch_middles<Steps - 1>(low, at);
+      fetch_middles<Steps - 1>(at + 1, end);
+    }
+  }
+
   bool go_to_node(std::size_t number) {
     node_ = node_at(page_, number);
     if (!node_.empty()) return true;
@@ -113,7 +135,8 @@ class KeySearch {
   }
 
   void end() { *this = {}; }
-  std::size_t middle() const { return (low_ + end_ - 1) / 2; }
+  static std::size_t middle_of(std::size_t low, std::size_t end) { return (low + end - 1) / 2; }
+  std::size_t middle() const { return middle_of(low_, end_); }
 
   std::string_view key_;
   std::string_view page_;
@@ -129,6 +152,7 @@ bool search_level(const MappedTree& tree, std::span<KeySearch> searches, const C
   // A loop of its own: only so does the processor look up where several pages are at a time.
   for (const KeySearch& search : searches) __builtin_prefetch(search.page().data());
   for (KeySearch& search : searches) search.open_page();
+  if (searches.size() == 1) searches.front().step_alone();
   for (bool any = true; any;) {
     any = false;
     for (KeySearch& search : searches) any |= search.step();
