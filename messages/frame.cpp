@@ -16,7 +16,7 @@ constexpr std::string_view kMagic = "dkv1";
 constexpr std::size_t kTokensPerEvent = 5;
 // An event is at least 4 bytes, so a frame's own size bounds its tokens.
 constexpr std::size_t kMinEventBytes = 4;
-constexpr std::size_t kFixedTokens = 8;
+constexpr std::size_t kHeadTokens = 6;
 
 std::uint32_t body_size_of(std::string_view bytes) {
   return get_little_endian<std::uint32_t>(bytes, kTopicBytes);
@@ -48,6 +48,31 @@ Event read_event(Unpacker& in) {
   return event;
 }
 
+Result<void> check_envelope(std::string_view bytes) {
+  if (bytes.size() > kMaxFrameBytes) return Error{Errc::too_large, "the frame exceeds the maximum size"};
+  if (bytes.size() < kFrameHeaderBytes || bytes.substr(0, kMagic.size()) != kMagic) {
+    return Error{Errc::corrupt, "invalid frame header"};
+  }
+  if (kFrameHeaderBytes + body_size_of(bytes) != bytes.size()) {
+    return Error{Errc::corrupt, "the frame's length does not match its header"};
+  }
+  if (!checksum_holds(bytes)) return Error{Errc::corrupt, "frame checksum mismatch"};
+  return {};
+}
+
+/// Reads the fields before the events. Returns the number of events.
+std::size_t read_head(Unpacker& in, FrameView& frame) {
+  in.array(5);
+  frame.epoch = Epoch{in.uint()};
+  frame.prev.epoch = Epoch{in.uint()};
+  frame.prev.seq = Seq{in.uint()};
+  frame.commit = Seq{in.uint()};
+  if (frame.prev.epoch > frame.epoch) in.fail();
+  return in.array();
+}
+
+Error malformed_frame() { return {Errc::bad_request, "the frame is malformed"}; }
+
 }  // namespace
 
 std::string topic_of(ShardId shard) {
@@ -64,33 +89,30 @@ std::size_t peek_frame_size(std::string_view bytes, ShardId shard) {
 }
 
 Result<FrameView> decode_frame(std::string_view bytes) {
-  if (bytes.size() > kMaxFrameBytes) return Error{Errc::too_large, "the frame exceeds the maximum size"};
-  if (bytes.size() < kFrameHeaderBytes || bytes.substr(0, kMagic.size()) != kMagic) {
-    return Error{Errc::corrupt, "invalid frame header"};
-  }
-  if (kFrameHeaderBytes + body_size_of(bytes) != bytes.size()) {
-    return Error{Errc::corrupt, "the frame's length does not match its header"};
-  }
-  if (!checksum_holds(bytes)) return Error{Errc::corrupt, "frame checksum mismatch"};
-
+  if (const auto checked = check_envelope(bytes); !checked) return checked.error();
   FrameView frame;
   for (std::size_t i = kMagic.size(); i < kTopicBytes; ++i) {
     frame.shard.value = frame.shard.value << 8 | static_cast<unsigned char>(bytes[i]);
   }
   const std::string_view body = bytes.substr(kFrameHeaderBytes);
   thread_local Unpacker in;
-  in.parse(body, kFixedTokens + body.size() / kMinEventBytes * kTokensPerEvent);
-  in.array(5);
-  frame.epoch = Epoch{in.uint()};
-  frame.prev.epoch = Epoch{in.uint()};
-  frame.prev.seq = Seq{in.uint()};
-  frame.commit = Seq{in.uint()};
-  const std::size_t count = in.array();
+  in.parse(body, kHeadTokens + body.size() / kMinEventBytes * kTokensPerEvent);
+  const std::size_t count = read_head(in, frame);
   frame.events.reserve(count);
   for (std::size_t i = 0; i < count && in.ok(); ++i) frame.events.push_back(read_event(in));
-  if (frame.prev.epoch > frame.epoch) in.fail();
-  if (!in.done()) return Error{Errc::bad_request, "the frame is malformed"};
+  if (!in.done()) return malformed_frame();
   return frame;
+}
+
+Result<FrameBounds> decode_frame_bounds(std::string_view bytes) {
+  if (const auto checked = check_envelope(bytes); !checked) return checked.error();
+  thread_local Unpacker in;
+  in.parse_start(bytes.substr(kFrameHeaderBytes), kHeadTokens);
+  FrameView head;
+  const std::size_t count = read_head(in, head);
+  if (!in.done() || count > bytes.size() / kMinEventBytes) return malformed_frame();
+  return FrameBounds{head.prev,
+                     count == 0 ? head.prev : Position{head.epoch, Seq{head.prev.seq.value + count}}};
 }
 
 void FramePacker::add(const Event& event) {

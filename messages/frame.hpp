@@ -62,6 +62,14 @@ std::string topic_of(ShardId shard);
 /// Errors: too_large, corrupt (wrong checksum or length), bad_request (a checksum that holds over nonsense).
 Result<FrameView> decode_frame(std::string_view bytes);
 
+struct FrameBounds {
+  Position prev;
+  Position last;
+};
+
+/// Like decode_frame(), for those who only pass the frame on. It verifies the checksum, but reads no event.
+Result<FrameBounds> decode_frame_bounds(std::string_view bytes);
+
 /// The length of the frame that starts `bytes` by its own header, or 0 when too few bytes are there or
 /// they do not start with a frame of `shard`. Says nothing about the checksum.
 std::size_t peek_frame_size(std::string_view bytes, ShardId shard);

@@ -25,10 +25,10 @@ std::pair<Position, std::size_t> committed_part(std::string_view frames, ShardId
   std::size_t size = 0;
   while (size < frames.size()) {
     const std::size_t length = peek_frame_size(frames.substr(size), shard);
-    const auto frame = decode_frame(frames.substr(size, length));
+    const auto frame = decode_frame_bounds(frames.substr(size, length));
     DKV_ASSERT(frame.has_value());  // the log checks what it reads
-    if (frame->last().seq > committed) break;
-    last = frame->last();
+    if (frame->last.seq > committed) break;
+    last = frame->last;
     size += length;
   }
   return {last, size};
@@ -89,12 +89,14 @@ bool ChangeFeed::answer_now(const Question& question, Position at, TimePoint now
   if (request.from == at && now < question.until) return false;
   if (request.from == peer::kBeginning) return false;
   if (request.from != at && request.from != Position{}) {
-    std::size_t i = find_recent(request.from);
-    if (i == recent_.size()) return false;
-    for (; i < recent_.size() && (reply.frames.empty() || reply.frames.size() < most_bytes(request)); ++i) {
-      reply.frames += *recent_[i].bytes;
-      reply.upto = recent_[i].last;
-    }
+    const std::size_t first = find_recent(request.from);
+    if (first == recent_.size()) return false;
+    std::size_t end = first;
+    std::size_t bytes = 0;
+    while (end < recent_.size() && bytes < most_bytes(request)) bytes += recent_[end++].bytes->size();
+    reply.frames.reserve(bytes);
+    for (std::size_t i = first; i < end; ++i) reply.frames += *recent_[i].bytes;
+    reply.upto = recent_[end - 1].last;
   }
   out.send(question.from, std::move(reply));
   return true;

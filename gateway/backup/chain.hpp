@@ -55,7 +55,7 @@ class ChainSink {
   /// Starts a new chain, whose log follows `start`. Earlier restore points keep the old chain.
   virtual Result<void> begin_chain(ShardId shard, Position start) = 0;
   /// Whole frames that follow the previous ones without a gap, and end at `last`.
-  virtual Result<void> add_frames(ShardId shard, std::string frames, Position last) = 0;
+  virtual Result<void> add_frames(ShardId shard, std::string_view frames, Position last) = 0;
   /// Starts a new base in the current chain, and discards an unfinished one.
   virtual Result<void> begin_base(ShardId shard, Position start) = 0;
   virtual Result<void> add_chunk(ShardId shard, std::string records) = 0;

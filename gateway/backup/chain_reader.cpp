@@ -123,14 +123,14 @@ Result<ChainReader::Step> ChainReader::take_frames(const Frames& answer) {
   if (answer.reach != LogReach::found) return restart();
   if (answer.frames.empty()) return Step{};
   std::vector<Position> ends{log_end()};
-  const auto checked = for_each_frame(answer.frames, shard_, [&](const FrameView& frame) -> Result<void> {
+  const auto take_end = [&](const FrameBounds& frame) -> Result<void> {
     if (frame.prev != ends.back()) return Error{Errc::corrupt, "the frames do not continue the stored log"};
-    ends.push_back(frame.last());
+    ends.push_back(frame.last);
     return {};
-  });
+  };
+  const auto checked = for_each_frame(answer.frames, shard_, decode_frame_bounds, take_end);
   if (!checked) return Step{.setback = checked.error()};
-  if (auto added = sink_.add_frames(shard_, std::string(answer.frames), ends.back()); !added)
-    return added.error();
+  if (auto added = sink_.add_frames(shard_, answer.frames, ends.back()); !added) return added.error();
   for (const Position end : ends) extend_log(end);
   return review_base({});
 }

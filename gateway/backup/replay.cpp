@@ -76,8 +76,9 @@ class ChainReplay {
       }
       return {};
     };
-    auto read = chain_.read_log(
-        [&](std::string_view frames) { return for_each_frame(frames, cut_.shard, load_frame); });
+    auto read = chain_.read_log([&](std::string_view frames) {
+      return for_each_frame(frames, cut_.shard, decode_frame, load_frame);
+    });
     if (read && reached != cut_.mark) return gap_after(reached);
     return read;
   }

@@ -68,6 +68,11 @@ class Unpacker::Visitor : public msgpack::null_visitor {
   return ok_;
 }
 
+void Unpacker::parse_start(std::string_view bytes, std::size_t tokens) {
+  parse(bytes, tokens);
+  ok_ = tokens_.size() == tokens;  // a refused token fails when it is read
+}
+
 std::optional<std::uint64_t> Unpacker::uint_at(std::size_t element) const {
   if (tokens_.empty() || tokens_[0].type != Type::array || tokens_[0].number <= element) return std::nullopt;
   std::size_t at = 1;

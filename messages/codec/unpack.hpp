@@ -19,6 +19,8 @@ class Unpacker {
   /// 16 levels. Maps, nil, floats, negative numbers and extensions are refused: no format of ours has them.
   /// May be called again on another input; the token list's memory is reused.
   bool parse(std::string_view bytes, std::size_t max_tokens);
+  /// Parses only the first `tokens` tokens. The elements of an array among them may not exist.
+  void parse_start(std::string_view bytes, std::size_t tokens);
   /// An unsigned integer among the elements of the array that the input is, however wrong all others are: as
   /// far as the input could be parsed. Reads nothing.
   std::optional<std::uint64_t> uint_at(std::size_t element) const;

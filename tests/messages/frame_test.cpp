@@ -40,6 +40,8 @@ TEST(Frame, DecodesToWhatWasPacked) {
     const auto decoded = decode_frame(*bytes);
     RC_ASSERT(decoded.has_value());
     test::expect_equal(*decoded, wanted);
+    const auto bounds = decode_frame_bounds(*bytes);
+    RC_ASSERT(bounds && bounds->prev == wanted.prev && bounds->last == wanted.last());
     RC_ASSERT(peek_frame_size(*bytes, wanted.shard) == bytes->size());
     RC_ASSERT(starts_with_frame(*bytes + "more", wanted.shard));
     RC_ASSERT(!::testing::Test::HasFailure());
@@ -57,7 +59,9 @@ TEST(Frame, PackerBeginsAnewAfterEachFrame) {
 
 TEST(Frame, IsRefusedWhenCutShortAnywhere) {
   for (const auto& vector : test::vectors().at("frames")) {
-    const auto refuses = [](const std::string& bytes) { return !decode_frame(bytes).has_value(); };
+    const auto refuses = [](const std::string& bytes) {
+      return !decode_frame(bytes) && !decode_frame_bounds(bytes);
+    };
     EXPECT_EQ(test::first_accepted_truncation(test::from_hex(vector.at("hex")), refuses), std::string::npos)
         << vector.at("name");
   }
@@ -71,6 +75,7 @@ TEST(Frame, WithOneFlippedBitInLengthChecksumOrBodyIsCorrupt) {
     const auto decoded = decode_frame(bytes);
     ASSERT_FALSE(decoded) << "bit " << bit;
     EXPECT_EQ(decoded.error().code, Errc::corrupt) << "bit " << bit;
+    EXPECT_FALSE(decode_frame_bounds(bytes)) << "bit " << bit;
     EXPECT_FALSE(starts_with_frame(bytes, ShardId{1})) << "bit " << bit;
   }
 }
@@ -79,6 +84,7 @@ TEST(Frame, SurvivesRandomDamage) {
   for (const auto& vector : test::vectors().at("frames")) {
     test::decode_mutations(test::from_hex(vector.at("hex")), 2000, [](const std::string& bytes) {
       (void)decode_frame(bytes);
+      (void)decode_frame_bounds(bytes);
       (void)peek_frame_size(bytes, ShardId{1});
       (void)starts_with_frame(bytes, ShardId{1});
     });

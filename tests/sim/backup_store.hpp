@@ -47,7 +47,7 @@ struct MemoryChains final : backup::ChainSink {
     chains[shard].log_end = start;
     return {};
   }
-  Result<void> add_frames(ShardId shard, std::string frames, Position last) override {
+  Result<void> add_frames(ShardId shard, std::string_view frames, Position last) override {
     chains.at(shard).frames += frames;
     chains.at(shard).log_end = last;
     return {};

@@ -143,7 +143,7 @@ Result<void> FolderWriter::begin_chain(ShardId shard, Position start) {
   return {};
 }
 
-Result<void> FolderWriter::add_frames(ShardId shard, std::string frames, Position last) {
+Result<void> FolderWriter::add_frames(ShardId shard, std::string_view frames, Position last) {
   if (frames.empty()) return {};
   Chain& chain = chains_.at(shard);
   const PointInfo next{newest_.number + 1, 0};  // commit() adds its time
@@ -155,7 +155,7 @@ Result<void> FolderWriter::add_frames(ShardId shard, std::string frames, Positio
     base.entry.log_bytes += frames.size();
   }
   if (!log_) log_ = new_file();
-  unwritten_log_.add(chain.id, std::move(frames));
+  unwritten_log_.add(chain.id, frames);
   return unwritten_log_.write_some(*log_);
 }
 

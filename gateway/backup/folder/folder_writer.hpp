@@ -35,7 +35,7 @@ class FolderWriter final : public ChainSink {
       const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);
 
   Result<void> begin_chain(ShardId shard, Position start) override;
-  Result<void> add_frames(ShardId shard, std::string frames, Position last) override;
+  Result<void> add_frames(ShardId shard, std::string_view frames, Position last) override;
   Result<void> begin_base(ShardId shard, Position start) override;
   Result<void> add_chunk(ShardId shard, std::string records) override;
   Result<void> finish_base(ShardId shard) override;

@@ -8,15 +8,30 @@
 namespace dkv::backup {
 
 namespace {
+// The window of zstd's level 1. Smaller blocks compress worse, and no faster.
+constexpr std::size_t kFullBlockBytes = std::size_t{512} << 10;
+// It applies to the open blocks, and again to the queued ones.
 constexpr std::size_t kMaxUncompressedBytes = std::size_t{8} << 20;
 // How long the caller waits for a block. It delays a restore point at most once.
-constexpr std::chrono::milliseconds kCompressorPatience{20};
+constexpr std::chrono::milliseconds kCompressorPatience{50};
 }  // namespace
 
-void IdleCompressor::add(std::uint64_t stream, std::string bytes) {
+void IdleCompressor::add(std::uint64_t stream, std::string_view bytes) {
+  const std::size_t block_bytes = open_blocks_[stream].append(bytes).size();
+  open_bytes_ += bytes.size();
+  if (block_bytes >= kFullBlockBytes) close_block(stream);
+  if (open_bytes_ > kMaxUncompressedBytes) close_all_blocks();
+}
+
+void IdleCompressor::close_all_blocks() {
+  while (!open_blocks_.empty()) close_block(open_blocks_.begin()->first);
+}
+
+void IdleCompressor::close_block(std::uint64_t stream) {
   if (!thread_.joinable()) thread_ = std::jthread([this](const std::stop_token& stop) { work(stop); });
-  queued_bytes_ += bytes.size();
-  auto plain = std::make_shared<const std::string>(std::move(bytes));
+  auto plain = std::make_shared<const std::string>(std::move(open_blocks_.extract(stream).mapped()));
+  open_bytes_ -= plain->size();
+  queued_bytes_ += plain->size();
   Task task{plain, {}};
   queued_.push_back({stream, std::move(plain), task.payload.get_future()});
   {
@@ -37,6 +52,7 @@ Result<void> IdleCompressor::write_some(BlockWriter& file) {
 }
 
 Result<void> IdleCompressor::write_all(BlockWriter& file) {
+  close_all_blocks();
   while (!queued_.empty()) {
     if (auto written = write_oldest(file); !written) return written;
   }
@@ -44,6 +60,8 @@ Result<void> IdleCompressor::write_all(BlockWriter& file) {
 }
 
 void IdleCompressor::clear() {
+  open_blocks_.clear();
+  open_bytes_ = 0;
   queued_.clear();
   queued_bytes_ = 0;
 }

@@ -1,5 +1,6 @@
-// Compresses blocks on a thread that runs only when a processor is idle, because a backup that follows the
-// logs often shares its machine with a node. If that thread gets no time, the caller does the work.
+// Gathers the bytes of several streams into blocks, and compresses them on a thread that runs only when a
+// processor is idle. A backup that follows the logs often shares its machine with a node. If that thread gets
+// no time, the caller does the work.
 #pragma once
 
 #include <condition_variable>
@@ -7,9 +8,11 @@
 #include <cstdint>
 #include <deque>
 #include <future>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <thread>
 
 #include "gateway/backup/folder/block_file.hpp"
@@ -18,11 +21,12 @@ namespace dkv::backup {
 
 class IdleCompressor {
  public:
-  /// The first call starts the thread, with the caller's signal mask.
-  void add(std::uint64_t stream, std::string bytes);
+  /// `bytes` stay in one block. The first block starts the thread, with the caller's signal mask.
+  void add(std::uint64_t stream, std::string_view bytes);
   /// Writes the oldest blocks in their order: those that are compressed, and enough to bound the memory.
   /// Errors: those of BlockWriter::add().
   Result<void> write_some(BlockWriter& file);
+  /// Also writes the blocks that are not full.
   Result<void> write_all(BlockWriter& file);
   void clear();
 
@@ -38,9 +42,13 @@ class IdleCompressor {
     std::promise<Payload> payload;
   };
 
+  void close_block(std::uint64_t stream);
+  void close_all_blocks();
   Result<void> write_oldest(BlockWriter& file);
   void work(const std::stop_token& stop);
 
+  std::map<std::uint64_t, std::string> open_blocks_;  // by stream
+  std::size_t open_bytes_ = 0;
   std::deque<Queued> queued_;
   std::size_t queued_bytes_ = 0;
   bool is_starved_ = false;  // the thread was late with the last block

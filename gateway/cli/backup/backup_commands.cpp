@@ -5,6 +5,7 @@
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
+#include "gateway/cli/allocator.hpp"
 #include "gateway/cli/backup/backup_run.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -70,6 +71,7 @@ class BackupCommand final : public Command {
     if (!client) return report(client.error(), options.json);
     settings_.patience = options.timeout.value_or(kBackupPatience);
     raise_open_file_limit();
+    configure_allocator_for_streams();
     const auto done = BackupRun(settings_, *client, [&](const BackupTotals& totals) {
                         totals_ = totals;
                         print_point(options.json);

@@ -1,7 +1,7 @@
 // `distrikv restore`: its help and options.
 #include <algorithm>
-#include <malloc.h>
 
+#include "gateway/cli/allocator.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
@@ -63,9 +63,7 @@ class RestoreCommand final : public Command {
     auto connection = client_options(options);
     if (!connection) return report(connection.error(), options.json);
     connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
-    // Otherwise each thread's heap would keep the blocks of large values.
-    ::mallopt(M_MMAP_THRESHOLD, 2 << 20);
-    ::mallopt(M_TRIM_THRESHOLD, 8 << 20);
+    configure_allocator_for_streams();
     Client client(*connection);
     const RestoreJob job{settings_, options, *connection, client, options.timeout.value_or(kRestorePatience)};
     return settings_.prefix ? restore_prefix(job) : restore_cluster(job);

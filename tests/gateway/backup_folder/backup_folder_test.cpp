@@ -6,6 +6,7 @@
 #include <iterator>
 #include <map>
 #include <random>
+#include <unistd.h>
 
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/folder_writer.hpp"
@@ -144,6 +145,37 @@ TEST_F(BackupFolder, KeepsTheOrderOfLogBlocksWhoeverCompressesThem) {
   const PointInfo point = add_point();
   EXPECT_TRUE(restore(point.time_ms) == expected_[point.time_ms]);
   EXPECT_EQ(problems(), "");
+}
+
+TEST(IdleCompressor, GathersEachStreamIntoLargeBlocks) {
+  const std::filesystem::path folder = testing::TempDir();
+  const std::string name = "blocks-" + std::to_string(::getpid());
+  // With 40 streams, the limit on memory closes blocks before they are full.
+  for (const auto& [streams, most_blocks] : {std::pair{2U, 34U}, {40U, 80U}}) {
+    std::map<std::uint64_t, std::string> added;
+    BlockWriter file(folder / (name + ".new"));
+    IdleCompressor compressor;
+    for (unsigned i = 0; i < 1600; ++i) {
+      const std::string bytes = std::to_string(i) + std::string(10'000, '.');
+      added[i % streams] += bytes;
+      compressor.add(i % streams, bytes);
+      ASSERT_TRUE(compressor.write_some(file));
+    }
+    ASSERT_TRUE(compressor.write_all(file));
+    ASSERT_TRUE(file.publish(folder, name));
+    const auto reader = BlockReader::open(folder, name);
+    std::filesystem::remove(folder / name);
+    std::map<std::uint64_t, std::string> stored;
+    unsigned blocks = 0;
+    ASSERT_TRUE(reader->for_each([&](const BlockReader::Block& block) -> Result<void> {
+      stored[block.stream] += *reader->read(block);
+      ++blocks;
+      return {};
+    }));
+    EXPECT_TRUE(stored == added);
+    EXPECT_GT(blocks, streams);
+    EXPECT_LE(blocks, most_blocks);
+  }
 }
 
 TEST_F(BackupFolder, EveryPointKeepsItsContentsOverRunsBasesAndChains) {
