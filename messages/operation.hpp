@@ -122,16 +122,15 @@ std::optional<Position> parse_position(std::string_view text);
 
 inline bool writes(const Operation& operation) { return kind_of(operation.code).writes; }
 
-/// It replaces the key's record without a look at it.
-inline bool is_blind_put(const Operation& operation) {
-  return operation.code == OpCode::put && !operation.report_created &&
-         operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
-}
-
 /// A put or delete that needs to know at most whether its key exists.
 inline bool ignores_old_record(const Operation& operation) {
   return (operation.code == OpCode::put || operation.code == OpCode::remove) &&
          operation.condition.kind == Condition::Kind::none && operation.ttl.kind != Ttl::Kind::keep;
+}
+
+/// It replaces the key's record without a look at it.
+inline bool is_blind_put(const Operation& operation) {
+  return operation.code == OpCode::put && !operation.report_created && ignores_old_record(operation);
 }
 
 /// Where a key that is not ours lives.
