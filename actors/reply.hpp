@@ -16,7 +16,7 @@ namespace dkv {
 /// Whom a member's reply goes to: a client, or the router that put a request together from parts.
 using Asker = std::variant<Origin, std::uint64_t>;
 
-inline void send_reply(NodeId node, Asker asker, rpc::Reply reply, Effects& out) {
+inline void send_reply(NodeId node, Asker&& asker, rpc::Reply&& reply, Effects& out) {
   if (auto* origin = std::get_if<Origin>(&asker)) {
     out.send({node, Role::client, {}}, ClientReply{std::move(*origin), std::move(reply)});
   } else {

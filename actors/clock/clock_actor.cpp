@@ -31,7 +31,7 @@ void ClockActor::on_start(TimePoint now, Effects& out) {
   out.send({self_.node, Role::registrar, {}}, Listen{});
 }
 
-void ClockActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void ClockActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   if (const auto* changed = std::get_if<TopologyChanged>(&envelope.message)) {
     if (const ShardInfo* shard = changed->topology->find_shard(self_.shard)) learn(*shard);
   } else if (const auto* request = std::get_if<peer::TimeRequest>(&envelope.message)) {

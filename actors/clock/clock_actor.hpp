@@ -16,7 +16,7 @@ class ClockActor final : public Actor {
   ClockActor(Address self, std::shared_ptr<ShardClock> clock, const ShardInfo& shard, std::uint64_t process);
 
   void on_start(TimePoint now, Effects& out) override;
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override { return ask_at_; }
 

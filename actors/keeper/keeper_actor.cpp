@@ -34,7 +34,7 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   }
 }
 
-void KeeperActor::on_message(Envelope envelope, TimePoint, Effects& out) {
+void KeeperActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (phase_ != Phase::open) return;
   std::visit([&](auto& message) { handle(message, envelope.from, out); }, envelope.message);
 }

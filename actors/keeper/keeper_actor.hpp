@@ -30,7 +30,7 @@ class KeeperActor final : public Actor {
   KeeperActor(Address self, std::unique_ptr<Disk> disk, const KeeperOptions& options);
 
   void on_start(TimePoint now, Effects& out) override;
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override { return retry_at_; }
 

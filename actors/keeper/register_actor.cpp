@@ -56,7 +56,7 @@ void RegisterActor::on_start(TimePoint now, Effects&) {
   next_round_at_ = now + random_.up_to(kLeastBackoff);
 }
 
-void RegisterActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void RegisterActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(message, envelope.from, now, out); }, envelope.message);
 }
 

@@ -40,7 +40,7 @@ class RegisterActor final : public Actor {
   RegisterActor(Address self, TopologyPtr file, RegisterOptions options);
 
   void on_start(TimePoint now, Effects& out) override;
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
 

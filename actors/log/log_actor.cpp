@@ -22,7 +22,7 @@ LogActor::LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options,
       log_(std::move(disk), options),
       measures_(std::move(measures)) {}
 
-void LogActor::on_message(Envelope envelope, TimePoint, Effects& out) {
+void LogActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   std::visit([&](auto& message) { handle(std::move(message), out); }, envelope.message);
 }
 

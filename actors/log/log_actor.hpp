@@ -21,7 +21,7 @@ class LogActor : public Actor {
   LogActor(Address self, std::unique_ptr<Disk> disk, LogOptions options,
            std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>());
 
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override { return std::min(retry_at_, idle_trim_at_); }

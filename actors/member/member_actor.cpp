@@ -30,7 +30,7 @@ Actor* MemberActor::role() const {
   return replica_.get();
 }
 
-void MemberActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void MemberActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   const bool consumed =
       std::visit([&](auto& message) { return handle(message, envelope.from, now, out); }, envelope.message);
   if (consumed || role() == nullptr) return;

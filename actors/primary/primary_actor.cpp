@@ -130,7 +130,7 @@ void PrimaryActor::handle(TopologyChanged& message, const Address&, TimePoint no
 
 // ---- turns
 
-void PrimaryActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(message, envelope.from, now, out); }, envelope.message);
 }
 

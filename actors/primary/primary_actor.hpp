@@ -35,7 +35,7 @@ class PrimaryActor : public Actor {
   PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
                std::vector<NodeId> counted, Effects& out);
 
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
   MemberStatus status(TimePoint now) const;

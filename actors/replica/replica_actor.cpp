@@ -46,7 +46,7 @@ ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptio
       snapshot_(self, options.process, options.snapshot_chunk_bytes, store->importing()),
       store_(std::move(store)) {}
 
-void ReplicaActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(std::move(message), envelope.from, now, out); }, envelope.message);
 }
 

@@ -15,7 +15,7 @@ namespace dkv {
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes)
     : self_(self), max_value_bytes_(max_value_bytes) {}
 
-void RouterActor::on_message(Envelope envelope, TimePoint, Effects& out) {
+void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (std::holds_alternative<MemberStarted>(envelope.message)) {
     members_.insert(envelope.from.shard);
     if (topology_) learn_places();
@@ -66,7 +66,7 @@ void RouterActor::reply(Origin origin, rpc::Reply reply, Effects& out) {
   out.send({self_.node, Role::client, {}}, ClientReply{std::move(origin), std::move(reply)});
 }
 
-void RouterActor::handle(ClientRequest message, Effects& out) {
+void RouterActor::handle(ClientRequest&& message, Effects& out) {
   const std::uint64_t id = message.request.request_id;
   if (!topology_) {
     return reply(std::move(message.origin),
@@ -115,7 +115,7 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
 }
 
 /// Whole to one member when that serves every operation; otherwise in parts.
-void RouterActor::route(ClientRequest message, Effects& out) {
+void RouterActor::route(ClientRequest&& message, Effects& out) {
   const Place* only = nullptr;
   for (const Operation& operation : message.request.operations) {
     const Place& place = place_of(operation);

@@ -23,7 +23,7 @@ class RouterActor : public Actor {
 
   RouterActor(Address self, std::size_t max_value_bytes);
 
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
 
  private:
   /// Per shard, what every operation needs to know of it.
@@ -57,19 +57,19 @@ class RouterActor : public Actor {
   };
 
   void handle(TopologyChanged message, Effects& out);
-  void handle(ClientRequest message, Effects& out);
+  void handle(ClientRequest&& message, Effects& out);
   void handle(PartReply message, Effects& out);
   void handle(StatusReport message, Effects& out);
   void handle(RegisterReport message, Effects& out);
   void handle(ControlReport message, Effects& out);
   /// What is for members only never comes here.
   template <class Other>
-  void handle(Other, Effects&) {}
+  void handle(const Other&, Effects&) {}
 
   void learn_places();
   Result<void> admit(const rpc::Request& request, const Operation& operation) const;
   std::string encoded_topology_for(const rpc::Request& request) const;
-  void route(ClientRequest message, Effects& out);
+  void route(ClientRequest&& message, Effects& out);
   void route_atomic(ClientRequest message, Effects& out);
   void route_scan(ClientRequest message, Effects& out);
   void route_to(ShardId shard, ClientRequest& message, Effects& out);

@@ -24,7 +24,7 @@ class Effects {
   };
 
   /// A message to an actor or client. Between nodes it may be lost, delayed, doubled or overtaken.
-  void send(const Address& to, Message message) { sends.push_back({to, std::move(message)}); }
+  void send(const Address& to, Message&& message) { sends.emplace_back(to, std::move(message)); }
   /// A frame to all who subscribed to its topic on this node. May be lost.
   void publish(FrameBytes frame) { publications.push_back(std::move(frame)); }
   /// From now on, and until the process ends, deliver `node`'s frames of the asking member's shard to it.
@@ -53,7 +53,7 @@ class Actor {
 
   /// Once, before any message.
   virtual void on_start(TimePoint, Effects&) {}
-  virtual void on_message(Envelope envelope, TimePoint now, Effects& out) = 0;
+  virtual void on_message(Envelope&& envelope, TimePoint now, Effects& out) = 0;
   /// The time given by wake_at() has come. Before the messages of its turn.
   virtual void on_wake(TimePoint, Effects&) {}
   /// After a bounded batch of messages: the place for what a batch shares. `now` is read after the last.

@@ -390,7 +390,11 @@ class Message : public AnyMessage {
  public:
   Message();
   template <class Kind>
-  requires kIsAlternative<Kind, AnyMessage> Message(Kind message) : Message() { set(std::move(message)); }
+  requires kIsAlternative<Kind, AnyMessage> Message(Kind&& message) : Message() {
+    set(std::forward<Kind>(message));
+  }
+  template <class Kind>
+  requires kIsAlternative<Kind, AnyMessage> Message(const Kind& message) : Message(Kind(message)) {}
   Message(const Message&);
   Message(Message&&) noexcept;
   Message& operator=(const Message&);

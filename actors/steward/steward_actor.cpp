@@ -32,7 +32,7 @@ std::string node_names(const Topology& topology, const std::vector<NodeId>& node
 }
 }  // namespace
 
-void StewardActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void StewardActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(message, envelope.from, now, out); }, envelope.message);
 }
 

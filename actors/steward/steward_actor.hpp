@@ -25,7 +25,7 @@ class StewardActor final : public Actor {
   StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {}, UserPolicy users = {})
       : self_(self), process_(process), rules_(rules), users_(std::move(users)) {}
 
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
 

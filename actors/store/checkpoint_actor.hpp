@@ -17,7 +17,7 @@ class CheckpointActor : public Actor {
   CheckpointActor(Address self, std::shared_ptr<Store> store, CompactorOptions options = {});
 
   void on_start(TimePoint now, Effects&) override;
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override {
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override {
     std::visit([&](const auto& message) { handle(message, now, out); }, envelope.message);
   }
   void on_turn_end(TimePoint now, Effects& out) override;

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kMaxQueuedAhead = 16;
 }  // namespace
 
-void ReaderActor::on_message(Envelope envelope, TimePoint, Effects&) {
+void ReaderActor::on_message(Envelope&& envelope, TimePoint, Effects&) {
   auto* const load = std::get_if<LoadPages>(&envelope.message);
   if (load == nullptr) return;
   merge_ranges(load->ranges);

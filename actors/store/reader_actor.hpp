@@ -12,7 +12,7 @@ namespace dkv {
 
 class ReaderActor : public Actor {
  public:
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override {
     return started_.empty() && started_ahead_.empty() ? kNever : TimePoint{};

@@ -56,7 +56,7 @@ std::vector<ShardId> shards_without_slots(const Topology& topology) {
 }
 }  // namespace
 
-void WatchActor::on_message(Envelope envelope, TimePoint now, Effects& out) {
+void WatchActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   std::visit([&](auto& message) { handle(std::move(message), now, out); }, envelope.message);
 }
 

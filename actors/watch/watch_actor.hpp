@@ -23,7 +23,7 @@ class WatchActor : public Actor {
   WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {})
       : self_(self), process_(process), rules_(rules) {}
 
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override;
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;

@@ -60,7 +60,7 @@ class Asker final : public Actor {
         random_(random),
         floor_(check.newest_version()) {}
 
-  void on_message(Envelope envelope, TimePoint now, Effects&) override {
+  void on_message(Envelope&& envelope, TimePoint now, Effects&) override {
     if (envelope.from.role != Role::registrar) return;  // the world's first word, which is the file
     std::visit([&](auto& message) { handle(message, now); }, envelope.message);
   }

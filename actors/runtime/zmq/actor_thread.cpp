@@ -163,7 +163,7 @@ void ActorThread::hand_over() {
   next_ = 0;
 }
 
-void ActorThread::deliver(Envelope envelope) {
+void ActorThread::deliver(Envelope&& envelope) {
   if (Resident* here = find(envelope.to)) {
     handle(*here, [&](Actor& actor) { actor.on_message(std::move(envelope), now_, effects_); });
   } else {
@@ -204,7 +204,7 @@ void ActorThread::carry_out(Resident& resident) {
   effects_.clear();
 }
 
-void ActorThread::route(const Address& from, const Address& to, Message message) {
+void ActorThread::route(const Address& from, const Address& to, Message&& message) {
   if (find(to) != nullptr) {
     queue_.push_back({from, to, std::move(message)});
     return;

@@ -75,7 +75,7 @@ class ActorThread {
   void run_timers();
   std::vector<Inbox::Order> gather();
   void hand_over();
-  void deliver(Envelope envelope);
+  void deliver(Envelope&& envelope);
   void end_turn();
   bool may_end();
 
@@ -83,7 +83,7 @@ class ActorThread {
   void handle(Resident& resident, Handler&& handler);
   void carry_out(Resident& resident);
   bool tell_watchers(const Message& message);
-  void route(const Address& from, const Address& to, Message message);
+  void route(const Address& from, const Address& to, Message&& message);
   Resident* find(const Address& address);
 
   const std::string name_;

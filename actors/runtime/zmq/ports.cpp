@@ -50,7 +50,7 @@ void Ports::end_turn() {
   rpc_.flush();
 }
 
-void Ports::send(const Address& to, Message message) {
+void Ports::send(const Address& to, Message&& message) {
   if (to.node != shared_.options.self) {
     peer_.send(to, std::move(message));
   } else if (auto* answer = std::get_if<ClientReply>(&message);
@@ -69,7 +69,7 @@ void Ports::publish(const std::vector<FrameBytes>& frames) {
   for (const FrameBytes& frame : frames) events_.publish(frame);
 }
 
-void Ports::reply(ClientReply reply) {
+void Ports::reply(ClientReply&& reply) {
   Measures& measures = *shared_.options.measures;
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);

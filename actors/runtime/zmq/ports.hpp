@@ -31,7 +31,7 @@ class Ports {
 
   /// Carries out what no actor of this node takes: replies to clients, messages to other nodes and to the
   /// world.
-  void send(const Address& to, Message message);
+  void send(const Address& to, Message&& message);
   /// Replies may have gathered, and messages.
   void end_turn();
   /// At once: the thread of the log, which is told next, may take this one's processor.
@@ -45,7 +45,7 @@ class Ports {
   bool owes_replies() { return rpc_.owed() > 0 || local_.owed() > 0; }
 
  private:
-  void reply(ClientReply reply);
+  void reply(ClientReply&& reply);
   void learn(const TopologyPtr& topology);
 
   Shared& shared_;

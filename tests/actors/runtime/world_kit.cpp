@@ -22,7 +22,7 @@ class ScriptActor final : public Actor {
   void on_start(TimePoint now, Effects& out) override {
     if (script_.on_start) script_.on_start(now, out);
   }
-  void on_message(Envelope envelope, TimePoint now, Effects& out) override {
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override {
     if (script_.on_message) script_.on_message(std::move(envelope), now, out);
   }
   void on_wake(TimePoint now, Effects& out) override {
