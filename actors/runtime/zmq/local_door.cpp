@@ -112,7 +112,7 @@ void LocalDoor::submit(std::vector<rpc::Request> requests) {
   if (!refused.empty()) shared_.options.on_replies(std::move(refused));
 }
 
-void LocalDoor::reply(ClientReply&& reply) {
+void LocalDoor::reply(ClientReply reply) {
   if (reply.origin.connection.empty()) {
     replies_.push_back(std::move(reply.reply));
     return;

@@ -36,7 +36,7 @@ class LocalDoor {
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
   void submit(std::vector<rpc::Request> requests);
   // From the main thread:
-  void reply(ClientReply&& reply);
+  void reply(ClientReply reply);
   /// Hands out the replies to what was submitted.
   void end_turn();
   std::uint64_t owed();

@@ -151,7 +151,7 @@ void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error)
   queue_reply(std::move(address), rpc::Reply{request_id, std::move(error)});
 }
 
-void RpcDoor::reply(ClientReply&& reply) {
+void RpcDoor::reply(ClientReply reply) {
   if (owed_ > 0) --owed_;
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
   if (results != nullptr) part_types(*results, reply.origin.typed);

@@ -29,7 +29,7 @@ class RpcDoor {
   /// One burst of requests, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
   /// Queues the reply until flush().
-  void reply(ClientReply&& reply);
+  void reply(ClientReply reply);
   /// Passes the queued replies to libzmq together, so that its I/O thread wakes once.
   void flush();
   /// Requests that were handed in, less the replies that were handed out.
