@@ -50,7 +50,9 @@ bool is_same(const Event& a, const Event& b) {
 
 void check_frame(std::string_view bytes) {
   const auto frame = decode_frame(bytes);
+  const auto bounds = decode_frame_bounds(bytes);
   if (!frame) return;
+  require(bounds && bounds->prev == frame->prev && bounds->last == frame->last(), "a frame has its bounds");
   require(peek_frame_size(bytes, frame->shard) == bytes.size(), "a frame is as long as its header says");
   FramePacker packer;
   for (const Event& event : frame->events) packer.add(event);

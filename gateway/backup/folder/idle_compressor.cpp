@@ -1,6 +1,5 @@
 #include "gateway/backup/folder/idle_compressor.hpp"
 
-#include <chrono>
 #include <pthread.h>
 #include <sched.h>
 #include <utility>
@@ -12,7 +11,7 @@ namespace {
 constexpr std::size_t kFullBlockBytes = std::size_t{512} << 10;
 // It applies to the open blocks, and again to the queued ones.
 constexpr std::size_t kMaxUncompressedBytes = std::size_t{8} << 20;
-// How long the caller waits for a block. It delays a restore point at most once.
+// How long the caller waits for one block, or for all blocks of a restore point.
 constexpr std::chrono::milliseconds kCompressorPatience{50};
 }  // namespace
 
@@ -46,15 +45,17 @@ Result<void> IdleCompressor::write_some(BlockWriter& file) {
   while (!queued_.empty() &&
          (queued_bytes_ > kMaxUncompressedBytes ||
           queued_.front().payload.wait_for(std::chrono::seconds(0)) == std::future_status::ready)) {
-    if (auto written = write_oldest(file); !written) return written;
+    const auto patience = is_starved_ ? std::chrono::milliseconds(0) : kCompressorPatience;
+    if (auto written = write_oldest(file, Steady::now() + patience); !written) return written;
   }
   return {};
 }
 
 Result<void> IdleCompressor::write_all(BlockWriter& file) {
   close_all_blocks();
+  const Steady::time_point deadline = Steady::now() + kCompressorPatience;
   while (!queued_.empty()) {
-    if (auto written = write_oldest(file); !written) return written;
+    if (auto written = write_oldest(file, deadline); !written) return written;
   }
   return {};
 }
@@ -66,12 +67,11 @@ void IdleCompressor::clear() {
   queued_bytes_ = 0;
 }
 
-Result<void> IdleCompressor::write_oldest(BlockWriter& file) {
+Result<void> IdleCompressor::write_oldest(BlockWriter& file, Steady::time_point deadline) {
   Queued block = std::move(queued_.front());
   queued_.pop_front();
   queued_bytes_ -= block.plain->size();
-  const auto patience = is_starved_ ? std::chrono::milliseconds(0) : kCompressorPatience;
-  is_starved_ = block.payload.wait_for(patience) != std::future_status::ready;
+  is_starved_ = block.payload.wait_until(deadline) != std::future_status::ready;
   if (is_starved_) return file.add(block.stream, *block.plain);
   const Payload payload = block.payload.get();
   return payload ? file.add_compressed(block.stream, block.plain->size(), *payload) : payload.error();

@@ -3,6 +3,7 @@
 // no time, the caller does the work.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
@@ -31,6 +32,7 @@ class IdleCompressor {
   void clear();
 
  private:
+  using Steady = std::chrono::steady_clock;
   using Payload = Result<std::string>;
   struct Queued {
     std::uint64_t stream = 0;
@@ -44,7 +46,8 @@ class IdleCompressor {
 
   void close_block(std::uint64_t stream);
   void close_all_blocks();
-  Result<void> write_oldest(BlockWriter& file);
+  /// Compresses the block itself if the thread has not done so by `deadline`.
+  Result<void> write_oldest(BlockWriter& file, Steady::time_point deadline);
   void work(const std::stop_token& stop);
 
   std::map<std::uint64_t, std::string> open_blocks_;  // by stream

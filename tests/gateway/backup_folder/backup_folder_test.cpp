@@ -135,7 +135,7 @@ TEST_F(BackupFolder, KeepsTheOrderOfLogBlocksWhoeverCompressesThem) {
   start_run();
   std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): repeatable
   // The large block exceeds what may wait for the compressor's thread.
-  for (const std::size_t size : {10U, 300'000U, 20U, 9'000'000U, 30U, 300'000U}) {
+  for (const std::size_t size : {10U, 600'000U, 700'000U, 20U, 9'000'000U, 600'000U, 30U}) {
     std::string frames(size, '\0');
     for (char& byte : frames) byte = static_cast<char>('a' + random() % 26);
     ++heads_[kBusyShard].seq.value;
@@ -151,7 +151,7 @@ TEST(IdleCompressor, GathersEachStreamIntoLargeBlocks) {
   const std::filesystem::path folder = testing::TempDir();
   const std::string name = "blocks-" + std::to_string(::getpid());
   // With 40 streams, the limit on memory closes blocks before they are full.
-  for (const auto& [streams, most_blocks] : {std::pair{2U, 34U}, {40U, 80U}}) {
+  for (const auto& [streams, expected_blocks] : {std::pair{2U, 32U}, {40U, 80U}}) {
     std::map<std::uint64_t, std::string> added;
     BlockWriter file(folder / (name + ".new"));
     IdleCompressor compressor;
@@ -173,8 +173,7 @@ TEST(IdleCompressor, GathersEachStreamIntoLargeBlocks) {
       return {};
     }));
     EXPECT_TRUE(stored == added);
-    EXPECT_GT(blocks, streams);
-    EXPECT_LE(blocks, most_blocks);
+    EXPECT_EQ(blocks, expected_blocks);
   }
 }
 
