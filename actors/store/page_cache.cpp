@@ -117,6 +117,7 @@ void PageCache::begin_batch() {
 }
 
 void PageCache::begin_batch(std::uint32_t now_ms) {
+  // One system call per tick of the clock. A long wait always spans a tick.
   if (std::exchange(now_ms_, now_ms) != now_ms || !faults_) {
     const long faults = major_faults_of_thread();
     if (std::exchange(faults_, faults).value_or(faults) != faults) note_shortage();

@@ -63,10 +63,31 @@ class MappedFile : public testing::Test {
   std::uint32_t now_ms_ = UINT32_MAX - 500;  // wraps around in every test
 };
 
-TEST_F(MappedFile, ABatchNoticesEvictionsAfterAFewPages) {
+// It takes a wrong answer to see that the kernel was not asked.
+TEST_F(MappedFile, ABatchUsesAFewExpiredAnswersWhileNothingIsEvicted) {
+  for (int round = 0; round < 2; ++round) {
+    load_all();
+    const long faults = major_faults_of_thread();
+    cache_->begin_batch(now_ms_ += 1);
+    ASSERT_EQ(cached_parts_after(kCalmMs), kParts);
+    evict_all();
+    const std::size_t believed = cached_parts_after(kExpiredMs);
+    if (major_faults_of_thread() != faults) GTEST_SKIP() << "the test program itself waited for the disk";
+    EXPECT_EQ(believed, 7U) << "round " << round;
+    EXPECT_EQ(cached_parts_after(1), 0U) << "round " << round;
+  }
+}
+
+TEST_F(MappedFile, TheLossOfANeighborEndsTheUseOfExpiredAnswers) {
+  constexpr std::size_t kNeighborAt = std::size_t{128} << 10;
+  for (std::size_t part = 0; part < kParts; ++part) load(part * kPartBytes + kNeighborAt);
+  cache_.emplace(map_, file_.get());
+  ASSERT_EQ(cached_parts_after(0), kParts);
   evict_all();
-  EXPECT_LE(cached_parts_after(kExpiredMs), 7U);
-  EXPECT_EQ(cached_parts_after(1), 0U);
+  load_all();
+  ASSERT_EQ(cached_parts_after(kExpiredMs), kParts);
+  evict_all();
+  EXPECT_EQ(cached_parts_after(kExpiredMs), 0U);
 }
 
 TEST_F(MappedFile, AWaitForTheDiskEndsTheUseOfExpiredAnswers) {

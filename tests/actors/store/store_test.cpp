@@ -419,8 +419,14 @@ TEST_F(Prefetch, GivesUpOnDamagedPages) {
   const auto all = keys();
   const auto most_found = [&] {  // with any page as the root, and with one that is not there
     std::size_t most = 0;
-    for (std::uint32_t root = 0; root <= file.size() / page_bytes; ++root)
-      most = std::max(most, prefetch_records({{file.data(), file.size()}, page_bytes, root}, all));
+    for (std::uint32_t root = 0; root <= file.size() / page_bytes; ++root) {
+      const MappedTree tree{{file.data(), file.size()}, page_bytes, root};
+      const std::size_t found = prefetch_records(tree, all);
+      std::size_t found_alone = 0;
+      for (const std::string_view key : all) found_alone += prefetch_records(tree, {&key, 1});
+      EXPECT_EQ(found_alone, found);
+      most = std::max(most, found);
+    }
     return most;
   };
   ASSERT_EQ(most_found(), all.size());
