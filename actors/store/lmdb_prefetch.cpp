@@ -32,12 +32,9 @@ bool is_cached(const ByteRange& range, const CacheCheck& check) {
   return false;
 }
 
-/// Empty where the file has none of that number, or where it fails the check.
-std::string_view page_in(const MappedTree& tree, std::uint32_t number, const CacheCheck* check) {
+/// Empty where the file has none of that number.
+std::string_view page_in(const MappedTree& tree, std::uint32_t number) {
   const ByteRange range = tree.range_of(number);
-  if (range.size == 0) return {};
-  __builtin_prefetch(&tree.file[range.offset]);  // overlaps with the check, and never causes a page fault
-  if (check != nullptr && !is_cached(range, *check)) return {};
   return tree.file.substr(range.offset, range.size);
 }
 
@@ -66,6 +63,11 @@ class KeySearch {
   std::string_view page() const { return page_; }
   /// The key's node and the rest of its page; empty if it was not found.
   std::string_view found() const { return found_; }
+
+  /// Ends the search if its page fails the check.
+  void check_page(const MappedTree& tree, const CacheCheck& check) {
+    if (!page_.empty() && !is_cached({offset_in(tree), page_.size()}, check)) end();
+  }
 
   void open_page() {
     if (page_.empty()) return;
@@ -98,7 +100,8 @@ class KeySearch {
   /// False when the search is over.
   bool descend(const MappedTree& tree, const CacheCheck* check) {
     const bool goes_on = !page_.empty() && !is_leaf_ && go_to_node(low_ - 1);
-    page_ = goes_on ? page_in(tree, child_of(node_), check) : std::string_view{};
+    page_ = goes_on ? page_in(tree, child_of(node_)) : std::string_view{};
+    if (check != nullptr && !page_.empty()) check->cache.prefetch(offset_in(tree));
     node_ = {};
     return !page_.empty();
   }
@@ -134,6 +137,9 @@ class KeySearch {
     return false;
   }
 
+  std::uint64_t offset_in(const MappedTree& tree) const {
+    return static_cast<std::uint64_t>(page_.data() - tree.file.data());
+  }
   void end() { *this = {}; }
   static std::size_t middle_of(std::size_t low, std::size_t end) { return (low + end - 1) / 2; }
   std::size_t middle() const { return middle_of(low_, end_); }
@@ -149,8 +155,12 @@ class KeySearch {
 
 /// Takes all one level down. False when all are over.
 bool search_level(const MappedTree& tree, std::span<KeySearch> searches, const CacheCheck* check) {
-  // A loop of its own: only so does the processor look up where several pages are at a time.
+  // A loop of its own: only so does the processor look up where several pages are at a time. It causes no
+  // page fault, so it can precede the check.
   for (const KeySearch& search : searches) __builtin_prefetch(search.page().data());
+  if (check != nullptr) {
+    for (KeySearch& search : searches) search.check_page(tree, *check);
+  }
   for (KeySearch& search : searches) search.open_page();
   if (searches.size() == 1) searches.front().step_alone();
   for (bool any = true; any;) {
@@ -167,7 +177,7 @@ template <std::size_t Count>
 [[gnu::flatten]] std::size_t search_all(const MappedTree& tree, std::span<const std::string_view> keys,
                                         const CacheCheck* check) {
   std::array<KeySearch, Count> all;
-  const std::string_view root = page_in(tree, tree.root, check);
+  const std::string_view root = page_in(tree, tree.root);
   std::size_t found = 0;
   std::size_t value_room = kMaxReplyValueBytes + kMaxValueBytes;  // with the record headers, and a write's
   for (std::size_t first = 0; first < keys.size(); first += Count) {

@@ -19,15 +19,18 @@ namespace dkv {
 
 namespace {
 
-// How long an answer of the kernel is trusted. The long time keeps system calls off cached reads. The short
-// one applies for kColdPeriodMs after a miss, since a small cache can be replaced whole within a second.
-constexpr std::uint32_t kWarmTrustMs = 1000;
+// See the table in the header. A small cache can be replaced whole within a second.
 constexpr std::uint32_t kColdTrustMs = 20;
-constexpr std::uint32_t kColdPeriodMs = 1000;
-// In a large store most lookups find an expired answer, and a system call costs as much as the lookup. So
-// after this long without a sign of evictions, a batch may use a few expired answers before each check.
+constexpr std::uint32_t kWarmTrustMs = 1000;
+constexpr std::uint32_t kSampledTrustMs = 5000;
 constexpr std::uint32_t kCalmAfterMs = 600'000;
-constexpr int kMaxSkippedChecks = 7;
+constexpr std::uint32_t kColdPeriodMs = 1000;
+constexpr long kColdMisses = 1000;
+// A major fault shows that an answer was wrong, so it weighs more than a miss.
+constexpr long kMissesPerFault = kColdMisses / 20;
+// A batch uses so many old answers before it checks one. Each check that holds multiplies that.
+constexpr std::size_t kFirstSkips = 7;
+constexpr std::size_t kSkipGrowth = 8;
 // 1 MiB, for 16 GiB of the file. Beyond that, chunks share entries.
 constexpr std::uint64_t kMaxRememberedChunks = std::uint64_t{1} << 16;
 // The kernel may cut a longer request for readahead short.
@@ -120,27 +123,40 @@ void PageCache::begin_batch(std::uint32_t now_ms) {
   // One system call per tick of the clock. A long wait always spans a tick.
   if (std::exchange(now_ms_, now_ms) != now_ms || !faults_) {
     const long faults = major_faults_of_thread();
-    if (std::exchange(faults_, faults).value_or(faults) != faults) note_shortage();
+    const long waits = faults - std::exchange(faults_, faults).value_or(faults);
+    if (waits > 0) note_misses(waits * kMissesPerFault);
   }
-  if (!is_calm_ && now_ms_ - shortage_ms_ >= kCalmAfterMs) {
+  if (!is_calm_ && now_ms_ - missed_ms_ >= kCalmAfterMs) {
     is_calm_ = true;
     chunks_.assign(chunks_.size(), {});  // some answers may be older than the evictions
   }
-  skips_left_ = kMaxSkippedChecks;
-  is_cold_ = is_cold_ && now_ms_ - missed_ms_ < kColdPeriodMs;
+  is_cold_ = is_cold_ && now_ms_ - cold_ms_ < kColdPeriodMs;
   trust_ms_ = is_cold_ ? kColdTrustMs : kWarmTrustMs;
+  skips_left_ = skips_ = is_cold_ ? 0 : kFirstSkips;
 }
 
-bool PageCache::may_skip_check() {
-  if (!is_calm_) return false;
-  if (skips_left_-- > 0) return true;
-  skips_left_ = kMaxSkippedChecks;
-  return false;
+bool PageCache::may_skip_check(const Chunk& chunk) {
+  if (!is_calm_ && now_ms_ - chunk.asked_ms > kSampledTrustMs) return false;
+  if (skips_left_ == 0) {
+    skips_left_ = skips_ *= kSkipGrowth;
+    return false;
+  }
+  --skips_left_;
+  return true;
 }
 
-void PageCache::note_shortage() {
+void PageCache::note_misses(long count) {
   is_calm_ = false;
-  shortage_ms_ = now_ms_;
+  missed_ms_ = now_ms_;
+  skips_left_ = skips_ = 0;
+  if (now_ms_ - counted_ms_ >= kColdPeriodMs) {
+    counted_ms_ = now_ms_;
+    misses_ = 0;
+  }
+  if ((misses_ += count) < kColdMisses) return;
+  is_cold_ = true;
+  cold_ms_ = now_ms_;
+  trust_ms_ = kColdTrustMs;
 }
 
 bool PageCache::has(const ByteRange& range) {
@@ -161,12 +177,8 @@ bool PageCache::ask_kernel(std::uint64_t page) {
   if (!chunk.covers(page) || !is_fresh(chunk)) chunk = {0, static_cast<std::uint32_t>(number), now_ms_};
   const std::uint64_t place = page % kChunkPages;
   chunk.cached |= is_cold_ ? cached_among(page, 1) << place : cached_among(page - place, kChunkPages);
-  if (!chunk.has(page) || (cached_before & ~chunk.cached) != 0) note_shortage();
-  if (chunk.has(page)) return true;
-  is_cold_ = true;
-  missed_ms_ = now_ms_;
-  trust_ms_ = kColdTrustMs;
-  return false;
+  if (!chunk.has(page) || (!is_cold_ && (cached_before & ~chunk.cached) != 0)) note_misses(1);
+  return chunk.has(page);
 }
 
 /// A bit per page. Pages that the kernel cannot tell about count as cached.

@@ -1,8 +1,13 @@
 // Tells which parts of a memory-mapped file are in the kernel's page cache, so that a thread can avoid a page
 // fault that would wait for the disk.
 //
-// It asks mincore() and remembers the answers for a short time. While nothing is being evicted, it checks
-// only a sample of the expired answers. A wrong answer costs one wait, and never a wrong result.
+// It asks mincore() and remembers the answers. A system call costs as much as a lookup, so the less the
+// kernel evicts, the longer it uses them. A wrong answer costs one wait, and never a wrong result.
+//
+//   state    when                                    an answer is used
+//   cold     many misses in the last second          for 20 ms
+//   warm     a miss or eviction in the last 10 min   for 1 s, and for 5 s if a sample of such answers holds
+//   calm     otherwise                               for 1 s, and for ever if that sample holds
 #pragma once
 
 #include <cstdint>
@@ -30,10 +35,12 @@ class PageCache {
   void begin_batch(std::uint32_t now_ms);
   bool has(std::uint64_t offset) {
     const std::uint64_t page = offset >> page_shift_;
-    const Chunk& known = chunks_[(page / kChunkPages) & (chunks_.size() - 1)];
-    return (known.has(page) && (is_fresh(known) || may_skip_check())) || ask_kernel(page);
+    const Chunk& known = entry_for(page);
+    return (known.has(page) && (is_fresh(known) || may_skip_check(known))) || ask_kernel(page);
   }
   bool has(const ByteRange& range);
+  /// Has the processor fetch what has() will read.
+  void prefetch(std::uint64_t offset) const { __builtin_prefetch(&entry_for(offset >> page_shift_)); }
 
   /// Loads pages of the map. It is harmless once the map is gone.
   const std::shared_ptr<CachedFile>& file();
@@ -49,9 +56,12 @@ class PageCache {
     bool has(std::uint64_t page) const { return covers(page) && ((cached >> (page % kChunkPages)) & 1) != 0; }
   };
 
+  const Chunk& entry_for(std::uint64_t page) const {
+    return chunks_[(page / kChunkPages) & (chunks_.size() - 1)];
+  }
   bool is_fresh(const Chunk& chunk) const { return now_ms_ - chunk.asked_ms <= trust_ms_; }
-  bool may_skip_check();
-  void note_shortage();
+  bool may_skip_check(const Chunk& chunk);
+  void note_misses(long count);
   bool ask_kernel(std::uint64_t page);
   std::uint64_t cached_among(std::uint64_t first_page, std::uint64_t pages) const;
 
@@ -61,11 +71,14 @@ class PageCache {
   std::vector<Chunk> chunks_{1};  // indexed by the low bits of the chunk's number
   std::uint32_t now_ms_ = 0;      // wraps
   std::uint32_t trust_ms_ = 0;
-  std::uint32_t missed_ms_ = 0;
-  bool is_cold_ = false;  // a page was missing lately, so others are probably being evicted
-  bool is_calm_ = true;   // there has been no sign of evictions for a long time
-  std::uint32_t shortage_ms_ = 0;  // the last such sign
-  int skips_left_ = 0;
+  bool is_cold_ = false;
+  bool is_calm_ = true;
+  std::uint32_t cold_ms_ = 0;     // when the misses were last many
+  std::uint32_t missed_ms_ = 0;   // the last miss
+  std::uint32_t counted_ms_ = 0;  // since when misses_ counts
+  long misses_ = 0;
+  std::size_t skips_ = 0;  // between two checks of this batch
+  std::size_t skips_left_ = 0;
   std::optional<long> faults_;  // of this thread, at now_ms_
   std::shared_ptr<CachedFile> file_;
 };

@@ -17,7 +17,7 @@ class MappedFile : public testing::Test {
   // units.
   static constexpr std::size_t kParts = 16;
   static constexpr std::size_t kPartBytes = std::size_t{4} << 20;
-  static constexpr std::uint32_t kExpiredMs = 1001;
+  static constexpr std::uint32_t kExpiredMs = 5001;
   static constexpr std::uint32_t kCalmMs = 600'000;
 
   void SetUp() override {
@@ -34,8 +34,13 @@ class MappedFile : public testing::Test {
     evict_all();
     if (PageCache(map_, file_.get()).has(0)) GTEST_SKIP() << "this file system keeps files in memory";
     load_all();
+    learn_all();
+  }
+
+  void learn_all() {
     cache_.emplace(map_, file_.get());
-    ASSERT_EQ(cached_parts_after(0), kParts);
+    // The table forgets its answers while it grows.
+    for (int round = 0; round < 2; ++round) ASSERT_EQ(cached_parts_after(0), kParts);
   }
 
   void TearDown() override { ::munmap(map_.data(), map_.size()); }
@@ -78,11 +83,24 @@ TEST_F(MappedFile, ABatchUsesAFewExpiredAnswersWhileNothingIsEvicted) {
   }
 }
 
+TEST_F(MappedFile, OnlyManyMissesShortenTheLifeOfAnswers) {
+  const long faults = major_faults_of_thread();
+  const auto miss = [&](int times) {
+    for (int i = 0; i < times; ++i) EXPECT_FALSE(cache_->has(map_.size() - 1));
+  };
+  miss(10);
+  evict_all();
+  const std::size_t believed = cached_parts_after(100);
+  if (major_faults_of_thread() != faults) GTEST_SKIP() << "the test program itself waited for the disk";
+  EXPECT_EQ(believed, kParts);
+  miss(1000);
+  EXPECT_EQ(cached_parts_after(1), 0U);
+}
+
 TEST_F(MappedFile, TheLossOfANeighborEndsTheUseOfExpiredAnswers) {
   constexpr std::size_t kNeighborAt = std::size_t{128} << 10;
   for (std::size_t part = 0; part < kParts; ++part) load(part * kPartBytes + kNeighborAt);
-  cache_.emplace(map_, file_.get());
-  ASSERT_EQ(cached_parts_after(0), kParts);
+  learn_all();
   evict_all();
   load_all();
   ASSERT_EQ(cached_parts_after(kExpiredMs), kParts);
