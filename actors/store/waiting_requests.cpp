@@ -6,7 +6,10 @@ namespace {
 // The gateway gives up after this time, so the client may have moved on.
 constexpr Duration kMaxDiskWait = 5s;
 // A turn resumes about so many operations, because requests for cached keys wait until it ends.
-constexpr std::size_t kResumedPerTurn = 64;
+constexpr std::size_t kResumedPerTurn = 2048;
+// An operation that has waited for the disk counts as so many. Those that only stood behind it must drain
+// fast, or a pipelining client would keep its queue filled for ever after a single miss.
+constexpr std::size_t kColdOperationCost = 32;
 
 std::size_t bytes_while_waiting(const rpc::Request& request) {
   constexpr std::size_t kFixedBytes = 1024;
@@ -39,7 +42,8 @@ void WaitingRequests::resume(TimePoint now, const std::function<bool(Request&)>&
          queue.pop_front()) {
       auto& [waiting, bytes] = queue.front();
       const std::size_t operations = waiting.request.operations.size();
-      resumed += operations > 0 ? operations : kResumedPerTurn;  // a scan takes a whole turn
+      const std::size_t cost = waiting.disk.has_waited() ? kColdOperationCost : 1;
+      resumed += operations > 0 ? operations * cost : kResumedPerTurn;  // a scan takes a whole turn
       last_resumed_ = at->first;
       if (now - waiting.since >= kMaxDiskWait) {
         refuse(waiting, {Errc::unavailable, "the request waited more than 5 s for the disk; retry"}, out);

@@ -166,6 +166,22 @@ TEST(MergeRanges, JoinsThoseThatTouchOrOverlap) {
   EXPECT_EQ(ranges, (std::vector<ByteRange>{{0, 15}, {16, 1}, {30, 5}}));
 }
 
+TEST(WaitingRequests, ThoseThatOnlyStoodInLineResumeTogether) {
+  const Ceiling none;
+  WaitingRequests waiting(NodeId{1}, SIZE_MAX, none);
+  Effects out;
+  rpc::Request batch;
+  batch.operations.resize(64);
+  for (std::uint64_t token = 0; token < 40; ++token) waiting.add({token, batch, "a", TimePoint{}}, out);
+  int resumed = 0;
+  const auto run = [&](WaitingRequests::Request&) { return ++resumed > 0; };
+  waiting.resume(TimePoint{}, run, out);
+  EXPECT_EQ(resumed, 32);
+  ASSERT_TRUE(waiting.may_resume());
+  waiting.resume(TimePoint{}, run, out);
+  EXPECT_FALSE(waiting.blocks("a"));
+}
+
 TEST(WaitingRequests, RefusesPastItsLimitAndAfterFiveSeconds) {
   const Ceiling none;
   WaitingRequests waiting(NodeId{1}, 1, none);
