@@ -8,6 +8,7 @@
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
+#include "messages/limits.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -32,7 +33,8 @@ constexpr std::size_t kShardsPacedTogether = 4;
 constexpr int kBusyPauseFactor = 6;
 /// With --follow, a round reads about this much log. Reading a whole second's worth at once would stall the
 /// primaries' clients.
-constexpr std::int64_t kLogBytesPerRound = 512 << 10;
+constexpr double kLogBytesPerRound = 768 << 10;
+static_assert(kLogBytesPerRound < kMaxChangesBytes, "one shard must be able to fill a round");
 constexpr std::chrono::milliseconds kShortestLogPause{5};
 /// Bounds the delay of the next point.
 constexpr std::size_t kFilesPrunedPerPoint = 1000;
@@ -45,13 +47,6 @@ std::uint64_t backup_time_ms() {
 bool ends_backup(const Error& error) {
   return error.code == Errc::forbidden || error.code == Errc::unauthenticated ||
          error.code == Errc::wrong_version || error.code == Errc::bad_request;
-}
-
-/// The time between two rounds that read the log, if it grows by `bytes` from one point to the next.
-std::chrono::milliseconds log_round_pause(std::uint64_t bytes) {
-  const std::int64_t rounds = static_cast<std::int64_t>(bytes) / kLogBytesPerRound + 1;
-  return std::max<std::chrono::milliseconds>(std::chrono::milliseconds(kPointInterval) / rounds,
-                                             kShortestLogPause);
 }
 
 Error backup_interrupted() { return {Errc::unavailable, "interrupted; no restore point was added"}; }
@@ -192,8 +187,14 @@ Result<void> BackupRun::follow() {
 
 /// Sleeps until the next cut is due, or until there is enough new log for a round.
 void BackupRun::await_log(Steady::time_point next_cut) {
-  const Steady::duration left = next_cut - Steady::now();
-  const Steady::duration pause = log_round_pause(std::max(last_point_bytes_, next_point_bytes_));
+  const Steady::time_point now = Steady::now();
+  const std::chrono::duration<double> elapsed = now - std::exchange(last_log_pause_at_, now);
+  const auto bytes = static_cast<double>(std::exchange(bytes_since_log_pause_, 0) + 1);
+  // A round without news says little, so the pause at most doubles.
+  log_pause_ = std::clamp<std::chrono::duration<double>>(
+      std::min(elapsed * (kLogBytesPerRound / bytes), 2 * log_pause_), kShortestLogPause, kPointInterval);
+  const auto pause = std::chrono::duration_cast<Steady::duration>(log_pause_);
+  const Steady::duration left = next_cut - now;
   signals_->sleep(std::min(left, pause));
   if (pause < left) copier_->request_log();
 }
@@ -244,8 +245,7 @@ Result<void> BackupRun::note_restarts(const std::vector<ShardId>& shards) {
 void BackupRun::note_progress(const backup::Copier::Round& round) {
   totals_.records += round.records;
   totals_.received_bytes += round.bytes;
-  next_point_bytes_ += round.bytes;
-  if (round.point) last_point_bytes_ = std::exchange(next_point_bytes_, 0);
+  bytes_since_log_pause_ += round.bytes;
   if (round.records > 0 || round.point) last_progress_ = stalled_since_ = Steady::now();
   if (round.records > 0 && !round.setback) link_.sample_usage();
   if (meter_ && totals_.records > 0) {

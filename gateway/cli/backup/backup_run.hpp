@@ -77,8 +77,9 @@ class BackupRun {
   BackupTotals totals_;
 
   std::uint64_t cut_time_ms_ = 0;
-  std::uint64_t last_point_bytes_ = 0;  // received for the last cut
-  std::uint64_t next_point_bytes_ = 0;  // and since then
+  std::chrono::duration<double> log_pause_{};
+  Steady::time_point last_log_pause_at_ = Steady::now();
+  std::uint64_t bytes_since_log_pause_ = 0;
   bool must_confirm_cluster_ = false;
   std::map<ShardId, int> restarts_;  // since the last point
   Steady::time_point last_progress_ = Steady::now();
