@@ -84,7 +84,12 @@ def measure_gets(setup: Setup) -> Figures:
                                          "--operations", reads, *form)))
         return cold_figures(found, node.pages_read() - before)
 
+    def buffered() -> Figures:
+        node.restart(cold=True)
+        return read_at_random(node.store_file(), seconds, buffered=True)
+
     return take_turns({"fio": needs("fio", lambda: read_at_random(node.store_file(), seconds)),
+                       "fio, buffered": needs("fio", buffered),
                        FRAMES: lambda: ours("--batch", FRAME),
                        SINGLES: lambda: ours("--separate"),
                        "RocksDB multireadrandom": needs("db_bench", lambda: setup.rocksdb.get_batches(reads, FRAME)),

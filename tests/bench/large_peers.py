@@ -13,10 +13,12 @@ DEPTH = 32
 READ_BYTES = 1 << 20
 
 
-def read_at_random(file: Path, seconds: float) -> Figures:
-    """fio's direct reads of single pages. It opens the file read-only."""
+def read_at_random(file: Path, seconds: float, *, buffered: bool = False) -> Figures:
+    """fio's reads of single pages: direct, or through the page cache. It opens the file read-only."""
+    form = (["--ioengine=psync", f"--numjobs={DEPTH}", "--thread", "--group_reporting", "--norandommap"] if buffered
+            else ["--ioengine=libaio", f"--iodepth={DEPTH}", "--direct=1"])
     [job] = json.loads(run(["fio", "--readonly", "--name=pages", "--filename=" + str(file).replace(":", "\\:"), "--rw=randread",
-                            f"--bs={PAGE_BYTES}", f"--iodepth={DEPTH}", "--ioengine=libaio", "--direct=1", "--randrepeat=0",
+                            f"--bs={PAGE_BYTES}", *form, "--randrepeat=0",
                             "--time_based", f"--runtime={round(seconds * 1000)}ms", "--output-format=json"]))["jobs"]
     return {RATE: job["read"]["iops"]}
 
