@@ -19,9 +19,7 @@ namespace dkv {
 
 namespace {
 
-// See the table in the header. A small cache can be replaced whole within a second.
-constexpr std::uint32_t kColdTrustMs = 20;
-constexpr std::uint32_t kWarmTrustMs = 1000;
+// See the table in the header.
 constexpr std::uint32_t kSampledTrustMs = 5000;
 constexpr std::uint32_t kCalmAfterMs = 600'000;
 constexpr std::uint32_t kColdPeriodMs = 1000;
@@ -131,7 +129,6 @@ void PageCache::begin_batch(std::uint32_t now_ms) {
     chunks_.assign(chunks_.size(), {});  // some answers may be older than the evictions
   }
   is_cold_ = is_cold_ && now_ms_ - cold_ms_ < kColdPeriodMs;
-  trust_ms_ = is_cold_ ? kColdTrustMs : kWarmTrustMs;
   skips_left_ = skips_ = is_cold_ ? 0 : kFirstSkips;
 }
 
@@ -156,7 +153,6 @@ void PageCache::note_misses(long count) {
   if ((misses_ += count) < kColdMisses) return;
   is_cold_ = true;
   cold_ms_ = now_ms_;
-  trust_ms_ = kColdTrustMs;
 }
 
 bool PageCache::has(const ByteRange& range) {

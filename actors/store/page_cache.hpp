@@ -46,6 +46,8 @@ class PageCache {
   const std::shared_ptr<CachedFile>& file();
 
  private:
+  static constexpr std::uint32_t kColdTrustMs = 20;  // a small cache can be replaced whole within a second
+  static constexpr std::uint32_t kWarmTrustMs = 1000;
   static constexpr std::uint64_t kChunkPages = 64;
   struct Chunk {
     std::uint64_t cached = 0;  // a bit per page; 0 also means unknown
@@ -59,7 +61,9 @@ class PageCache {
   const Chunk& entry_for(std::uint64_t page) const {
     return chunks_[(page / kChunkPages) & (chunks_.size() - 1)];
   }
-  bool is_fresh(const Chunk& chunk) const { return now_ms_ - chunk.asked_ms <= trust_ms_; }
+  bool is_fresh(const Chunk& chunk) const {
+    return now_ms_ - chunk.asked_ms <= (is_cold_ ? kColdTrustMs : kWarmTrustMs);
+  }
   bool may_skip_check(const Chunk& chunk);
   void note_misses(long count);
   bool ask_kernel(std::uint64_t page);
@@ -70,7 +74,6 @@ class PageCache {
   int page_shift_;
   std::vector<Chunk> chunks_{1};  // indexed by the low bits of the chunk's number
   std::uint32_t now_ms_ = 0;      // wraps
-  std::uint32_t trust_ms_ = 0;
   bool is_cold_ = false;
   bool is_calm_ = true;
   std::uint32_t cold_ms_ = 0;     // when the misses were last many
