@@ -162,8 +162,8 @@ class Backup(SystemTest):
         follower = self.start_backup(cluster, "--follow")
 
         def has_spread_point() -> bool:
-            cluster.http("a", "PUT", "/v1/kv/large", bytes(400_000))
-            return any(sum(400_000 < size < 1_000_000 for size in block_sizes(file)) >= 3
+            cluster.http("a", "PUT", "/v1/kv/large", bytes(600_000))  # fills a block, so each round makes its own
+            return any(sum(600_000 < size < 1_000_000 for size in block_sizes(file)) >= 3
                        for file in self.folder.glob("points/*/*.point"))
 
         eventually(has_spread_point, "the log of one point was read in several rounds")
