@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cstring>
-#include <xxhash.h>
 
+#include "actors/runtime/fast_xxhash.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv {

@@ -6,9 +6,9 @@
 #include <fcntl.h>
 #include <memory>
 #include <sys/stat.h>
-#include <xxhash.h>
 #include <zstd.h>
 
+#include "actors/runtime/fast_xxhash.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "messages/codec/little_endian.hpp"
 
