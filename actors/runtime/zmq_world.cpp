@@ -19,7 +19,6 @@
 #include "actors/runtime/zmq/local_door.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
-#include "actors/runtime/zmq/time_slice.hpp"
 #include "actors/runtime/zmq/watch_door.hpp"
 #include "topology/access/access_control.hpp"
 
@@ -162,7 +161,7 @@ void ZmqWorld::Impl::run(std::size_t first) {
 
 void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
   ::pthread_setname_np(::pthread_self(), thread.name().substr(0, kMaxThreadName).c_str());
-  if (thread.is_waited_for()) runtime::ask_for_short_slices();
+  thread.set_priority();
   try {
     thread.begin();
     started.count_down();

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <exception>
 
+#include "actors/runtime/zmq/time_slice.hpp"
+
 namespace dkv::runtime {
 
 namespace {
@@ -37,10 +39,14 @@ void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   residents_.insert(place, Resident{address, std::move(actor)});
 }
 
-bool ActorThread::is_waited_for() const {
-  return std::none_of(residents_.begin(), residents_.end(), [](const Resident& one) {
-    return one.address.role == Role::checkpoint || one.address.role == Role::watcher;
-  });
+void ActorThread::set_priority() const {
+  const auto hosts = [&](Role role) {
+    return std::ranges::any_of(residents_, [&](const Resident& one) { return one.address.role == role; });
+  };
+  // Readers keep a processor busy in the kernel, and would delay requests for cached keys.
+  if (hosts(Role::reader)) return lower_priority();
+  // Clients and other nodes wait for all other actors.
+  if (!hosts(Role::checkpoint) && !hosts(Role::watcher)) ask_for_short_slices();
 }
 
 void ActorThread::connect(std::shared_ptr<const Residents> everyone, ActorThread& main_thread) {

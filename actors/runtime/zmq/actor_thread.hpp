@@ -33,8 +33,8 @@ class ActorThread {
   const std::string& name() const { return name_; }
   Inbox& inbox() { return inbox_; }
 
-  /// Whether clients and other nodes wait for what it does: for all but writing checkpoints and watches.
-  bool is_waited_for() const;
+  /// Tells the scheduler how urgent these actors are. Call it on their thread.
+  void set_priority() const;
 
   // Before the thread runs:
   void add(const Address& address, std::unique_ptr<Actor> actor);

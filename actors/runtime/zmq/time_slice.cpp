@@ -35,4 +35,10 @@ void ask_for_short_slices() {
   static_cast<void>(::syscall(SYS_sched_setattr, 0, &mine, 0));
 }
 
+void lower_priority() {
+  constexpr int kNiceSteps = 5;
+  // Linux has a nice value per thread, and lets everyone raise it.
+  [[maybe_unused]] const int now = ::nice(kNiceSteps);
+}
+
 }  // namespace dkv::runtime

@@ -9,4 +9,7 @@ namespace dkv::runtime {
 /// no notice.
 void ask_for_short_slices();
 
+/// Raises the nice value by 5. Where the thread competes with another, it then gets a quarter of the time.
+void lower_priority();
+
 }  // namespace dkv::runtime

@@ -1,5 +1,6 @@
 #include "actors/runtime/zmq/time_slice.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <gtest/gtest.h>
 #include <sched.h>
@@ -54,6 +55,15 @@ TEST(TimeSlice, IsLeftToWhoChoseAnotherPolicy) {
     EXPECT_EQ(scheduling().policy, SCHED_BATCH);
     EXPECT_EQ(scheduling().slice_ns, before.slice_ns);
   }).join();
+}
+
+TEST(TimeSlice, ALowerPriorityAppliesOnlyToItsThread) {
+  const int before = scheduling().nice;
+  std::thread([before] {
+    lower_priority();
+    EXPECT_EQ(scheduling().nice, std::min(before + 5, 19));
+  }).join();
+  EXPECT_EQ(scheduling().nice, before);
 }
 
 }  // namespace
