@@ -66,7 +66,7 @@ class CompactCommand final : public Command {
     patience_ = made->deadline;
     made->deadline = std::min<std::chrono::milliseconds>(patience_, kDefaultTimeout);
     Observer client(*made);
-    const auto view = look_at_cluster(client);
+    const auto view = look_at_cluster(client, StatusDetail::usage);
     if (!view) return report(explained(view.error()), options.json);
     if (auto chosen = choose_copies(*view); !chosen) return report(chosen.error(), options.json);
     if (auto ran = compact_all(client); !ran) return report(explained(ran.error()), options.json);
@@ -102,6 +102,9 @@ class CompactCommand final : public Command {
         has_volatile = has_volatile || shard.store == StoreKind::memory;
         if (shard.store == StoreKind::memory) continue;
         copies_.push_back({&shard, &node});
+        // The total of the progress line includes the copies that wait for their turn.
+        if (const MemberStatus* member = view.member(node.node->id, shard.id))
+          copies_.back().progress.bytes_after = member->usage.live_bytes;
         if (!node.status)
           copies_.back().error = {Errc::unavailable,
                                   "the node is unreachable: " + node.status.error().message};
