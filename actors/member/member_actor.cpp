@@ -37,6 +37,10 @@ void MemberActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   role()->on_message(std::move(envelope), now, out);
 }
 
+void MemberActor::prefetch(std::span<const rpc::Request* const> requests) {
+  if (role() != nullptr) role()->prefetch(requests);
+}
+
 template <class Other>
 bool MemberActor::handle(Other&, const Address&, TimePoint, Effects&) {
   constexpr bool kFromPrimary = std::is_same_v<Other, EventFrame> || std::is_same_v<Other, peer::PullReply> ||

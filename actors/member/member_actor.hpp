@@ -39,6 +39,7 @@ class MemberActor final : public Actor {
 
   void on_start(TimePoint now, Effects& out) override;
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
+  void prefetch(std::span<const rpc::Request* const> requests) override;
   void on_wake(TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;

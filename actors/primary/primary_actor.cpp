@@ -194,6 +194,10 @@ TimePoint PrimaryActor::wake_at() const {
 
 // ---- requests
 
+void PrimaryActor::prefetch(std::span<const rpc::Request* const> requests) {
+  if (is_serving()) state_.copy.prefetch(requests);
+}
+
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
   if (message.request.release) return release_outcomes(message, out);
   std::string connection = message.origin.connection;

@@ -36,6 +36,7 @@ class PrimaryActor : public Actor {
                std::vector<NodeId> counted, Effects& out);
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
+  void prefetch(std::span<const rpc::Request* const> requests) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;
   MemberStatus status(TimePoint now) const;

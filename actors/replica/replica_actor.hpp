@@ -54,6 +54,7 @@ class ReplicaActor : public Actor {
   ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptions copy_options, ReplicaOptions options);
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
+  void prefetch(std::span<const rpc::Request* const> requests) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override;

@@ -17,6 +17,10 @@ constexpr Duration kSessionPatience = 200ms;
 constexpr std::size_t kMaxParked = 1024;
 }  // namespace
 
+void ReplicaActor::prefetch(std::span<const rpc::Request* const> requests) {
+  if (answers_reads()) copy_.prefetch(requests);
+}
+
 void ReplicaActor::handle(ClientRequest message, const Address&, TimePoint now, Effects& out) {
   std::string connection = message.origin.connection;
   serve({std::move(message.origin), std::move(message.request), std::move(connection), now}, out);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,6 +55,9 @@ class Actor {
   /// Once, before any message.
   virtual void on_start(TimePoint, Effects&) {}
   virtual void on_message(Envelope&& envelope, TimePoint now, Effects& out) = 0;
+  /// A hint that these requests arrive next, so that their memory can be fetched together. It must change no
+  /// result, and a world may leave it out.
+  virtual void prefetch(std::span<const rpc::Request* const>) {}
   /// The time given by wake_at() has come. Before the messages of its turn.
   virtual void on_wake(TimePoint, Effects&) {}
   /// After a bounded batch of messages: the place for what a batch shares. `now` is read after the last.

@@ -44,6 +44,7 @@ class DiskReads {
   /// False if the read must go to the disk itself: there are no readers, its pages are evicted as fast as
   /// they arrive, or the disk failed, in which case the store reports the error.
   bool may_wait(const DiskWait* wait) const;
+  bool is_loading() const { return !pending_.empty(); }
   /// Makes `wait` pending until the pages are loaded. Requires !pages.empty().
   void request(Uncached pages, DiskWait& wait);
   /// Requests only `pages.ahead`, for a read that need not wait.

@@ -17,7 +17,7 @@ constexpr std::size_t kLineBytes = 64;
 // More than a processor fetches at a time.
 constexpr std::size_t kSearchesAtOnce = 64;
 // Of a page's offsets, or of a value. The processor sees by itself that more is read in order.
-constexpr std::size_t kMostFetchedBytes = 5 * kLineBytes;
+constexpr std::size_t kMostFetchedBytes = 16 * kLineBytes;
 constexpr int kStepsAhead = 3;
 
 void fetch(std::string_view bytes) {
@@ -42,6 +42,7 @@ std::string_view page_in(const MappedTree& tree, std::uint32_t number) {
 void check_large_value(const MappedTree& tree, const ByteRange& value, bool is_whole, std::size_t& room,
                        const CacheCheck& check) {
   const ByteRange header{value.offset, std::min<std::uint64_t>(value.size, kRecordHeaderBytes)};
+  if (value.size > room) check.missing.has_unchecked_values = true;
   if (!is_whole || value.size > room) {
     // An expired record's checksum is verified before it is deleted.
     if (!is_cached(header, check) || head_in(tree.file.substr(value.offset, value.size)).expires_ms == 0)

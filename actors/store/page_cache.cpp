@@ -155,14 +155,6 @@ void PageCache::note_misses(long count) {
   cold_ms_ = now_ms_;
 }
 
-bool PageCache::has(const ByteRange& range) {
-  const std::uint64_t end = range.offset + range.size;
-  for (std::uint64_t page = range.offset >> page_shift_; page << page_shift_ < end; ++page) {
-    if (!has(page << page_shift_)) return false;
-  }
-  return true;
-}
-
 /// While the file is cold, the answers for a page's neighbors would expire unused. So it asks for one page.
 bool PageCache::ask_kernel(std::uint64_t page) {
   const std::uint64_t number = page / kChunkPages;
@@ -173,7 +165,12 @@ bool PageCache::ask_kernel(std::uint64_t page) {
   if (!chunk.covers(page) || !is_fresh(chunk)) chunk = {0, static_cast<std::uint32_t>(number), now_ms_};
   const std::uint64_t place = page % kChunkPages;
   chunk.cached |= is_cold_ ? cached_among(page, 1) << place : cached_among(page - place, kChunkPages);
-  if (!chunk.has(page) || (!is_cold_ && (cached_before & ~chunk.cached) != 0)) note_misses(1);
+  if (!chunk.has(page)) {
+    // A request finds the page again that its group has just missed.
+    note_misses(std::exchange(missed_page_, page) != page ? 1 : 0);
+  } else if (!is_cold_ && (cached_before & ~chunk.cached) != 0) {
+    note_misses(1);
+  }
   return chunk.has(page);
 }
 

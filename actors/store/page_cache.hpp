@@ -38,7 +38,13 @@ class PageCache {
     const Chunk& known = entry_for(page);
     return (known.has(page) && (is_fresh(known) || may_skip_check(known))) || ask_kernel(page);
   }
-  bool has(const ByteRange& range);
+  bool has(const ByteRange& range) {
+    const std::uint64_t end = range.offset + range.size;
+    for (std::uint64_t page = range.offset >> page_shift_; page << page_shift_ < end; ++page) {
+      if (!has(page << page_shift_)) return false;
+    }
+    return true;
+  }
   /// Has the processor fetch what has() will read.
   void prefetch(std::uint64_t offset) const { __builtin_prefetch(&entry_for(offset >> page_shift_)); }
 
@@ -80,6 +86,7 @@ class PageCache {
   std::uint32_t missed_ms_ = 0;   // the last miss
   std::uint32_t counted_ms_ = 0;  // since when misses_ counts
   long misses_ = 0;
+  std::uint64_t missed_page_ = UINT64_MAX;
   std::size_t skips_ = 0;  // between two checks of this batch
   std::size_t skips_left_ = 0;
   std::optional<long> faults_;  // of this thread, at now_ms_

@@ -6,12 +6,15 @@
 
 namespace dkv {
 
-void ReadSet::assign(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
+void ReadSet::clear() {
   records.clear();
   heads.clear();
   blind_puts.clear();
   outcome_keys_.clear();
   type_keys_.clear();
+}
+
+void ReadSet::add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
   const auto add_outcome = [&](const Operation& operation, OnceId id) {
     if (id && numbers.may_have(id))
       records.emplace_back(outcome_keys_.emplace_back(slot_of(operation.key).value, id).view());

@@ -15,8 +15,9 @@ namespace dkv {
 
 class ReadSet {
  public:
-  /// Replaces the contents. They are valid as long as the request.
-  void assign(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
+  void clear();
+  /// The added keys are valid as long as the request.
+  void add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
 
   std::vector<HashedKey> records;     // read whole
   std::vector<HashedKey> heads;       // only the version and the expiry time are read

@@ -24,10 +24,6 @@ constexpr double kInStep = 3.0 / 4;
 constexpr std::size_t kMostRememberedBytes = 4096;
 // A frame's share of one event: lengths, types, numbers.
 constexpr std::uint64_t kEventOverheadBytes = 16;
-// To prefetch from the store is to search it twice. That pays only when several waits overlap, and
-// when the store does not fit into the processor's cache.
-constexpr std::uint64_t kLeastPrefetchedStoreBytes = std::uint64_t{32} << 20;
-constexpr std::size_t kFewestPrefetched = 4;
 // Events whose memory is fetched together: it must still be in the cache when their turn comes.
 constexpr std::size_t kEventsPrefetched = 64;
 // Only a checkpoint drops expired outcomes, so this many horizons start one. They take a minute.
@@ -64,61 +60,6 @@ void ShardCopy::grow() {
 void ShardCopy::read_note() {
   reserved_.load(*store_);
   grow();
-}
-
-/// Keys are all over the memory: looked up one after the other, each would wait for it.
-bool ShardCopy::prepare(const rpc::Request& request, DiskWait& wait) {
-  is_reading_cold_ = wait.has_waited();
-  read_set_.assign(request, has_types(), highest_numbers());
-  if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
-  if (read_set_.blind_puts.size() > 1) prefetch_writes(read_set_.blind_puts);
-  return true;
-}
-
-void ShardCopy::prefetch_writes(std::span<const HashedKey> keys) {
-  for (const HashedKey& key : keys) active_->prefetch_slot(key);
-  for (const HashedKey& key : keys) active_->prefetch_entry(key);
-}
-
-bool ShardCopy::prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads,
-                        DiskWait& wait) {
-  sought_in_store_.clear();
-  add_unless_in_memory(records);
-  const std::size_t whole_records = sought_in_store_.size();
-  add_unless_in_memory(heads);
-  if (sought_in_store_.empty()) return true;
-  if (disk_reads_.may_wait(&wait)) {
-    Uncached missing;
-    store_->prefetch(sought_in_store_, whole_records, &missing);
-    return !await(std::move(missing), wait);
-  }
-  if (sought_in_store_.size() >= kFewestPrefetched && store_pages_ >= kLeastPrefetchedStoreBytes)
-    store_->prefetch(sought_in_store_);
-  return true;
-}
-
-/// To sought_in_store_.
-void ShardCopy::add_unless_in_memory(std::span<const HashedKey> keys) {
-  if (keys.empty()) return;
-  sought_.clear();
-  for (const HashedKey& key : keys) sought_.push_back(&key);
-  for (const Memtable* table : {active_.get(), frozen_.get(), written_.get()}) {
-    if (table == nullptr) continue;
-    for (const HashedKey* key : sought_) table->prefetch_slot(*key);
-    std::erase_if(sought_, [&](const HashedKey* key) { return table->prefetch_entry(*key); });
-  }
-  for (const HashedKey* key : sought_) sought_in_store_.push_back(key->key);
-}
-
-/// Returns whether any pages are missing.
-bool ShardCopy::await(Uncached&& missing, DiskWait& wait) {
-  if (missing.empty()) {
-    disk_reads_.read_ahead(std::move(missing));
-    return false;
-  }
-  measures().disk_waits.add();
-  disk_reads_.request(std::move(missing), wait);
-  return true;
 }
 
 const Record* ShardCopy::find(const HashedKey& key) const {
@@ -441,6 +382,7 @@ std::uint64_t ShardCopy::room_for_moves() const {
 
 void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_please) {
   store_->end_batch();
+  prefetched_.clear();
   disk_reads_.end_turn(out);
   if (dropped_) return;
   if (!frozen_ && frozen_at_ != kNever) {  // its checkpoint has come through in this turn

@@ -70,6 +70,8 @@ class ShardCopy {
   bool prepare(const rpc::Request& request, DiskWait& wait);
   /// The same for get() of `records`, and Check::header of `heads`.
   bool prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads, DiskWait& wait);
+  /// Fetches the keys of small requests together, before each is prepared. It never waits for the disk.
+  void prefetch(std::span<const rpc::Request* const> requests);
   void handle(const PagesLoaded& message) { disk_reads_.on_loaded(message); }
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
@@ -266,6 +268,8 @@ class ShardCopy {
   std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last grow()
   DiskReads disk_reads_;
   bool is_reading_cold_ = false;  // the last prepared request has waited for the disk
+  std::vector<std::uint64_t>
+      prefetched_;  // hashes of keys whose records prefetch() found cached in this turn
   // Of prepare() and apply(); kept for their memory.
   ReadSet read_set_;
   std::vector<HashedKey> to_write_;

@@ -1,5 +1,8 @@
 """Nodes whose stores are not in the page cache give the same answers."""
 
+import asyncio
+import os
+import pathlib
 import subprocess
 
 import distrikv
@@ -14,6 +17,20 @@ def value_of(number: int) -> bytes:
 
 
 class ColdReads(SystemTest):
+    def cluster_on_disk(self) -> Cluster:
+        cluster = self.cluster({"s": ["a", "b"]}, keepers=("c",), start=False)
+        if subprocess.check_output(["stat", "-f", "-c", "%T", cluster.folder], text=True).strip() in ("tmpfs", "ramfs"):
+            self.skipTest("this file system keeps files in memory")
+        cluster.options = ["--idle-after", "1"]
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_healthy()
+        return cluster
+
+    def await_checkpoints(self, cluster: Cluster) -> None:
+        for node in ("a", "b"):
+            eventually(lambda: cluster.metric(node, "distrikv_checkpoints_total") > 0
+                       and cluster.metric(node, "distrikv_memtable_bytes") == 0, f"{node} has checkpointed")
+
     def restart_cold(self, cluster: Cluster) -> None:
         cluster.kill("a", "b")
         for node in ("a", "b"):
@@ -24,20 +41,22 @@ class ColdReads(SystemTest):
     def waits(self, cluster: Cluster) -> float:
         return sum(cluster.metric(node, "distrikv_disk_waits_total") for node in ("a", "b"))
 
+    def test_only_readers_have_a_lower_priority(self) -> None:
+        usual = os.getpriority(os.PRIO_PROCESS, 0)
+        if usual == 19:
+            self.skipTest("the tests run at the lowest priority")
+        threads = pathlib.Path(f"/proc/{self.cluster({'s': ['a']}).processes['a'].pid}/task")
+        lowered = [(thread / "comm").read_text().strip() for thread in threads.iterdir()
+                   if os.getpriority(os.PRIO_PROCESS, int(thread.name)) > usual]
+        self.assertCountEqual(lowered, [f"reader-{number}" for number in range(4)])
+
     def test_every_kind_of_read(self) -> None:
-        cluster = self.cluster({"s": ["a", "b"]}, keepers=("c",), start=False)
-        if subprocess.check_output(["stat", "-f", "-c", "%T", cluster.folder], text=True).strip() in ("tmpfs", "ramfs"):
-            self.skipTest("this file system keeps files in memory")
-        cluster.options = ["--idle-after", "1"]
-        cluster.start(*cluster.first_nodes)
-        cluster.wait_healthy()
+        cluster = self.cluster_on_disk()
         records = {f"key-{number:04}": value_of(number) for number in range(KEYS)}
         client = self.enterContext(distrikv.Client(cluster.rpc("c"), timeout=PATIENCE_S, exactly_once=True))
         client.put("counter", b"41")
         client.put_many(records)
-        for node in ("a", "b"):
-            eventually(lambda: cluster.metric(node, "distrikv_checkpoints_total") > 0
-                       and cluster.metric(node, "distrikv_memtable_bytes") == 0, f"{node} has checkpointed")
+        self.await_checkpoints(cluster)
 
         self.restart_cold(cluster)
         self.assertEqual(client.increment("counter"), 42)
@@ -55,3 +74,28 @@ class ColdReads(SystemTest):
         self.restart_cold(cluster)
         self.succeeds(cluster.cli("verify"))
         self.assertGreater(self.waits(cluster), 2)
+
+    def test_concurrent_calls_on_a_large_store(self) -> None:
+        """Above 32 MiB, a node looks up the keys of concurrent requests together."""
+        cluster = self.cluster_on_disk()
+        with distrikv.Client(cluster.rpc("c"), timeout=PATIENCE_S) as client:
+            for first in range(0, 40_000, 5000):
+                client.put_many({f"key-{number:05}": value_of(number) for number in range(first, first + 5000)})
+        self.await_checkpoints(cluster)
+        self.restart_cold(cluster)
+
+        async def read_twice_and_delete() -> None:
+            async with distrikv.AsyncClient(cluster.rpc("c"), timeout=PATIENCE_S) as client:
+                for start, from_replica in enumerate((True, False)):
+                    numbers = range(start, 40_000, 50)
+                    for _ in ("cold", "cached"):
+                        values = await asyncio.gather(*(client.get(f"key-{number:05}", from_replica) for number in numbers))
+                        self.assertEqual(values, [value_of(number) for number in numbers])
+
+                async def delete_and_get(key: str) -> tuple[bool, bool, bytes | None]:
+                    return await client.get(key) is not None, await client.delete(key), await client.get(key)
+                found = await asyncio.gather(*(delete_and_get(f"key-{number:05}") for number in range(2, 40_000, 50)))
+                self.assertEqual(set(found), {(True, True, None)})
+
+        asyncio.run(read_twice_and_delete())
+        self.assertGreater(self.waits(cluster), 0)

@@ -14,6 +14,8 @@ namespace {
 /// Messages that one turn hands over: each that arrived in a burst causes a few more here. Two actors that
 /// keep each other busy meet it, so that sockets and timers are still served.
 constexpr std::size_t kHandOversPerTurn = 16'384;
+/// What is prefetched for so many requests is still in the processor's cache when their turn comes.
+constexpr std::size_t kAnnouncedMessages = 64;
 
 /// What is due later than this may come a little late, together with what is due then: on a node that rests,
 /// waking up is nearly all that costs anything.
@@ -161,12 +163,28 @@ std::vector<Inbox::Order> ActorThread::gather() {
 }
 
 void ActorThread::hand_over() {
-  for (std::size_t count = 0; next_ < queue_.size() && count < kHandOversPerTurn; ++count) {
-    Envelope envelope = std::move(queue_[next_++]);
-    deliver(std::move(envelope));
+  while (next_ < queue_.size() && next_ < kHandOversPerTurn) {
+    const std::size_t count = std::min(queue_.size() - next_, kAnnouncedMessages);
+    if (count > 1) announce_requests(std::span(queue_).subspan(next_, count));
+    for (const std::size_t end = next_ + count; next_ < end;) {
+      Envelope envelope = std::move(queue_[next_++]);
+      deliver(std::move(envelope));
+    }
   }
   queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(next_));
   next_ = 0;
+}
+
+void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
+  for (const Envelope& envelope : envelopes) {
+    const auto* call = std::get_if<ClientRequest>(&envelope.message);
+    if (call == nullptr || envelope.to.role != Role::member) continue;
+    if (Resident* here = find(envelope.to)) here->upcoming.push_back(&call->request);
+  }
+  for (Resident& one : residents_) {
+    if (one.upcoming.size() > 1) handle(one, [&](Actor& actor) { actor.prefetch(one.upcoming); });
+    one.upcoming.clear();
+  }
 }
 
 void ActorThread::deliver(Envelope&& envelope) {

@@ -67,6 +67,7 @@ class ActorThread {
     Address address;
     std::unique_ptr<Actor> actor;
     bool busy = false;  // has handled something in this turn
+    std::vector<const rpc::Request*> upcoming{};  // of announce_requests(); kept for its memory
   };
 
   void turn();
@@ -75,6 +76,7 @@ class ActorThread {
   void run_timers();
   std::vector<Inbox::Order> gather();
   void hand_over();
+  void announce_requests(std::span<const Envelope> envelopes);
   void deliver(Envelope&& envelope);
   void end_turn();
   bool may_end();

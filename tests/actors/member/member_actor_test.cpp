@@ -20,12 +20,21 @@ MemberOptions options() {
   return options;
 }
 
+/// Large enough to be worth a prefetch.
+struct HintedStore : MemoryStore {
+  std::uint64_t shared_pages() override { return std::uint64_t{1} << 30; }
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*) override {
+    for (const std::string_view key : keys) told += key;
+    return 0;
+  }
+  std::string told;
+};
+
 /// The member on node 1, and all that is around it.
 class Member : public testing::Test {
  protected:
   explicit Member(MemberOptions how = options())
-      : member_({kPrimaryNode, Role::member, kShard}, std::make_shared<MemoryStore>(), std::move(how)),
-        world_(member_) {
+      : member_({kPrimaryNode, Role::member, kShard}, store_, std::move(how)), world_(member_) {
     Effects out;
     member_.on_start(world_.now(), out);
   }
@@ -113,9 +122,26 @@ class Member : public testing::Test {
   }
 
   TopologyPtr topology_ = one_shard();
+  std::shared_ptr<HintedStore> store_ = std::make_shared<HintedStore>();
   MemberActor member_;
   Conversation world_;
 };
+
+TEST_F(Member, PrefetchesOnlyWhileItAnswersReads) {
+  rpc::Request request;
+  request.operations.push_back({OpCode::get, "k", {}});
+  const auto hinted = [&] {
+    member_.prefetch(std::vector<const rpc::Request*>{&request, &request});
+    return std::exchange(store_->told, {});
+  };
+  EXPECT_EQ(hinted(), "");  // it has no role
+  open_log();
+  EXPECT_EQ(hinted(), "");  // a replica that is starting
+  choose();
+  EXPECT_EQ(hinted(), "");  // a primary that is starting
+  serve_log();
+  EXPECT_EQ(hinted(), "kk");
+}
 
 TEST_F(Member, AdmitsNoReplicaByWhatItsLostFolderHad) {
   become_first_primary();

@@ -25,6 +25,9 @@ class ScriptActor final : public Actor {
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override {
     if (script_.on_message) script_.on_message(std::move(envelope), now, out);
   }
+  void prefetch(std::span<const rpc::Request* const> requests) override {
+    if (script_.prefetch) script_.prefetch(requests);
+  }
   void on_wake(TimePoint now, Effects& out) override {
     if (script_.on_wake) script_.on_wake(now, out);
   }

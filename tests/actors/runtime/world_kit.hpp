@@ -28,6 +28,7 @@ struct Script {
   std::function<void(TimePoint, Effects&)> on_turn_end;
   std::function<TimePoint()> wake_at;
   std::function<void()> on_end;
+  std::function<void(std::span<const rpc::Request* const>)> prefetch;
 };
 std::unique_ptr<Actor> actor(Script script);
 

@@ -41,6 +41,33 @@ TEST(ZmqWorld, GivesTheTopologyToTheRouterBeforeAllElse) {
   EXPECT_EQ(names[0], "TopologyChanged");
 }
 
+TEST(ZmqWorld, AnnouncesToEachMemberTheRequestsThatArriveTogether) {
+  const Address other = member_of(kSelf, ShardId{9});
+  TestWorld test(make_topology());
+  auto seen = std::make_shared<Seen<std::string>>();
+  Script router;
+  router.on_start = [other](TimePoint, Effects& out) {
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      ClientRequest call;
+      call.request.request_id = id;
+      out.send(id == 2 ? other : kMember, std::move(call));
+    }
+  };
+  Script member;
+  member.prefetch = [seen](std::span<const rpc::Request* const> requests) {
+    for (const rpc::Request* request : requests) seen->add("hint " + std::to_string(request->request_id));
+  };
+  member.on_message = [seen](Envelope envelope, TimePoint, Effects&) {
+    if (const auto* call = std::get_if<ClientRequest>(&envelope.message))
+      seen->add(std::to_string(call->request.request_id));
+  };
+  test.spawn(kMainThread, kRouter, router);
+  test.spawn(kMainThread, kMember, member);
+  test.spawn(kMainThread, other, member);
+  test.start();
+  EXPECT_EQ(seen->wait_for(5), (std::vector<std::string>{"hint 1", "hint 3", "1", "2", "3"}));
+}
+
 TEST(ZmqWorld, KeepsTheOrderBetweenTwoActorsOfDifferentThreads) {
   constexpr std::uint64_t kCount = 20'000;
   TestWorld test(make_topology());

@@ -101,6 +101,19 @@ TEST_F(UncachedStore, LookupsNameTheirPagesInsteadOfWaiting) {
   EXPECT_LE(waits_, kUnrelatedWaits);
 }
 
+TEST_F(UncachedStore, ALookupSaysWhenItLeavesValuesUnchecked) {
+  const auto large = std::ranges::find_if(values_, [](const auto& one) { return one.second.size() == 9000; });
+  for (const std::size_t count : {std::size_t{10}, std::size_t{5000}}) {
+    const std::vector<std::string_view> keys(count, large->first);
+    bool has_unchecked_values = false;
+    misses_of([&](Uncached& missing) {
+      store_->prefetch(keys, count, &missing);
+      has_unchecked_values = missing.has_unchecked_values;
+    });
+    EXPECT_EQ(has_unchecked_values, count == 5000);
+  }
+}
+
 TEST_F(UncachedStore, ScansFromAnywhereStopBeforeAMissingPage) {
   using Records = std::vector<std::pair<std::string, std::string>>;
   for (int round = 0; round < 40; ++round) {

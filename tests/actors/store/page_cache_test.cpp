@@ -85,15 +85,17 @@ TEST_F(MappedFile, ABatchUsesAFewExpiredAnswersWhileNothingIsEvicted) {
 
 TEST_F(MappedFile, OnlyManyMissesShortenTheLifeOfAnswers) {
   const long faults = major_faults_of_thread();
-  const auto miss = [&](int times) {
-    for (int i = 0; i < times; ++i) EXPECT_FALSE(cache_->has(map_.size() - 1));
+  const auto miss = [&](std::size_t times, std::size_t pages) {
+    for (std::size_t i = 0; i < times; ++i)
+      EXPECT_FALSE(cache_->has(map_.size() - 1 - i % pages * static_cast<std::size_t>(::getpagesize())));
   };
-  miss(10);
+  miss(10, 2);
+  miss(1000, 1);  // counts once
   evict_all();
   const std::size_t believed = cached_parts_after(100);
   if (major_faults_of_thread() != faults) GTEST_SKIP() << "the test program itself waited for the disk";
   EXPECT_EQ(believed, kParts);
-  miss(1000);
+  miss(1001, 2);
   EXPECT_EQ(cached_parts_after(1), 0U);
 }
 

@@ -1,5 +1,6 @@
 #include "actors/store/shard_copy.hpp"
 
+#include <array>
 #include <gtest/gtest.h>
 #include <map>
 #include <random>
@@ -112,6 +113,76 @@ TEST(ShardCopy, PrefetchesFromAStoreThatHasJustBeenCopied) {
   copy.read_note();
   prepare(copy, std::vector<Operation>(4, {OpCode::get, "a", {}}));
   EXPECT_EQ(store->told, "aaaa");
+}
+
+/// Requests of one key each, for a large store that may lack its pages.
+class SmallRequests : public testing::Test {
+ protected:
+  struct PagedStore : ForewarnedStore {
+    PagedStore() { pages = std::uint64_t{1} << 30; }
+    std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole,
+                         Uncached* missing) override {
+      if (is_cold) missing->needed.push_back({0, 1});
+      missing->has_unchecked_values = has_huge_values;
+      ForewarnedStore::prefetch(keys, whole, missing);
+      told += ";";
+      return 0;
+    }
+    bool is_cold = false;
+    bool has_huge_values = false;
+  };
+  static CopyOptions with_readers() {
+    CopyOptions options;
+    options.has_readers = true;
+    return options;
+  }
+  static rpc::Request request_of(OpCode code, std::string_view key) {
+    rpc::Request request;
+    request.operations.push_back({code, key, {}});
+    return request;
+  }
+  void prefetch() { copy_.prefetch(std::array<const rpc::Request*, 4>{&a_, &put_, &large_, &b_}); }
+  bool is_ready(const rpc::Request& request) {
+    DiskWait wait;
+    return copy_.prepare(request, wait);
+  }
+  void SetUp() override { large_.operations.assign(4, {OpCode::get, "large", {}}); }
+
+  std::shared_ptr<PagedStore> store_ = std::make_shared<PagedStore>();
+  ShardCopy copy_{{NodeId{1}, Role::member, ShardId{1}}, store_, with_readers()};
+  const rpc::Request a_ = request_of(OpCode::get, "a");
+  const rpc::Request b_ = request_of(OpCode::get, "b");
+  const rpc::Request put_ = request_of(OpCode::put, "blind");
+  rpc::Request large_;
+};
+
+TEST_F(SmallRequests, AreSearchedTogetherAndOnlyOnceInTheirTurn) {
+  prefetch();
+  EXPECT_TRUE(is_ready(a_) && is_ready(b_));
+  EXPECT_EQ(store_->told, "ab;");
+  EXPECT_TRUE(is_ready(request_of(OpCode::get, "c")));
+  EXPECT_EQ(store_->told, "ab;c;");
+
+  Effects out;
+  copy_.end_turn(Seq{}, {}, out);
+  store_->is_cold = true;
+  EXPECT_FALSE(is_ready(a_));
+}
+
+TEST_F(SmallRequests, EachWaitForTheDiskIfTheirGroupLacksAPage) {
+  store_->is_cold = true;
+  prefetch();
+  EXPECT_FALSE(is_ready(a_));
+  EXPECT_FALSE(is_ready(b_));
+  prefetch();  // a load is under way
+  EXPECT_EQ(store_->told, "ab;a;b;");
+}
+
+TEST_F(SmallRequests, AreCheckedAgainIfTheirValuesExceedOneReply) {
+  store_->has_huge_values = true;
+  prefetch();
+  store_->is_cold = true;
+  EXPECT_FALSE(is_ready(b_));
 }
 
 struct CountedStore : MemoryStore {
