@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from large_node import VALUE_BYTES, LargeNode
-from large_peers import DEPTH, RocksDb, read_at_random, read_in_sequence, time_cold_sequence
+from large_peers import DEPTH, RocksDb, kept_in_memory, read_at_random, read_in_sequence, time_cold_sequence
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
 from servers import Failed, Load, machine, run
 from session import add_baseline, conduct, is_quick, parser_of, positive, say
@@ -170,13 +170,16 @@ def measure_cached(setup: Setup) -> Figures:
         read_in_sequence(node.store_file())
         gets = ("--gets", "--keys", node.keys, "--callers", DEPTH, "--seconds", options.seconds)
         run(node.load(*gets, "--batch", FRAME))  # maps the pages
-        return load_figures(json.loads(run(node.load(*gets, *form))))
+        before = node.pages_read()
+        found = json.loads(run(node.load(*gets, *form)))
+        return cold_figures(found, node.pages_read() - before)
 
     def compare(*form: object) -> Figures:
         baseline: Turn = (lambda: build(options.baseline, *form)) if options.baseline else "skipped: needs --baseline"
         return take_turns({BASELINE: baseline, CURRENT: lambda: build(options.programs, *form)}, BASELINE, options.rounds)
 
-    return {FRAMES: compare("--batch", FRAME), SINGLES: compare("--separate")}
+    with kept_in_memory(node.store_file()):
+        return {FRAMES: compare("--batch", FRAME), SINGLES: compare("--separate")}
 
 
 def measure_memory(setup: Setup) -> Figures:
@@ -257,7 +260,8 @@ def export_lines(row: Figures) -> list[Line]:
 
 def cached_lines(row: Figures) -> list[Line]:
     return [line for form, builds in row.items()
-            for line in [(f"Cached GETs, {form}", "op/s", "to baseline", "goal"), *turn_lines(builds, lambda _: (), {CURRENT: GOAL_CACHED})]]
+            for line in [(f"Cached GETs, {form}", "op/s", "missed, %", "to baseline", "goal"),
+                         *turn_lines(builds, lambda one: (spread_text(one, "missed", 100),), {CURRENT: GOAL_CACHED})]]
 
 
 def memory_lines(row: Figures) -> list[Line]:

@@ -1,8 +1,11 @@
 """What scripts/bench large compares with: the disk itself, and RocksDB."""
 
+import contextlib
 import json
+import mmap
 import re
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from large_node import PAGE_BYTES, VALUE_BYTES, drop_from_cache, files_in
@@ -11,6 +14,8 @@ from servers import Failed, run
 
 DEPTH = 32
 READ_BYTES = 1 << 20
+MAP_LOCKED = 0x2000  # the module mmap lacks it
+MOST_LOCKED_SHARE = 0.75
 
 
 def read_at_random(file: Path, seconds: float, *, buffered: bool = False) -> Figures:
@@ -29,6 +34,18 @@ def read_in_sequence(file: Path) -> None:
     with open(file, "rb", buffering=0) as opened:
         while opened.readinto(buffer):
             pass
+
+
+@contextlib.contextmanager
+def kept_in_memory(file: Path) -> Iterator[None]:
+    """Locks the file in the page cache, if it fits and this process may. Some machines evict idle pages even with memory to spare."""
+    read_in_sequence(file)
+    available_kib = int(Path("/proc/meminfo").read_text().partition("MemAvailable:")[2].split()[0])
+    with open(file, "rb") as opened, contextlib.ExitStack() as mapped:
+        if file.stat().st_size < 1024 * available_kib * MOST_LOCKED_SHARE:
+            with contextlib.suppress(OSError):
+                mapped.enter_context(mmap.mmap(opened.fileno(), 0, mmap.MAP_SHARED | MAP_LOCKED, mmap.PROT_READ))
+        yield
 
 
 def time_cold_sequence(file: Path, keys: int) -> Figures:
