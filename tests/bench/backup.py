@@ -1,8 +1,8 @@
 """scripts/bench backup: the speed and memory of backup and restore, and what a backup costs the clients.
 
 Four shards have one node each, and no replicas. A round fills a cluster, copies it and restores it into a new one.
-The first round of each size also measures the clients: one load runs on while the modes take turns in short windows, so that
-checkpoints and other disturbances fall on all modes alike."""
+It also measures the clients: one load runs on while the modes take turns in short windows, so that checkpoints and other
+disturbances fall on all modes alike."""
 
 import argparse
 import json
@@ -114,13 +114,17 @@ def measure_series(node: Node, folder: Path, keys: int, options: argparse.Namesp
     return [(mode, window_of(found, begin, options.seconds)) for mode, begin in windows]
 
 
-def measure_clients(node: Node, folder: Path, keys: int, options: argparse.Namespace) -> Figures:
-    found: dict[str, list[Figures]] = {mode: [] for mode in MODES}
+def measure_clients(node: Node, folder: Path, keys: int, options: argparse.Namespace) -> list[tuple[str, Figures]]:
+    windows = []
     for _ in range(1 if options.quick else SERIES):
         for mode, window in measure_series(node, folder, keys, options):
-            found[mode].append(window)
+            windows.append((mode, window))
             say(f"clients {mode}: {window[RATE]:,.0f}/s, p99 {window['p99_ms']:.1f} ms")
-    modes = {mode: summarize(rounds) for mode, rounds in found.items()}
+    return windows
+
+
+def summarize_clients(windows: list[tuple[str, Figures]]) -> Figures:
+    modes = {wanted: summarize([window for mode, window in windows if mode == wanted]) for wanted in MODES}
     return {mode: one | {"ratio": ratio(one, modes["alone"]), "p99_ratio": ratio(one, modes["alone"], "p99_ms")}
             for mode, one in modes.items()}
 
@@ -139,17 +143,16 @@ def measure_baseline_export(folder: Path, keys: int, options: argparse.Namespace
         return measure_export(node, keys, folder / "output")
 
 
-def measure_round(folder: Path, keys: int, options: argparse.Namespace, with_clients: bool) -> Figures:
+def measure_round(folder: Path, keys: int, options: argparse.Namespace) -> Figures:
     topology, backup, output = new_topology(options.programs, SHARDS, 0), folder / "files", folder / "output"
     with Swarm(folder / "source", options.programs, topology) as swarm:
         node = swarm.nodes[0]
         filled = json.loads(run(node.bench("fill", "--keys", keys)))
-        found = {"fill": {RATE: filled["ops"] / filled["seconds"]},
-                 "backup": measure_tool(tool(node, "backup", backup), keys, output)}
+        found: Figures = {"fill": {RATE: filled["ops"] / filled["seconds"]},
+                          "backup": measure_tool(tool(node, "backup", backup), keys, output)}
         if not options.baseline:
             found["export"] = measure_export(node, keys, output)
-        if with_clients:
-            found["clients"] = measure_clients(node, folder / "scratch", keys, options)
+        found["clients"] = measure_clients(node, folder / "scratch", keys, options)
     with Swarm(folder / "target", options.programs, topology) as swarm:
         found["restore"] = measure_tool(tool(swarm.nodes[0], "restore", backup, "--json"), keys, output)
     if (restored := json.loads(output.read_bytes())["restored"]) != keys:
@@ -166,12 +169,13 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         rounds = []
         for number in range(1, options.rounds + 1):
             say(f"[round {number} of {options.rounds}] {keys:,} keys")
-            rounds.append(measure_round(run_dir / FOLDER, keys, options, with_clients=number == 1))
+            rounds.append(measure_round(run_dir / FOLDER, keys, options))
         speeds = {name: summarize([one[name] for one in rounds]) for name in SPEEDS}
         for name, goal in SPEEDS.items():
             if goal:
                 speeds[name]["ratio"] = ratio(speeds[name], speeds[goal[0]])
-        sizes.append({"keys": keys, **speeds, "clients": rounds[0]["clients"]})
+        clients = summarize_clients([window for one in rounds for window in one["clients"]])
+        sizes.append({"keys": keys, **speeds, "clients": clients})
     return {"bench": "backup", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
             "baseline": bool(options.baseline), "machine": machine(), "sizes": sizes}
 
