@@ -266,7 +266,8 @@ void Dispatcher::await_answers(const std::vector<Question>& questions, Time dead
     const auto flight = overdue_.find(question.request.request_id);
     if (flight == overdue_.end()) continue;
     const Peer peer = flight->second.peer;
-    const bool is_lost = !transport_.has_unsent(peer) && !transport_.is_connected(peer);
+    const bool is_lost = transport_.was_lost(peer, flight->first) ||
+                         (!transport_.has_unsent(peer) && !transport_.is_connected(peer));
     if (is_lost || check_at == deadline) give_up_question(flight, question.request.type);
   }
 }
@@ -561,7 +562,7 @@ void Dispatcher::give_up_lost(Flights& flights, Time now) {
     if (here->second.kind != Kind::operations || is_recent) continue;
     const bool is_repeatable = !here->second.writes || here->second.once;
     const bool is_silent = !transport_.is_moving(peer) && is_repeatable && here->second.expires <= now;
-    if (transport_.is_connected(peer) && !is_silent) continue;
+    if (transport_.is_connected(peer) && !transport_.was_lost(peer, here->first) && !is_silent) continue;
     const bool unsent = transport_.withdraw(peer, here->first);
     const Flight lost = std::move(flights.extract(here).mapped());
     last_problem_ =

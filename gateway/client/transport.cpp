@@ -137,6 +137,9 @@ struct Transport::Connection {
   Time moved_at{};
   std::optional<Time> unreachable_at;
   std::deque<Unsent> unsent;
+  std::uint64_t last_id = 0;
+  std::uint64_t lost_upto = 0;              // the last id before the socket was last closed
+  std::vector<std::uint64_t> carried_over;  // ids that were unsent then, in ascending order
 
   bool is_connected() const {
     return socket ? (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0 : dialer && dialer->is_connected();
@@ -176,6 +179,9 @@ struct Transport::Connection {
     replace_by.reset();
     unanswered = 0;
     next_step = reopen_at;
+    lost_upto = last_id;
+    carried_over.clear();
+    for (const Unsent& message : unsent) carried_over.push_back(message.id);
   }
 
   void record_failure(std::string refused_because = {}) {
@@ -362,6 +368,7 @@ Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Mem
     if (!opened) return opened;
   }
   if (!connection.destination.name().empty()) connection.follow_name(Clock::now());
+  connection.last_id = id;
   zmq::message_t message = to_zmq_message(std::move(bytes));
   // In the order of sending: nothing overtakes what still waits.
   if (connection.unsent.empty() && connection.permits(required) && connection.try_send(message)) return {};
@@ -419,6 +426,11 @@ std::string Transport::obstacle(Peer peer) const {
 }
 
 bool Transport::is_connected(Peer peer) const { return state_->connections[peer.value].is_connected(); }
+
+bool Transport::was_lost(Peer peer, std::uint64_t id) const {
+  const Connection& connection = state_->connections[peer.value];
+  return id <= connection.lost_upto && !std::ranges::binary_search(connection.carried_over, id);
+}
 
 bool Transport::is_moving(Peer peer) { return state_->connections[peer.value].is_moving(Clock::now()); }
 

@@ -78,6 +78,9 @@ class Transport {
   std::string obstacle(Peer peer) const;
   /// Whether there is a connection just now. Without one, no answer to what was sent can come any more.
   bool is_connected(Peer peer) const;
+  /// Whether the message left on a connection that has been closed since. A new one may exist already.
+  /// Requires that ids rise.
+  bool was_lost(Peer peer, std::uint64_t id) const;
   /// Whether a large message is on its way to or from it, or to or from another client in this process. Call
   /// it a few times a second while something is waited for: it compares.
   bool is_moving(Peer peer);

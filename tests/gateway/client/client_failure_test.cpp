@@ -273,6 +273,30 @@ TEST(ClientFailure, AWriteOnAConnectionThatIsLostIsUnknownAtOnceAndAReadIsAskedE
   EXPECT_EQ(client.wait(read)->results[0].code, Errc::not_found);
 }
 
+TEST(ClientFailure, ANewConnectionDoesNotHideTheLossOfTheOldOne) {
+  TwoNodes cluster;
+  Client client(seeded(cluster.b));
+  ASSERT_TRUE(client.topology());
+  cluster.a.set_script(silence());
+  const Operation put{OpCode::put, cluster.key, "v"};
+  const Ticket before = client.submit({&put, 1});
+  client.flush();
+  while (cluster.a.requests() < 1) ASSERT_EQ(client.wait_any(1ms).error().code, Errc::unavailable);
+  cluster.a.stop();
+  cluster.a.set_script([&](const rpc::Request& request) {
+    std::this_thread::sleep_for(400ms);  // the client meanwhile looks for lost requests
+    return std::vector{cluster.a.answer(request)};
+  });
+  cluster.a.start();
+  std::this_thread::sleep_for(20ms);  // libzmq notices the loss
+  // This write waits while the connection is replaced, so it is not lost.
+  const auto after = client.put(cluster.key, "w");
+  EXPECT_TRUE(after || cluster.a.requests() == 1);
+  const OperationResult lost = client.wait(before)->results[0];
+  EXPECT_EQ(lost.code, Errc::unknown_outcome);
+  EXPECT_NE(lost.message.find("lost"), std::string::npos) << "not ended by the deadline: " << lost.message;
+}
+
 TEST(ClientFailure, WhileAWriteIsUnansweredOthersFindTheNewPrimary) {
   TwoNodes cluster;
   Client client(seeded(cluster.b, 3s));
