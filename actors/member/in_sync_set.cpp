@@ -76,7 +76,8 @@ void InSyncSet::review(TimePoint now, Effects& out) {
 const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
   if (now >= lease_.until(node)) {
     if (is_stopping(node)) return " was stopped";
-    if (now >= term_.grants_due_at()) return " is silent";
+    // After a pause of this node, the replica may have taken over.
+    if (now >= term_.grants_due_at() || blocks_commits(node, now)) return " is silent";
   }
   if (primary_.went_back(node)) return " has lost acknowledged writes (its data folder is out of date)";
   if (blocks_commits(node, now)) return " is blocking writes (its disk or network is too slow)";
