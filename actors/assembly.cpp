@@ -33,6 +33,7 @@ NodeOptions volatile_limits(NodeOptions limits) {
   limits.log_segment_bytes /= kShare;
   limits.log_retain_bytes /= kShare;
   limits.retains_idle_log = true;
+  limits.scrub.interval = {};
   return limits;
 }
 
@@ -74,12 +75,14 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   const LogOptions log_options{shard.id, limits.process, limits.log_segment_bytes, limits.log_retain_bytes,
                                limits.log_retain_bytes / (limits.retains_idle_log ? 1 : 4)};
   const CompactorOptions compactor_options{shard.name, limits.copy.measures, limits.is_compacting};
+  limits.scrub.unix_time_at_zero = limits.machine.system - limits.machine.steady.time_since_epoch();
   actors.push_back({"main", member, std::make_unique<MemberActor>(member, storage->store, member_options)});
   actors.push_back(
       {"log-" + number, log,
        std::make_unique<LogActor>(log, std::move(storage->log), log_options, limits.copy.measures)});
-  actors.push_back({"checkpoint-" + number, checkpoint,
-                    std::make_unique<CheckpointActor>(checkpoint, storage->store, compactor_options)});
+  actors.push_back(
+      {"checkpoint-" + number, checkpoint,
+       std::make_unique<CheckpointActor>(checkpoint, storage->store, compactor_options, limits.scrub)});
   return actors;
 }
 

@@ -17,6 +17,7 @@
 #include "actors/runtime/disk.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/steward/user_policy.hpp"
+#include "actors/store/scrubber.hpp"
 
 namespace dkv {
 
@@ -35,6 +36,7 @@ struct NodeOptions {
   bool retains_idle_log = false;
   /// See CompactorOptions.
   std::shared_ptr<std::atomic<bool>> is_compacting = std::make_shared<std::atomic<bool>>(false);
+  ScrubOptions scrub;
   /// What a copy of a whole shard is asked for in, at a time.
   std::uint64_t snapshot_chunk_bytes = kSnapshotChunkBytes;
   /// A number that clients cannot know, different in every run of the process.

@@ -119,12 +119,13 @@ enum class State : std::uint8_t {
   failed,
   stopped,
   too_few_copies,  ///< a primary refuses writes, but stays ready
+  damaged,         ///< its store or log cannot be opened
   other,
 };
 
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(State::other)> kStateNames{
     "starting", "recovering", "copying", "comparing", "contradicted",  "empty",
-    "replaced", "read_only",  "failed",  "stopped",   "too_few_copies"};
+    "replaced", "read_only",  "failed",  "stopped",   "too_few_copies", "damaged"};
 
 inline State state_of(const MemberStatus& member) {
   return static_cast<State>(std::find(kStateNames.begin(), kStateNames.end(), member.state) -

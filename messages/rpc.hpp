@@ -158,6 +158,8 @@ struct Request {
   bool whole = false;
   /// Of the status: with its `usage`. Requires `whole`.
   bool with_usage = false;
+  /// Of the status: with its `disk`. Requires `whole`. Older releases refuse such a request.
+  bool with_disk = false;
   /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`. Older releases
   /// refuse such a request.
   bool reads_extended_format = false;

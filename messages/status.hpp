@@ -71,6 +71,8 @@ struct MemberStatus {
   std::uint64_t lease_ms = 0;           // and for how long yet; 0 when leased: nobody needs to grant it
   std::vector<ReplicaStatus> replicas;  // a primary's
   ShardUsage usage{};                   // over rpc, only with NodeStatus::usage
+  std::string damage{};                 // empty, or what is damaged; over rpc, only with NodeStatus::disk
+  std::uint64_t scrubbed_ms = 0;        // Unix time of the last complete scrub; 0: none. Over rpc, likewise
   bool operator==(const MemberStatus&) const = default;
 };
 
@@ -91,6 +93,14 @@ struct SecurityStatus {
   bool operator==(const SecurityStatus&) const = default;
 };
 
+/// What a node knows of its disk.
+struct DiskHealth {
+  std::uint64_t recent_repairs = 0;     // replicas that were rebuilt after damage in the last week
+  bool is_failing = false;              // that has happened so often that the disk should be replaced
+  std::uint64_t scrub_interval_ms = 0;  // --scrub-interval; 0: no background scrub
+  bool operator==(const DiskHealth&) const = default;
+};
+
 /// Of a node without credentials.
 inline SecurityStatus open_node_status() { return {"off", {"http", "rpc", "events", "peer", "watch"}, 0}; }
 
@@ -105,6 +115,7 @@ struct NodeStatus {
   std::vector<MemberStatus> members;
   std::optional<SecurityStatus> security{};  // over rpc, only with Request::whole
   std::optional<NodeUsage> usage{};          // over rpc, only with Request::with_usage
+  std::optional<DiskHealth> disk{};          // over rpc, only with Request::with_disk
   bool operator==(const NodeStatus&) const = default;
 };
 

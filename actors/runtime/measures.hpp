@@ -74,6 +74,8 @@ struct ShardMeasures {
   Tally compactions;
   Tally compactions_failed;
   Tally disk_waits;  // reads that had to wait for the disk
+  Tally scrubbed_ms;  // Unix time at which the last complete scrub ended; 0: none
+  Tally scrub_bytes;  // read by scrubs
 };
 
 struct Measures {

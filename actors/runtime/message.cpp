@@ -124,7 +124,12 @@ constexpr std::array<const char*, std::variant_size_v<AnyMessage>> kNames = {"To
                                                                              "PagesLoaded",
                                                                              "CompactStore",
                                                                              "CompactionEnded",
-                                                                             "ShardIdle"};
+                                                                             "ShardIdle",
+                                                                             "ScrubStore",
+                                                                             "StoreScrubbed",
+                                                                             "StoreDamaged",
+                                                                             "DamageReport",
+                                                                             "SourceChecked"};
 static_assert(kNames.back() != nullptr, "a message without a name");
 
 }  // namespace

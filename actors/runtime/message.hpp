@@ -293,6 +293,22 @@ struct CompactionEnded {
 /// member -> checkpoint: the shard has had no writes for a while, and the store has all of them.
 struct ShardIdle {};
 
+/// member -> checkpoint: check the whole store now, at full speed. Answered by StoreScrubbed or StoreDamaged.
+/// A later request replaces an earlier one.
+struct ScrubStore {
+  std::uint64_t token = 0;
+};
+
+/// checkpoint -> member: a scrub that began after that request has found no damage.
+struct StoreScrubbed {
+  std::uint64_t token = 0;
+};
+
+/// checkpoint -> member: a scrub or a compaction has found damage.
+struct StoreDamaged {
+  Error error;
+};
+
 /// member -> reader: bring these parts of a store's file into the page cache.
 struct LoadPages {
   std::uint64_t token = 0;  // 0: nobody waits, and there is no answer
@@ -377,7 +393,8 @@ using AnyMessage = std::variant<
     WatchBroadcast, peer::RegisterRecall, peer::CopyQuery, peer::CopyState, BeginRegisterAnew,
     peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
     MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote,
-    LoadPages, PagesLoaded, CompactStore, CompactionEnded, ShardIdle>;
+    LoadPages, PagesLoaded, CompactStore, CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged,
+    peer::DamageReport, peer::SourceChecked>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -4,17 +4,22 @@
 
 namespace dkv {
 
-CheckpointActor::CheckpointActor(Address self, std::shared_ptr<Store> store, CompactorOptions options)
-    : member_{self.node, Role::member, self.shard}, store_(std::move(store)) {
+CheckpointActor::CheckpointActor(Address self, std::shared_ptr<Store> store, CompactorOptions options,
+                                 ScrubOptions scrub_options)
+    : member_{self.node, Role::member, self.shard},
+      store_(std::move(store)),
+      scrubber_(member_, *store_, std::move(scrub_options), options.measures) {
   if (StoreSpace* space = store_->space()) compactor_.emplace(member_, *space, std::move(options));
 }
 
 void CheckpointActor::on_start(TimePoint now, Effects&) {
   if (compactor_) compactor_->on_start(now);
+  scrubber_.on_start(now);
 }
 
 void CheckpointActor::on_turn_end(TimePoint now, Effects& out) {
   if (compactor_) compactor_->tick(now, out);
+  scrubber_.tick(now, out);
 }
 
 void CheckpointActor::handle(const CompactStore&, TimePoint now, Effects&) {

@@ -123,6 +123,7 @@ void Compactor::end(const std::optional<Error>& error, TimePoint now, Effects& o
   const std::string shard = "shard " + options_.shard_name;
   if (error) {
     out.log(LogLevel::warning, shard + ": compaction failed: " + error->message);
+    if (error->code == Errc::corrupt) out.send(member_, StoreDamaged{*error});
   } else {
     out.log(LogLevel::info, shard + ": compacted the store to " + format_size(sizes_.allocated));
   }

@@ -48,6 +48,18 @@ struct Expiry {
   auto operator<=>(const Expiry&) const = default;
 };
 
+/// What a store keeps for its Scrubber.
+struct ScrubProgress {
+  std::uint64_t completed_ms = 0;  // Unix time at which the last pass ended; 0: none
+  std::string resume_at;           // of an unfinished pass; empty: there is none
+  bool operator==(const ScrubProgress&) const = default;
+};
+
+struct ScrubStep {
+  std::string resume_at;    // for the next step; empty: the pass is complete
+  std::uint64_t bytes = 0;  // that were read
+};
+
 class StoreSpace;
 
 class Store {
@@ -133,6 +145,17 @@ class Store {
   /// What the pages take on which records lie side by side. A checkpoint of random keys writes nearly all of
   /// them anew, however few it brings. 0: it writes only what is new. The reader's thread.
   virtual std::uint64_t shared_pages() { return 0; }
+
+  // ---- scrubs. The writer's thread only.
+
+  /// `direct` reads the disk itself, and leaves the page cache as it is.
+  enum class ScrubReads : std::uint8_t { direct, cached };
+  /// Checks the next MiB or so of the store. An empty `resume_at` starts a pass. The store may be written
+  /// between steps. Errors: corrupt; any other says nothing about the data, and the step can be repeated.
+  virtual Result<ScrubStep> scrub(std::string_view /*resume_at*/, ScrubReads) { return ScrubStep{}; }
+  /// The progress is only a hint. If it is lost or damaged, a new pass starts.
+  virtual ScrubProgress load_scrub_progress() { return {}; }
+  virtual void save_scrub_progress(const ScrubProgress&) {}
 
   // ---- a copy from elsewhere. The writer's thread only; each call is one atomic, durable step. Errors:
   // disk_full, io_error, unavailable; it may be written all the same.

@@ -51,7 +51,9 @@ enum class Type : std::uint8_t {
   slots_request = 28,
   slots_reply = 29,  // the last one of feature 2
   replica_room = 30,
-  register_casting_vote = 31
+  register_casting_vote = 31,  // the last one of feature 3
+  damage_report = 32,
+  source_checked = 33
 };
 
 ShardId read_shard(Unpacker& in) { return ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))}; }
@@ -246,6 +248,14 @@ void pack(Packer& out, const SlotsReply& body) {
 
 void pack(Packer& out, const ReplicaRoom& body) { out.array(2).uint(body.shard.value).uint(body.bytes); }
 
+void pack(Packer& out, const DamageReport& body) {
+  out.array(3).uint(body.shard.value).uint(body.process).uint(body.incarnation);
+}
+
+void pack(Packer& out, const SourceChecked& body) {
+  out.array(3).uint(body.shard.value).uint(body.process).uint(body.epoch.value);
+}
+
 void pack(Packer& out, const Hello& body) { out.array(2).uint(body.feature).boolean(body.asks); }
 
 void pack(Packer& out, const Piece& body) {
@@ -285,6 +295,8 @@ Type type_of(const NodeState&) { return Type::node_state; }
 Type type_of(const SlotsRequest&) { return Type::slots_request; }
 Type type_of(const SlotsReply&) { return Type::slots_reply; }
 Type type_of(const ReplicaRoom&) { return Type::replica_room; }
+Type type_of(const DamageReport&) { return Type::damage_report; }
+Type type_of(const SourceChecked&) { return Type::source_checked; }
 
 ReplicaAck read_replica_ack(Unpacker& in) {
   ReplicaAck body;
@@ -576,6 +588,16 @@ ReplicaRoom read_replica_room(Unpacker& in) {
   return body;
 }
 
+DamageReport read_damage_report(Unpacker& in) {
+  in.array(3);
+  return {read_shard(in), in.uint(), in.uint()};
+}
+
+SourceChecked read_source_checked(Unpacker& in) {
+  in.array(3);
+  return {read_shard(in), in.uint(), Epoch{in.uint()}};
+}
+
 Hello read_hello(Unpacker& in) {
   Hello body;
   in.array(2);
@@ -667,6 +689,10 @@ Body read_body(Type type, Unpacker& in) {
       return read_slots_reply(in);
     case Type::replica_room:
       return read_replica_room(in);
+    case Type::damage_report:
+      return read_damage_report(in);
+    case Type::source_checked:
+      return read_source_checked(in);
   }
   in.fail();
   return {};
@@ -681,7 +707,8 @@ std::uint64_t feature_of(const Body& body) {
   const Type type = std::visit([](const auto& one) { return type_of(one); }, body);
   if (type <= Type::hello) return 0;
   if (type <= Type::time_reply) return 1;
-  return type <= Type::slots_reply ? 2 : 3;
+  if (type <= Type::slots_reply) return 2;
+  return type <= Type::register_casting_vote ? 3 : 5;
 }
 
 std::string encode(const Message& message) {

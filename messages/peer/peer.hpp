@@ -17,7 +17,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 4;
+inline constexpr std::uint64_t kNewestFeature = 5;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -247,6 +247,25 @@ struct ReplicaRoom {
   bool operator==(const ReplicaRoom&) const = default;
 };
 
+// Repair of a damaged replica: see actors/member/README.md, "Damage".
+
+/// Replica to primary, repeated while its files are damaged: do not hand over to me, and scrub your store so
+/// that I can be rebuilt from it.
+struct DamageReport {
+  ShardId shard;
+  std::uint64_t process = 0;      // of this run of the replica
+  std::uint64_t incarnation = 0;  // of its folder
+  bool operator==(const DamageReport&) const = default;
+};
+
+/// The answer, once a complete scrub that began after the first report has found no damage.
+struct SourceChecked {
+  ShardId shard;
+  std::uint64_t process = 0;  // the report's
+  Epoch epoch;                // that the sender leads
+  bool operator==(const SourceChecked&) const = default;
+};
+
 // The register: see actors/keeper/README.md. A topology is its encoding.
 
 /// A keeper, as it says of itself: which of its node's folders it is, and since which topology version it
@@ -383,7 +402,8 @@ using Body =
                  RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll, RegisterState,
                  RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
                  PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
-                 NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote>;
+                 NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
+                 SourceChecked>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.
