@@ -5,5 +5,6 @@ dkv_library(dkv_store
           reader_actor.cpp read_set.cpp waiting_requests.cpp shard_copy_memory.cpp
           compactor.cpp lmdb_trees.cpp lmdb_live_bytes.cpp lmdb_rewrite.cpp lmdb_space.cpp lmdb_outcomes.cpp
           held_outcomes.cpp shard_copy_outcomes.cpp shard_copy_prefetch.cpp scrubber.cpp
+          lmdb_layout.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash)

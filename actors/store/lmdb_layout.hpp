@@ -36,6 +36,7 @@ inline constexpr std::size_t kFormatBytes = 44;  // enough to recognize the form
 // In a node.
 inline constexpr std::size_t kNodeFlagsAt = 4;
 inline constexpr std::uint16_t kOnOverflowPages = 1;  // a flag of a leaf's node
+inline constexpr std::uint16_t kValueIsTree = 2;      // another one, only in the list of databases
 inline constexpr std::size_t kKeySizeAt = 6;
 inline constexpr std::size_t kNodeHeaderBytes = 8;
 // In the description of a tree.
@@ -71,6 +72,46 @@ inline std::string_view key_of(std::string_view node) {
 inline std::uint32_t child_of(std::string_view node) {
   return u16(node, 0) | std::uint32_t{u16(node, 2)} << 16;
 }
+
+/// The length of a node with its key and what follows that in the page. `node` must not be empty.
+inline std::size_t node_bytes(std::string_view node, bool is_leaf) {
+  const std::size_t head = kNodeHeaderBytes + u16(node, kKeySizeAt);
+  if (!is_leaf) return head;
+  const bool is_large = u16(node, kNodeFlagsAt) == kOnOverflowPages;
+  return head + (is_large ? sizeof(std::uint64_t) : get_little_endian<std::uint32_t>(node, 0));
+}
+
+/// Where a search ends in one page: at the first key that is not less, or behind the last one.
+struct Place {
+  std::size_t index = 0;
+  bool is_exact = false;
+};
+
+/// Compares with the same nodes as LMDB does. Nothing if one of their keys lies outside the page.
+std::optional<Place> search(std::string_view page, std::string_view key);
+
+/// What is wrong with a page, and at which of its bytes.
+struct PageFault {
+  std::size_t at = 0;
+  const char* what = "";
+};
+
+/// The keys that a page may hold, according to the branches above it: from `low` on, and below `high`.
+struct KeyRange {
+  std::optional<std::string_view> low;
+  std::optional<std::string_view> high;
+};
+
+/// Keys are bytes, except in the list of free pages.
+enum class KeyOrder : std::uint8_t { bytes, numbers };
+
+/// Checks the header of a branch or a leaf.
+std::optional<PageFault> check_header(std::string_view page, std::uint64_t number, bool is_leaf);
+/// Checks that its nodes fill its used space, and that their keys are in order. Requires a sound header.
+std::optional<PageFault> check_nodes(std::string_view page, KeyOrder order = KeyOrder::bytes);
+/// Checks its first and last key. Requires a sound header.
+std::optional<PageFault> check_range(std::string_view page, const KeyRange& range,
+                                     KeyOrder order = KeyOrder::bytes);
 
 /// A build of LMDB. Its pages use the machine's word size and byte order.
 struct Library {

@@ -1,8 +1,8 @@
 #include "actors/store/lmdb_pages.hpp"
 
 #include <algorithm>
+#include <utility>
 
-#include "actors/store/lmdb_layout.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv {
@@ -13,8 +13,6 @@ using namespace lmdb_layout;
 
 constexpr std::uint64_t kNoPage = UINT64_MAX;
 
-constexpr std::uint16_t kValueInOverflowPages = 1;
-constexpr std::uint16_t kValueIsTree = 2;
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
 // In a meta page.
@@ -41,13 +39,6 @@ LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
   return tree;
 }
 
-std::size_t even(std::size_t bytes) { return bytes + (bytes & 1); }
-
-/// Whether `a` stands before `b`.
-bool before(std::string_view a, std::string_view b, bool numbers) {
-  return numbers && a.size() == 8 && b.size() == 8 ? u64(a, 0) < u64(b, 0) : a < b;
-}
-
 std::string page_text(std::uint64_t number) { return "page " + std::to_string(number); }
 
 }  // namespace
@@ -56,7 +47,12 @@ struct LmdbPages::Walk {
   const Tree& tree;
   const std::string& what;
   const Visit& visit;
-  Tree found{};  // counted on the way
+  Walked& walked;
+  const std::string from = walked.next_key;
+  std::uint64_t ends_at = 0;       // of bytes_read_
+  std::uint64_t new_branches = 0;  // entered at their start, with no entry visited since
+  bool has_visited = false;
+  bool is_paused = false;
 };
 
 LmdbPages::LmdbPages(const File& file, std::string name, Problems& problems, const CheckProgress& progress)
@@ -75,6 +71,7 @@ std::optional<std::string> LmdbPages::read(std::uint64_t offset, std::uint64_t b
     return std::nullopt;
   }
   progress_(bytes);
+  bytes_read_ += bytes;
   return std::move(*read);
 }
 
@@ -126,6 +123,7 @@ bool LmdbPages::open() {
   free_ = meta.free;
   names_ = meta.names;
   last_page_ = meta.last_page;
+  transaction_ = meta.transaction;
   // So that no sum of page numbers overflows.
   if (last_page_ > UINT64_MAX / page_bytes_ / 2) {
     add(kLastPageAt, "the meta page is damaged: invalid page count " + std::to_string(last_page_));
@@ -137,6 +135,7 @@ bool LmdbPages::open() {
     return false;
   }
   claimed_[0] = claimed_[1] = true;
+  walk_free();
   return true;
 }
 
@@ -155,7 +154,7 @@ bool LmdbPages::claim(std::uint64_t first, std::uint64_t count, std::uint64_t na
   const auto begin = claimed_.begin() + static_cast<std::ptrdiff_t>(first);
   const auto end = begin + static_cast<std::ptrdiff_t>(count);
   if (std::find(begin, end, true) != end) {
-    add(named_at, "invalid reference to " + page_text(first) + ", which is in use elsewhere");
+    add(named_at, "invalid reference to " + page_text(first) + ", which is free or in use elsewhere");
     return false;
   }
   std::fill(begin, end, true);
@@ -163,21 +162,27 @@ bool LmdbPages::claim(std::uint64_t first, std::uint64_t count, std::uint64_t na
 }
 
 void LmdbPages::walk(const Tree& tree, const std::string& what, const Visit& visit) {
+  Walked walked;
+  walk_some(tree, what, walked, UINT64_MAX - bytes_read_, visit);
+}
+
+bool LmdbPages::walk_some(const Tree& tree, const std::string& what, Walked& walked, std::uint64_t bytes,
+                          const Visit& visit) {
   const std::uint64_t problems_before = problems_.count;
-  Walk walk{tree, what, visit};
-  if (tree.root != kNoPage) {
-    if (tree.depth == 0 || tree.depth > kMaxDepth) {
-      return add(tree.described_at,
-                 "the root of " + what + " is damaged: invalid depth " + std::to_string(tree.depth));
-    }
+  Walk walk{.tree = tree, .what = what, .visit = visit, .walked = walked, .ends_at = bytes_read_ + bytes};
+  if (tree.root != kNoPage && (tree.depth == 0 || tree.depth > kMaxDepth)) {
+    add(tree.described_at,
+        "the root of " + what + " is damaged: invalid depth " + std::to_string(tree.depth));
+  } else if (tree.root != kNoPage) {
     walk_page(walk, tree.root, tree.described_at, 1, {});
   }
-  if (problems_.count == problems_before) check_counts(walk);
+  if (!walk.is_paused && walked.is_countable && problems_.count == problems_before) check_counts(walk);
+  return !walk.is_paused;
 }
 
 void LmdbPages::check_counts(const Walk& walk) {
   const Tree& tree = walk.tree;
-  const Tree& found = walk.found;
+  const Tree& found = walk.walked.found;
   if (tree.entries == found.entries && tree.branch_pages == found.branch_pages &&
       tree.leaf_pages == found.leaf_pages && tree.overflow_pages == found.overflow_pages &&
       (tree.root != kNoPage || tree.depth == 0)) {
@@ -192,106 +197,98 @@ void LmdbPages::check_counts(const Walk& walk) {
                              ", but there are " + text(found));
 }
 
+std::optional<LmdbPages::Page> LmdbPages::read_page(const Tree& tree, const std::string& what,
+                                                    std::uint64_t number, std::uint16_t depth,
+                                                    const Range& range) {
+  auto bytes = read(number * page_bytes_, page_bytes_);
+  if (!bytes) return std::nullopt;
+  const KeyOrder order = tree.flags == kKeysAreNumbers ? KeyOrder::numbers : KeyOrder::bytes;
+  auto fault = check_header(*bytes, number, depth == tree.depth);
+  if (!fault) fault = check_nodes(*bytes, order);
+  if (!fault) fault = check_range(*bytes, range, order);
+  if (!fault) return Page{number, std::move(*bytes)};
+  add(number * page_bytes_ + fault->at, page_text(number) + " of " + what + " is damaged: " + fault->what);
+  return std::nullopt;
+}
+
 void LmdbPages::walk_page(Walk& walk, std::uint64_t number, std::uint64_t named_at, std::uint16_t depth,
                           const Range& range) {
   if (!claim(number, 1, named_at)) return;
-  auto bytes = read(number * page_bytes_, page_bytes_);
-  if (!bytes) return;
-  const Page page{number, std::move(*bytes)};
-  const auto refuse = [&](const std::string& what) {
-    add(number * page_bytes_, page_text(number) + " of " + walk.what + " is damaged: " + what);
-  };
-  const bool is_leaf = depth == walk.tree.depth;
-  if (page.bytes.find_first_not_of('\0') == std::string::npos) return refuse("it is all zeros");
-  if (const std::uint64_t says = u64(page.bytes, 0); says != number) {
-    return refuse("its header identifies it as " + page_text(says));
-  }
-  if (u16(page.bytes, kFlagsAt) != (is_leaf ? kLeafPage : kBranchPage)) return refuse("wrong page type");
-  const std::size_t lower = u16(page.bytes, kLowerAt);
-  const std::size_t upper = u16(page.bytes, kUpperAt);
-  const std::size_t least = kPageHeaderBytes + (is_leaf ? 2 : 4);
-  if (lower < least || lower % 2 != 0 || upper < lower || upper > page_bytes_) {
-    return refuse("invalid bounds");
-  }
-  ++(is_leaf ? walk.found.leaf_pages : walk.found.branch_pages);
-  walk_nodes(walk, page, depth, range);
+  const auto page = read_page(walk.tree, walk.what, number, depth, range);
+  if (!page) return;
+  depth == walk.tree.depth ? walk_leaf(walk, *page) : walk_branch(walk, *page, depth, range);
 }
 
-/// The node at `at` of a page whose nodes begin at `upper`; nothing when it is none.
-std::optional<LmdbPages::Node> LmdbPages::node_at(std::string_view page, std::size_t at, std::size_t upper,
-                                                  bool is_leaf) {
-  if (at < upper || at % 2 != 0 || at + kNodeHeaderBytes > page.size()) return std::nullopt;
-  Node node;
-  const std::uint64_t low = u16(page, at) | std::uint64_t{u16(page, at + 2)} << 16;
-  node.flags = u16(page, at + 4);
-  const std::size_t key_bytes = u16(page, at + 6);
-  node.length = kNodeHeaderBytes + key_bytes;
-  if (is_leaf) {
-    node.size = low;
-    if (node.flags != 0 && node.flags != kValueInOverflowPages && node.flags != kValueIsTree) {
-      return std::nullopt;
-    }
-    node.length += node.flags == kValueInOverflowPages ? sizeof(std::uint64_t) : low;
-  } else {
-    node.child = low | std::uint64_t{node.flags} << 32;
-  }
-  if (node.length > page.size() - at) return std::nullopt;
-  node.key = page.substr(at + kNodeHeaderBytes, key_bytes);
-  node.inlined = page.substr(at + kNodeHeaderBytes + key_bytes, node.length - kNodeHeaderBytes - key_bytes);
-  return node;
-}
-
-void LmdbPages::walk_nodes(Walk& walk, const Page& page, std::uint16_t depth, const Range& range) {
-  const std::string_view bytes = page.bytes;
-  const bool is_leaf = depth == walk.tree.depth;
-  const bool numbers = walk.tree.flags == kKeysAreNumbers;
-  const auto refuse = [&](std::size_t at, const char* what) {
-    add(page.number * page_bytes_ + at, page_text(page.number) + " of " + walk.what + " is damaged: " + what);
-  };
-  const std::size_t upper = u16(bytes, kUpperAt);
-  std::vector<Node> nodes;
-  std::size_t length = 0;
-  for (std::size_t at = kPageHeaderBytes; at < u16(bytes, kLowerAt); at += 2) {
-    const auto node = node_at(bytes, u16(bytes, at), upper, is_leaf);
-    if (!node) return refuse(at, "an entry is unreadable");
-    length += even(node->length);
-    // The first key of a branch stands for all that are lower, whatever it is.
-    if (is_leaf || !nodes.empty()) {
-      const auto least = nodes.size() > (is_leaf ? 0U : 1U) ? nodes.back().key : range.low;
-      const bool follows = !least || (nodes.empty() ? !before(node->key, *least, numbers)
-                                                    : before(*least, node->key, numbers));
-      if (!follows || (range.high && !before(node->key, *range.high, numbers))) {
-        return refuse(u16(bytes, at), "a key is out of order");
-      }
-    }
-    nodes.push_back(*node);
-  }
-  if (length != page_bytes_ - upper) return refuse(kUpperAt, "the entry sizes do not match the used space");
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    if (is_leaf) {
-      visit_value(walk, page, nodes[i]);
+/// A page counts in the step that visits its first entry.
+void LmdbPages::walk_branch(Walk& walk, const Page& page, std::uint16_t depth, const Range& range) {
+  const std::size_t count = node_count(page.bytes);
+  ++walk.new_branches;
+  for (std::size_t i = 0; i < count && !walk.is_paused; ++i) {
+    const std::string_view node = node_at(page.bytes, i);
+    const Range below{i == 0 ? range.low : key_of(node),
+                      i + 1 < count ? key_of(node_at(page.bytes, i + 1)) : range.high};
+    if (!walk.from.empty() && i + 1 < count && *below.high <= walk.from) {
+      walk.new_branches = 0;
       continue;
     }
-    const Range below{i == 0 ? range.low : nodes[i].key,
-                      i + 1 < nodes.size() ? nodes[i + 1].key : range.high};
-    walk_page(walk, nodes[i].child, page.number * page_bytes_, static_cast<std::uint16_t>(depth + 1), below);
+    walk_page(walk, child_of(node), page.number * page_bytes_, static_cast<std::uint16_t>(depth + 1), below);
   }
 }
 
-void LmdbPages::visit_value(Walk& walk, const Page& page, const Node& node) {
-  const auto in_page = static_cast<std::uint64_t>(node.inlined.data() - page.bytes.data());
-  Value value{node.inlined, page.number * page_bytes_ + in_page, node.flags == kValueIsTree};
-  ++walk.found.entries;
+void LmdbPages::walk_leaf(Walk& walk, const Page& page) {
+  const std::size_t count = node_count(page.bytes);
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::string_view node = node_at(page.bytes, i);
+    const std::uint64_t new_branches = std::exchange(walk.new_branches, 0);
+    if (key_of(node) < walk.from) continue;
+    if (walk.has_visited && bytes_read_ >= walk.ends_at) {
+      walk.walked.next_key = key_of(node);
+      walk.is_paused = true;
+      return;
+    }
+    walk.has_visited = true;
+    walk.walked.found.branch_pages += new_branches;
+    walk.walked.found.leaf_pages += i == 0 ? 1 : 0;
+    visit_value(walk, page, node);
+  }
+}
+
+bool LmdbPages::contains(const Tree& tree, const std::string& what, std::string_view key) {
+  std::uint64_t number = tree.root;
+  for (std::uint16_t depth = 1; depth <= std::min(tree.depth, kMaxDepth) && number <= last_page_; ++depth) {
+    auto known = searched_.find(number);
+    if (known == searched_.end()) {
+      auto page = read_page(tree, what, number, depth, {});
+      if (!page) return false;
+      known = searched_.emplace(number, std::move(*page)).first;
+    }
+    const std::string_view page = known->second.bytes;
+    const auto found = search(page, key);
+    if (!found || u16(page, kFlagsAt) == kLeafPage) return found && found->is_exact;
+    number = child_of(node_at(page, found->index - (found->is_exact ? 0 : 1)));
+  }
+  return false;
+}
+
+void LmdbPages::visit_value(Walk& walk, const Page& page, std::string_view node) {
+  const std::string_view key = key_of(node);
+  const std::uint16_t flags = u16(node, kNodeFlagsAt);
+  const std::uint64_t size = get_little_endian<std::uint32_t>(node);
+  const std::string_view inlined =
+      node.substr(0, node_bytes(node, true)).substr(kNodeHeaderBytes + key.size());
+  const auto in_page = static_cast<std::uint64_t>(inlined.data() - page.bytes.data());
+  Value value{inlined, page.number * page_bytes_ + in_page, flags == kValueIsTree};
+  ++walk.walked.found.entries;
   if (value.is_tree && &walk.tree != &names_) {
     return add(value.offset,
                page_text(page.number) + " of " + walk.what + " is damaged: an entry has the wrong type");
   }
-  if (node.flags != kValueInOverflowPages) return walk.visit(node.key, value);
+  if (flags != kOnOverflowPages) return walk.visit(key, value);
 
-  const std::uint64_t first = u64(node.inlined, 0);
-  const std::uint64_t count = (kPageHeaderBytes + node.size + page_bytes_ - 1) / page_bytes_;
+  const std::uint64_t first = u64(inlined, 0);
+  const std::uint64_t count = (kPageHeaderBytes + size + page_bytes_ - 1) / page_bytes_;
   if (!claim(first, count, value.offset)) return;
-  const auto bytes = read(first * page_bytes_, kPageHeaderBytes + node.size);
+  const auto bytes = read(first * page_bytes_, kPageHeaderBytes + size);
   if (!bytes) return;
   const std::uint64_t reserved = get_little_endian<std::uint32_t>(*bytes, kLowerAt);
   if (u64(*bytes, 0) != first || u16(*bytes, kFlagsAt) != kOverflowPage || reserved < count) {
@@ -300,10 +297,10 @@ void LmdbPages::visit_value(Walk& walk, const Page& page, const Node& node) {
   }
   // A value that was written over a larger one may have pages to spare.
   if (reserved > count && !claim(first + count, reserved - count, first * page_bytes_ + kLowerAt)) return;
-  walk.found.overflow_pages += reserved;
+  walk.walked.found.overflow_pages += reserved;
   value.bytes = std::string_view(*bytes).substr(kPageHeaderBytes);
   value.offset = first * page_bytes_ + kPageHeaderBytes;
-  walk.visit(node.key, value);
+  walk.visit(key, value);
 }
 
 std::optional<LmdbPages::Tree> LmdbPages::tree_in(const Value& value) {
@@ -332,7 +329,8 @@ void LmdbPages::walk_free() {
 void LmdbPages::take_free(std::string_view key, const Value& value) {
   const std::uint64_t room = value.bytes.size() / sizeof(std::uint64_t);
   const std::uint64_t count = room == 0 ? UINT64_MAX : u64(value.bytes, 0);
-  if (key.size() != sizeof(std::uint64_t) || count >= room) {
+  if (key.size() != sizeof(std::uint64_t) || u64(key, 0) == 0 || u64(key, 0) > transaction_ ||
+      count >= room) {
     return add(value.offset, "an entry of the list of free pages is damaged");
   }
   std::uint64_t last = UINT64_MAX;

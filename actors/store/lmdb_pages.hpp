@@ -3,7 +3,7 @@
 // LMDB has no checksums and believes what its pages say: on a damaged one it crashes, or reads and writes
 // wherever that points. So a check does not use LMDB: this reads the format of LMDB 0.9 (data version 1,
 // 64-bit little-endian machines), follows no number that it has not checked, and finds a disk that does not
-// read back as an error, not as a signal. Only for a file that nobody writes.
+// read back as an error, not as a signal. Nobody may write the file during its lifetime.
 //
 //   page     := number u64, pad u16, flags u16, lower u16, upper u16, the rest
 //   meta     := page 0 and page 1: magic u32, version u32, address u64, map size u64, free pages: tree,
@@ -20,6 +20,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,6 +28,7 @@
 
 #include "actors/runtime/disk.hpp"
 #include "actors/runtime/survey.hpp"
+#include "actors/store/lmdb_layout.hpp"
 
 namespace dkv {
 
@@ -53,8 +55,13 @@ class LmdbPages {
   /// Adds what it finds to `problems`, under the name `name`. All must outlive this.
   LmdbPages(const File& file, std::string name, Problems& problems, const CheckProgress& progress);
 
-  /// Reads the meta pages. False: the rest cannot be found.
+  /// Reads the meta pages and the list of free pages. No walk enters a free page, which may hold old records.
+  /// False: the rest cannot be found.
   bool open();
+  /// The number of the last commit.
+  std::uint64_t transaction() const { return transaction_; }
+  /// For each page of the file: whether it is free, or a walk has come to it.
+  const std::vector<bool>& claimed() const { return claimed_; }
   /// Calls `visit` with each entry of the tree of named trees, as far as that can be read.
   void walk_names(const Visit& visit) { walk(names_, "the list of databases", visit); }
   /// Calls `visit` with each entry of `tree`, which problems call `what`, as far as that can be read. Each
@@ -62,8 +69,18 @@ class LmdbPages {
   void walk(const Tree& tree, const std::string& what, const Visit& visit);
   /// What a value that is_tree says; also adds what is wrong with it, and then says nothing.
   std::optional<Tree> tree_in(const Value& value);
-  /// Last: that each free page is free.
-  void walk_free();
+
+  /// How far a walk in steps has come.
+  struct Walked {
+    std::string next_key{};
+    Tree found{};              // counted on the way
+    bool is_countable = true;  // the tree has not changed since the first step
+  };
+  /// Continues a walk for about `bytes`. True when it has reached the end. Each step needs a new LmdbPages.
+  bool walk_some(const Tree& tree, const std::string& what, Walked& walked, std::uint64_t bytes,
+                 const Visit& visit);
+  /// Whether `tree` has the key. False also after a problem. It claims no pages.
+  bool contains(const Tree& tree, const std::string& what, std::string_view key);
 
  private:
   struct Meta {
@@ -76,30 +93,21 @@ class LmdbPages {
     std::uint64_t number = 0;
     std::string bytes;
   };
-  struct Node {
-    std::string_view key;
-    std::uint16_t flags = 0;
-    std::uint64_t child = 0;   // a branch's
-    std::uint64_t size = 0;    // of a leaf's value
-    std::string_view inlined;  // what stands behind the key
-    std::size_t length = 0;    // of it all
-  };
-  /// The keys that a page may hold: from `low` on, below `high`.
-  struct Range {
-    std::optional<std::string_view> low;
-    std::optional<std::string_view> high;
-  };
+  using Range = lmdb_layout::KeyRange;
   struct Walk;
 
-  static std::optional<Node> node_at(std::string_view page, std::size_t at, std::size_t upper, bool is_leaf);
   std::optional<Meta> read_meta(std::uint64_t page, std::uint64_t page_bytes);
   bool claim(std::uint64_t first, std::uint64_t count, std::uint64_t named_at);
   std::optional<std::string> read(std::uint64_t offset, std::uint64_t bytes);
   void walk_page(Walk& walk, std::uint64_t number, std::uint64_t named_at, std::uint16_t depth,
                  const Range& range);
-  void walk_nodes(Walk& walk, const Page& page, std::uint16_t depth, const Range& range);
-  void visit_value(Walk& walk, const Page& page, const Node& node);
+  std::optional<Page> read_page(const Tree& tree, const std::string& what, std::uint64_t number,
+                                std::uint16_t depth, const Range& range);
+  void walk_branch(Walk& walk, const Page& page, std::uint16_t depth, const Range& range);
+  void walk_leaf(Walk& walk, const Page& page);
+  void visit_value(Walk& walk, const Page& page, std::string_view node);
   void check_counts(const Walk& walk);
+  void walk_free();
   void take_free(std::string_view key, const Value& value);
   void add(std::uint64_t offset, const std::string& what);
 
@@ -109,10 +117,13 @@ class LmdbPages {
   const CheckProgress& progress_;
   std::uint64_t page_bytes_ = 0;
   std::uint64_t last_page_ = 0;
+  std::uint64_t transaction_ = 0;
+  std::uint64_t bytes_read_ = 0;
   Tree free_;
   Tree names_;
-  std::vector<bool> claimed_;          // of the pages in the file: what each is used for is known
-  std::uint64_t free_beyond_end_ = 0;  // free pages that have never been written
+  std::vector<bool> claimed_;               // of the pages in the file: what each is used for is known
+  std::uint64_t free_beyond_end_ = 0;       // free pages that have never been written
+  std::map<std::uint64_t, Page> searched_;  // by contains()
 };
 
 }  // namespace dkv

@@ -103,7 +103,6 @@ void check_file(const File& file, const CheckProgress& progress, StoreSurvey& su
     };
     pages.walk(tree, "the database '" + name + "'", visit);
   }
-  pages.walk_free();
   if (survey.problems.count == 0 && of_records != of_expiry) {
     survey.problems.add({kFile, std::nullopt,
                          "the expiry index does not match the records: some may not be deleted on time"});
