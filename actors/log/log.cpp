@@ -37,8 +37,8 @@ Error at_offset(const Error& error, const std::string& file, std::uint64_t offse
 }  // namespace
 
 void Log::note(Segment& segment, Position prev, std::uint64_t offset) {
-  if (segment.index.empty() || offset >= segment.index.back().second + kIndexStrideBytes) {
-    segment.index.emplace_back(prev, offset);
+  if (segment.index.empty() || offset >= segment.index.back().offset + kIndexStrideBytes) {
+    segment.index.push_back({prev, offset});
   }
 }
 
@@ -51,10 +51,10 @@ std::size_t Log::segment_after(Position from) const {
 }
 
 /// Where to begin to read a segment for the frame that follows `from`: there, or at some frame before.
-std::uint64_t Log::start_before(const Segment& segment, Seq from) {
+Log::Resume Log::start_before(const Segment& segment, Seq from) {
   const auto after = std::upper_bound(segment.index.begin(), segment.index.end(), from,
-                                      [](Seq seq, const auto& entry) { return seq < entry.first.seq; });
-  return after == segment.index.begin() ? kSegmentHeaderBytes : std::prev(after)->second;
+                                      [](Seq seq, const Resume& entry) { return seq < entry.after.seq; });
+  return after == segment.index.begin() ? segment.start : *std::prev(after);
 }
 
 /// Where a segment ends that `next`, if any, follows, if that can be known before it is read.
@@ -66,6 +66,7 @@ Seq Log::end_before(const Segment* next) {
 Result<Log::Names> Log::list() {
   auto files = disk_->list();
   if (!files) return files.error();
+  if (auto read = read_seal(std::ranges::find(*files, kSealFile) != files->end()); !read) return read.error();
   Names names;
   for (std::string& name : *files) {
     if (name.starts_with(kSparePrefix))
@@ -74,6 +75,7 @@ Result<Log::Names> Log::list() {
       names.segments.push_back(number);
   }
   if (!names.segments.empty()) next_number_ = names.segments.back() + 1;
+  if (seal_) next_number_ = std::max(next_number_, seal_->last_segment() + 1);  // its file may be missing
   return names;
 }
 
@@ -88,9 +90,11 @@ Result<Log::Segment> Log::open_segment(std::uint64_t number) const {
   auto bytes = segment.file->read(0, kSegmentHeaderBytes);
   if (!bytes) return bytes.error();
   auto header = decode_segment_header(*bytes);
-  if (!header) return header.error();
-  segment.header = *header;
-  segment.end = segment.file->size();  // until it is scanned
+  if (!header && !(seal_ && seal_->headers.contains(number))) return header.error();
+  segment.has_damaged_header = !header;
+  segment.header = header ? *header : seal_->headers.at(number);
+  segment.start.after = segment.header.prev;
+  segment.end = std::max<std::uint64_t>(segment.file->size(), kSegmentHeaderBytes);  // until it is scanned
   return segment;
 }
 
@@ -100,32 +104,34 @@ bool Log::is_cut_off(const Segment& older) const {
   return older.header.prev.seq >= segments_.front().header.prev.seq;
 }
 
-Result<void> Log::open_segments() {
+Result<void> Log::open_segments(Position applied) {
   auto names = list();
   if (!names) return names.error();
   spares_ = std::move(names->spares);
-  std::vector<std::uint64_t> left_over;
   // From the newest back to where the log begins.
   while (!names->segments.empty()) {
     auto segment = open_segment(names->segments.back());
-    if (!segment) return at_offset(segment.error(), segment_name(names->segments.back()), 0);
+    if (!segment) {
+      const std::string name = segment_name(names->segments.back());
+      const bool is_needed = segments_.empty() || begin().seq > applied.seq;
+      if (is_needed || segment.error().code != Errc::corrupt) return at_offset(segment.error(), name, 0);
+      warn_of_dropped("the header of " + name, begin());
+      break;
+    }
     if (segment->header.shard != options_.shard) {
       return at_offset(Errc::in_use, segment->name, 0,
                        "the segment belongs to shard number " + std::to_string(segment->header.shard.value));
     }
     names->segments.pop_back();
     if (is_cut_off(*segment)) {
-      left_over.push_back(segment->number);
+      left_over_.push_back(segment->number);
       continue;
     }
     segments_.insert(segments_.begin(), std::move(*segment));
     if (segments_.front().header.begins == SegmentBegins::anew) break;
   }
-  left_over.insert(left_over.end(), names->segments.begin(), names->segments.end());  // by a reset
-  for (const std::uint64_t number : left_over) {
-    if (auto removed = disk_->remove(segment_name(number)); !removed) return removed;
-  }
-  return remove_spares(kFewestSpares);
+  left_over_.insert(left_over_.end(), names->segments.begin(), names->segments.end());
+  return {};
 }
 
 Result<void> Log::remove_spares(std::size_t kept) {
@@ -136,13 +142,22 @@ Result<void> Log::remove_spares(std::size_t kept) {
   return {};
 }
 
-Result<void> Log::open(Position applied) {
+Result<void> Log::open(const StoreReach& store) {
+  const Position applied = store.applied;
+  replaying_.emplace(Replaying{}).applied = applied;
+  replaying_->reached = store.reached;
   segments_.clear();
   spares_.clear();
-  if (auto opened = open_segments(); !opened) return opened;
-  replaying_.emplace(Replaying{}).applied = applied;
+  left_over_.clear();
+  warnings_.clear();
+  checkpoint_ = applied.seq;
+  if (auto opened = open_segments(applied); !opened) return opened;
   head_ = {};
   epochs_ = EpochHistory();
+  if (const auto missing = missing_last_segment()) {
+    if (!is_sealed_at(applied)) return Error{Errc::corrupt, "log: " + *missing + " is missing"};
+    drop_all(*missing);
+  }
   if (segments_.empty()) return {};
   if (auto reaches = check_begin(applied); !reaches) {
     return at_offset(reaches.error(), segments_.front().name, 0);
@@ -188,6 +203,14 @@ Result<void> Log::open(Position applied, const Take& take) {
 }
 
 Result<bool> Log::replay(std::uint64_t max_bytes, const Take& take) {
+  auto more = scan(max_bytes, take);
+  if (!more || *more) return more;
+  if (auto finished = finish_replay(); !finished) return finished.error();
+  return false;
+}
+
+/// The part of replay() that only reads.
+Result<bool> Log::scan(std::uint64_t max_bytes, const Take& take) {
   DKV_ASSERT(replaying_.has_value());
   Replaying& replaying = *replaying_;
   std::uint64_t bytes = 0;
@@ -196,9 +219,9 @@ Result<bool> Log::replay(std::uint64_t max_bytes, const Take& take) {
     Segment& segment = segments_[replaying.at];
     const Segment* const next = replaying.at + 1 < segments_.size() ? &segments_[replaying.at + 1] : nullptr;
     if (!replaying.reader) {
-      replaying.reader = std::make_unique<SegmentReader>(*segment.file, segment.header, kSegmentHeaderBytes,
-                                                         kSegmentHeaderBytes);
-      segment.end = kSegmentHeaderBytes;
+      replaying.last_turn = segment.end = segment.start.offset;
+      replaying.reader =
+          std::make_unique<SegmentReader>(*segment.file, segment.header, segment.end, segment.end);
     }
     SegmentReader& reader = *replaying.reader;
     const std::uint64_t start = reader.end();
@@ -214,14 +237,18 @@ Result<bool> Log::replay(std::uint64_t max_bytes, const Take& take) {
       replaying.last_turn = start;
       continue;
     }
-    if (auto ended = check_end(next, reader); !ended) {
+    const auto skipped = head_.seq < replaying.applied.seq ? skip_in_replay() : Result<bool>(false);
+    if (!skipped) return skipped.error();
+    if (*skipped) continue;
+    if (auto ended = check_end(segment, next, reader); !ended) {
       return at_offset(ended.error(), segment.name, reader.end());
     }
-    if (next != nullptr) replaying.last_turn = kSegmentHeaderBytes;
     replaying.reader.reset();
     ++replaying.at;
   }
-  if (auto finished = finish_replay(); !finished) return finished.error();
+  if (auto reaches = check_reach({replaying.applied, replaying.reached}); !reaches) {
+    return Error{reaches.error().code, "log: " + reaches.error().message};
+  }
   return false;
 }
 
@@ -248,16 +275,18 @@ Result<bool> Log::read_turn(Segment& segment, SegmentReader& reader, Seq upto, c
 }
 
 Result<void> Log::finish_replay() {
-  const Position applied = replaying_->applied;
-  if (!segments_.empty()) {
+  if (auto repaired = repair_files(); !repaired) return repaired;
+  if (auto removed = remove_left_over(); !removed) return removed;
+  if (auto removed = remove_spares(kFewestSpares); !removed) return removed;
+  if (segments_.empty() && seal_) {
+    // After drop_all(). On a full disk, the first append begins the new log.
+    if (auto begun = reset(head_); !begun && begun.error().code != Errc::disk_full) return begun;
+  } else if (!segments_.empty()) {
     Segment& last = segments_.back();
     if (auto wiped = wipe_torn_marker(last); !wiped) return wiped;
     if (auto written = write_again(last, replaying_->last_turn); !written) return written;
     // From here on it counts as durable.
     if (auto synced = last.file->sync(); !synced) return synced;
-  }
-  if (auto reaches = check_reach(applied); !reaches) {
-    return Error{reaches.error().code, "log: " + reaches.error().message};
   }
   replaying_.reset();
   return {};
@@ -280,10 +309,14 @@ Result<void> Log::check_begin(Position applied) const {
 }
 
 /// Whether it ends there, or later.
-Result<void> Log::check_reach(Position applied) const {
-  if (head_.seq >= applied.seq) return {};
-  return Error{Errc::corrupt, "the log ends at " + to_string(head_) + ", before the checkpoint at " +
-                                  to_string(applied) + ": log files are missing"};
+Result<void> Log::check_reach(const StoreReach& store) const {
+  const bool has_checkpoint = head_.seq >= store.applied.seq;
+  if (has_checkpoint && (store.reached == store.applied || head_ >= store.reached)) return {};
+  return Error{Errc::corrupt,
+               "the log ends at " + to_string(head_) +
+                   (has_checkpoint ? ", but the store has events up to " + to_string(store.reached)
+                                   : ", before the checkpoint at " + to_string(store.applied)) +
+                   ": log files are missing"};
 }
 
 Log::Progress Log::progress() const {
@@ -308,17 +341,22 @@ Result<void> Log::wipe_torn_marker(Segment& segment) {
 
 /// Whether a segment's turns end here, before `next`, because nothing more was synced. Errors as read_turn();
 /// the place is the reader's end().
-Result<void> Log::check_end(const Segment* next, SegmentReader& reader) const {
-  auto lost = next == nullptr ? reader.marker_follows() : Result<bool>(next->header.prev != head_);
+Result<void> Log::check_end(const Segment& segment, const Segment* next, SegmentReader& reader) const {
+  const auto lost_up_to = [](Position end, const char* or_else) {
+    return Error{Errc::corrupt, "data synced up to " + to_string(end) + " is unreadable, or " + or_else +
+                                    "; the disk may be failing"};
+  };
+  if (next != nullptr) {
+    if (next->header.prev != head_) return lost_up_to(next->header.prev, "a file is missing");
+    return {};
+  }
+  const LogSeal* const seal = current_seal();
+  if (seal != nullptr && segment.number == seal->last_segment() && head_.seq < seal->head.seq)
+    return lost_up_to(seal->head, "the file is truncated");
+  const auto lost = reader.marker_follows();
   if (!lost) return lost.error();
-  if (!*lost) return {};
-  return Error{
-      Errc::corrupt,
-      next == nullptr
-          ? "synced data is unreadable; the disk may be failing. Restore this shard from another node"
-          : "data synced up to " + to_string(next->header.prev) +
-                " is unreadable, or a file is missing; the disk may be failing. "
-                "Restore this shard from another node"};
+  if (*lost) return Error{Errc::corrupt, "synced data is unreadable; the disk may be failing"};
+  return {};
 }
 
 Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
@@ -327,6 +365,7 @@ Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
   segment.number = next_number_;
   segment.name = segment_name(segment.number);
   segment.header = {options_.shard, life_salt(options_.salt, segment.number), prev, begins};
+  segment.start.after = prev;
   auto file = disk_->open(spares_.back(), true);
   if (!file) return file.error();
   segment.file = std::move(*file);
@@ -345,19 +384,19 @@ Result<void> Log::reset(Position at) {
   spares_ = std::move(names->spares);
   auto begun = begin_segment(at, SegmentBegins::anew);
   if (!begun) return begun.error();
+  replaying_.reset();
   segments_.clear();
   segments_.push_back(std::move(*begun));
   head_ = at;
+  checkpoint_ = at.seq;
   epochs_ = EpochHistory(at);
-  for (const std::uint64_t number : names->segments) {
-    if (auto removed = disk_->remove(segment_name(number)); !removed) return removed;
-  }
-  return {};
+  left_over_ = std::move(names->segments);
+  return remove_left_over();
 }
 
 /// Where the frame that ends at `at` does, in a segment that begins before. Errors: as cut().
 Result<std::uint64_t> Log::find_end(Segment& segment, Position at) {
-  SegmentReader reader(*segment.file, segment.header, start_before(segment, Seq{at.seq.value - 1}),
+  SegmentReader reader(*segment.file, segment.header, start_before(segment, Seq{at.seq.value - 1}).offset,
                        segment.end);
   for (;;) {
     const auto found = reader.next();
@@ -382,7 +421,7 @@ Result<void> Log::cut(Position at) {
   auto begun = begin_segment(at, SegmentBegins::cut);
   if (!begun) return begun.error();
   // It is done: what is above belongs to the log no more, whoever opens it.
-  std::erase_if(segments_[last].index, [&](const auto& entry) { return entry.second >= *end; });
+  std::erase_if(segments_[last].index, [&](const Resume& entry) { return entry.offset >= *end; });
   segments_[last].end = *end;
   std::vector<std::string> left_over;
   while (segments_.size() > last + 1) {
@@ -399,6 +438,7 @@ Result<void> Log::cut(Position at) {
 }
 
 Result<void> Log::append(const std::vector<FrameBytes>& frames, Position last) {
+  if (auto unsealed = unseal(); !unsealed) return unsealed;
   if (segments_.empty() || segments_.back().end >= options_.segment_bytes) {
     auto begun = begin_segment(head_, segments_.empty() ? SegmentBegins::anew : SegmentBegins::next);
     // On a full disk the last one may have grown in advance.
@@ -501,45 +541,60 @@ Result<void> Log::free_segment(const Segment& segment, bool keeps_spares) {
 }
 
 Result<Log::ReadResult> Log::read_after(Position from, std::uint64_t max_bytes, From kind) {
+  for (;;) {  // each round shortens the log
+    auto read = try_read(from, max_bytes, kind);
+    if (!read) return read.error();
+    if (*read) return std::move(**read);
+  }
+}
+
+/// Nothing if the read has met harmless damage, after which the log now begins.
+Result<std::optional<Log::ReadResult>> Log::try_read(Position from, std::uint64_t max_bytes, From kind) {
   ReadResult result;
   if (from.seq < begin().seq) {
     result.reach = LogReach::too_old;
   } else if (from == head_) {
     result.reach = LogReach::found;
   }
-  if (from.seq < begin().seq || from.seq >= head_.seq) return result;
+  if (from.seq < begin().seq || from.seq >= head_.seq) return std::optional(result);
   for (std::size_t i = segment_after(from); i < segments_.size(); ++i) {
     const Seq last = i + 1 < segments_.size() ? segments_[i + 1].header.prev.seq : head_.seq;
-    if (auto read = read_segment(segments_[i], last, from, max_bytes, kind, result); !read)
-      return read.error();
+    const auto damaged_at = read_segment(segments_[i], last, from, max_bytes, kind, result);
+    if (!damaged_at) return damaged_at.error();
+    if (*damaged_at) {
+      const auto skipped = skip_in_read(i, **damaged_at);
+      if (!skipped) return skipped.error();
+      if (*skipped) return std::optional<ReadResult>();
+      return at_offset(Errc::corrupt, segments_[i].name, **damaged_at, "a frame is damaged");
+    }
     if (result.reach != LogReach::found || result.frames.size() >= max_bytes) break;
   }
-  return result;
+  return std::optional(std::move(result));
 }
 
 /// Collects the frames that follow `from` of a segment whose last event is `last`, and moves `from` past
 /// them.
-Result<void> Log::read_segment(Segment& segment, Seq last, Position& from, std::uint64_t max_bytes, From kind,
-                               ReadResult& result) {
-  SegmentReader reader(*segment.file, segment.header, start_before(segment, from.seq), segment.end);
+Result<Log::DamagedAt> Log::read_segment(Segment& segment, Seq last, Position& from, std::uint64_t max_bytes,
+                                         From kind, ReadResult& result) {
+  const Resume start = start_before(segment, from.seq);
+  SegmentReader reader(*segment.file, segment.header, start.offset, segment.end);
+  Position at = start.after;
   while (from.seq < last && result.frames.size() < max_bytes) {
     auto found = reader.next();
     if (!found) return found.error();
-    if (*found == SegmentReader::Found::end) break;
-    if (*found == SegmentReader::Found::bad) {
-      return at_offset(Errc::corrupt, segment.name, reader.offset(), "a frame is damaged");
-    }
     const FrameView& frame = reader.frame();
+    if (*found != SegmentReader::Found::frame || frame.prev != at) return DamagedAt(reader.offset());
     note(segment, frame.prev, reader.offset());
-    if (frame.last().seq <= from.seq) continue;
+    at = frame.last();
+    if (at.seq <= from.seq) continue;
     // A position within this frame is of its history if it is of its epoch, for one primary makes an epoch.
     const bool is_within = kind == From::event && frame.prev.seq < from.seq && frame.epoch == from.epoch;
-    if (frame.prev != from && !is_within) return {};  // another history
+    if (frame.prev != from && !is_within) break;  // another history
     result.reach = LogReach::found;
     result.frames.append(reader.frame_bytes());
-    from = frame.last();
+    from = at;
   }
-  return {};
+  return DamagedAt();
 }
 
 }  // namespace dkv

@@ -35,9 +35,9 @@ void LogActor::handle(OpenLog message, Effects& out) {
   retry_at_ = kNever;
   opened_ = false;
   idle_upto_.reset();
-  must_reach_ = message.reached;
   store_reach_ = std::max(message.applied.seq, message.reached.seq);
-  if (auto opened = log_.open(message.applied); !opened) return fail(opened.error(), out);
+  if (auto opened = log_.open(Log::StoreReach{message.applied, message.reached}); !opened)
+    return fail(opened.error(), out);
   for (int i = 0; i < kRecoveryWindow && !opened_ && !failed_; ++i) recover(out);
 }
 
@@ -55,12 +55,7 @@ void LogActor::recover(Effects& out) {
   chunk.bytes_done = *more ? log_.progress().bytes_done : chunk.bytes_total;
   if (*more || !chunk.frames.empty()) out.send(member_, std::move(chunk));
   if (*more) return;
-  if (log_.head() < must_reach_) {
-    return fail(
-        {Errc::corrupt, "the log ends at " + to_string(log_.head()) + ", but the store has events up to " +
-                            to_string(must_reach_) + ": log files are missing"},
-        out);
-  }
+  report_damage(out);
   opened_ = true;
   out.send(member_, LogOpened{log_.head()});
 }
@@ -101,6 +96,7 @@ void LogActor::handle(TrimLog message, Effects& out) {
   }
   if (is_idle) idle_upto_ = upto;
   trimmed_upto_ = message.upto;
+  log_.note_checkpoint(message.upto);
   store_reach_ = std::max(store_reach_, message.upto);
 }
 
@@ -109,6 +105,7 @@ void LogActor::handle(ReadLog message, Effects& out) {
   if (is_changing()) return out.send(member_, LogReadFailed{message.token, being_changed()});
   auto read = log_.read_after(message.from, message.max_bytes,
                               message.within_frames ? Log::From::event : Log::From::frame_end);
+  report_damage(out);
   if (!read) return out.send(member_, LogReadFailed{message.token, read.error()});
   if (!read->frames.empty()) idle_trim_at_ = kNever;  // somebody is catching up: the wait starts again
   LogRead answer{message.token, read->reach, log_.head(), std::move(read->frames), {}};
@@ -125,7 +122,18 @@ void LogActor::handle(ReadEpochs message, Effects& out) {
 void LogActor::on_turn_end(TimePoint now, Effects& out) {
   trim_when_long_idle(now, out);
   write_batches(now, out);
+  if (std::exchange(is_stopping_, false)) seal(out);
   measures_->log_bytes.set(log_.file_bytes());
+}
+
+void LogActor::seal(Effects& out) {
+  if (failed_ || !opened_ || reset_at_) return;
+  if (auto sealed = log_.seal(); !sealed)
+    out.log(LogLevel::warning, "log: cannot seal the log: " + sealed.error().message);
+}
+
+void LogActor::report_damage(Effects& out) {
+  for (std::string& warning : log_.take_warnings()) out.log(LogLevel::warning, std::move(warning));
 }
 
 /// A replica or a backup gains nothing from a log that is larger than the store.

@@ -35,6 +35,7 @@ class LogActor : public Actor {
   void handle(TrimLog message, Effects& out);
   void handle(ReadLog message, Effects& out);
   void handle(ReadEpochs message, Effects& out);
+  void handle(Stopping, Effects&) { is_stopping_ = true; }
   template <class Other>
   void handle(Other, Effects&) {}
 
@@ -47,6 +48,8 @@ class LogActor : public Actor {
 
   void recover(Effects& out);
   void write_batches(TimePoint now, Effects& out);
+  void seal(Effects& out);
+  void report_damage(Effects& out);
   void trim_when_long_idle(TimePoint now, Effects& out);
   bool is_changing() const { return reset_at_ || batches_.size() > 1 || batches_.front().cut_at; }
   void drop_batches() { batches_.assign(1, {}); }
@@ -61,8 +64,8 @@ class LogActor : public Actor {
   Address member_;
   Log log_;
   std::shared_ptr<ShardMeasures> measures_;
-  Position must_reach_;  // at the end of recovery
   bool opened_ = false;
+  bool is_stopping_ = false;                          // the log is to be sealed at the end of this turn
   std::optional<Error> failed_;                       // why it has stopped for good
   TimePoint retry_at_ = kNever;                       // while the disk is full
   std::optional<Position> reset_at_;                  // asked for, not done yet

@@ -177,14 +177,31 @@ Result<SegmentReader::Found> SegmentReader::next() {
 }
 
 Result<bool> SegmentReader::marker_follows() {
+  const auto marker = next_marker();
+  if (!marker) return marker.error();
+  return marker->has_value();
+}
+
+Result<std::optional<std::uint64_t>> SegmentReader::skip_to_whole_turn() {
+  for (;;) {
+    auto marker = next_marker();
+    if (!marker || !*marker) return marker;
+    offset_ = end_ = **marker;
+    const auto is_whole = extend();
+    if (!is_whole) return is_whole.error();
+    if (*is_whole) return marker;
+  }
+}
+
+Result<std::optional<std::uint64_t>> SegmentReader::next_marker() {
   std::uint64_t offset = end_ + 1;
   for (;;) {
     auto bytes = window(offset, kMarkerBytes);
     if (!bytes) return bytes.error();
-    if (bytes->size() < kMarkerBytes) return false;
+    if (bytes->size() < kMarkerBytes) return std::optional<std::uint64_t>();
     std::size_t at = bytes->find(kMarkerMagic);
     while (at != std::string_view::npos && at + kMarkerBytes <= bytes->size()) {
-      if (is_marker(bytes->substr(at), offset + at, header_.salt)) return true;
+      if (is_marker(bytes->substr(at), offset + at, header_.salt)) return std::optional(offset + at);
       at = bytes->find(kMarkerMagic, at + 1);
     }
     offset += bytes->size() - kMarkerBytes + 1;

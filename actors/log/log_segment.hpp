@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -72,6 +73,9 @@ class SegmentReader {
   Result<std::uint64_t> begun_bytes();
   /// Whether a marker of this segment's life stands anywhere behind end(). Errors: io_error.
   Result<bool> marker_follows();
+  /// Moves to the first whole turn that begins behind end(), takes it in, and returns its offset. Errors:
+  /// io_error.
+  Result<std::optional<std::uint64_t>> skip_to_whole_turn();
 
   enum class Found { frame, end, bad };
   /// Moves to the next frame, over markers. `bad`: what starts at offset() is neither, or its checksum
@@ -86,6 +90,7 @@ class SegmentReader {
 
  private:
   Result<std::string_view> window(std::uint64_t offset, std::size_t bytes);
+  Result<std::optional<std::uint64_t>> next_marker();
 
   const File& file_;
   SegmentHeader header_;

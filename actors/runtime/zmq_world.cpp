@@ -242,6 +242,10 @@ void ZmqWorld::Impl::stop() {
   end(homes_.front());
   main_ended_.wait();
   door_.close();
+  // Nothing more is appended, so the logs can be sealed.
+  for (const auto& [address, home] : *residents_) {
+    if (address.role == Role::log && home != nullptr) home->inbox().post({address, address, Stopping{}});
+  }
   std::for_each(homes_.begin() + 1, homes_.end(), end);
   join(homes_);
   authenticator_.reset();

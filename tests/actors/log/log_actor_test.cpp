@@ -312,6 +312,32 @@ TEST_F(LogActorTest, ACutThatIsNoFramesEndStopsIt) {
   EXPECT_EQ(on_disk(), (std::vector<std::uint64_t>{1}));
 }
 
+TEST_F(LogActorTest, SealsWhatItHasWrittenWhenTheNodeStops) {
+  world_.deliver(frame(1));
+  world_.tell(Stopping{});
+  EXPECT_EQ(decode_log_seal(platter_.files.at(kSealFile).content)->head, at(1));
+}
+
+TEST_F(LogActorTest, DoesNotSealALogThatHasFailed) {
+  world_.tell(frame(1));
+  platter_.sync_fails = true;
+  world_.tell(frame(2));
+  platter_.sync_fails = false;
+  world_.tell(Stopping{});
+  EXPECT_FALSE(platter_.files.contains(kSealFile));
+}
+
+TEST_F(LogActorTest, AnswersTooOldForDamageBelowTheCheckpointAndSaysSoOnce) {
+  for (std::uint64_t seq = 1; seq <= 3; ++seq) world_.tell(frame(seq));
+  platter_.files.begin()->second.content[kSegmentHeaderBytes + kMarkerBytes + 30] ^= 1;
+  world_.tell(TrimLog{Seq{2}});
+  for (std::uint64_t token = 1; token <= 2; ++token) {
+    world_.tell(ReadLog{token, at(0), 1000});
+    EXPECT_EQ(world_.said<LogRead>().reach, LogReach::too_old);
+  }
+  EXPECT_EQ(world_.logged().size(), 1U);
+}
+
 TEST_F(LogActorTest, StopsForGoodAfterAnyOtherError) {  // R2
   world_.tell(frame(1));
   world_.said<Durable>();

@@ -921,7 +921,8 @@ TEST_F(LogVerify, FindsDamageThatAStartPassesOver) {
   file_at(0)[kSegmentHeaderBytes + kMarkerBytes + 30] ^= 1;
   Log log = make_log(200);
   EXPECT_TRUE(open(log, at(19)).has_value());
-  EXPECT_EQ(verify(at(19)).problems.count, 1U);
+  EXPECT_EQ(verify(at(19)).problems.count, 0U);
+  EXPECT_EQ(verify(at(19)).harmless.count, 1U);
 }
 
 TEST_F(LogVerify, AnUnfinishedLastTurnIsNormal) {
