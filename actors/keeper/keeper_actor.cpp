@@ -30,7 +30,7 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   phase_ = Phase::open;
   retry_at_ = kNever;
   if (file_.was_repaired()) {
-    out.log(LogLevel::info, "keeper: one state file was damaged or incomplete; recovered from the other");
+    out.log(LogLevel::warning, "keeper: one state file was damaged or incomplete; recovered from the other");
   }
 }
 

@@ -86,6 +86,20 @@ std::optional<KeeperFile::Contents> KeeperFile::peek(Disk& disk) {
   return Contents{newest.node, std::move(newest.state)};
 }
 
+std::vector<std::string> KeeperFile::damaged_files(Disk& disk) {
+  std::vector<std::string> damaged;
+  bool is_empty = true;
+  for (const char* name : kNames) {
+    const auto file = disk.open(name, false);
+    is_empty = !file || (*file)->size() == 0;
+    const auto found = file ? read(**file) : Result<Found>(file.error());
+    if (!found || !found->whole) damaged.emplace_back(name);
+  }
+  // Without a second file, a damaged first one is of a first start that did not finish.
+  if (damaged.size() == kNames.size() && is_empty) damaged.clear();
+  return damaged;
+}
+
 Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
   DKV_ASSERT(new_incarnation != 0);
   std::array<Found, 2> found;

@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "actors/runtime/disk.hpp"
 #include "messages/ids.hpp"
@@ -58,6 +59,8 @@ class KeeperFile {
   };
   /// The newest readable state in a folder, if any. Writes nothing.
   static std::optional<Contents> peek(Disk& disk);
+  /// The names of the files that open() would repair, or of both if it would refuse them. Writes nothing.
+  static std::vector<std::string> damaged_files(Disk& disk);
 
  private:
   struct Found;

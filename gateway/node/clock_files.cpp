@@ -30,6 +30,11 @@ std::optional<KeptTime> decode(const std::string& text) {
   milliseconds::rep system = 0;
   milliseconds::rep shard = 0;
   if (!(in >> boot >> steady >> system >> shard)) return std::nullopt;
+  // Larger values would overflow in nanoseconds.
+  constexpr milliseconds::rep kMost = std::chrono::duration_cast<milliseconds>(Duration::max()).count() / 2;
+  for (const milliseconds::rep time : {steady, system, shard}) {
+    if (time > kMost || time < -kMost) return std::nullopt;
+  }
   return KeptTime{{boot, TimePoint{} + milliseconds(steady), milliseconds(system)}, milliseconds(shard)};
 }
 
@@ -39,6 +44,17 @@ std::string boot_id() {
 }
 
 }  // namespace
+
+// A rewrite changes all three times.
+const FileFormat kClockFormat{
+    .is_valid = [](std::string_view text) { return decode(std::string(text)).has_value(); },
+    .is_rewrite =
+        [](std::string_view text, std::string_view before) {
+          const auto now = decode(std::string(text));
+          const auto then = decode(std::string(before));
+          return now && then && differing_bytes(text, before) > 1 && now->shard != then->shard &&
+                 now->machine.steady != then->machine.steady && now->machine.system != then->machine.system;
+        }};
 
 MachineTime machine_time() {
   static const std::string kBoot = boot_id();
@@ -50,15 +66,15 @@ void hand_down_clock(const std::string& from, const std::vector<std::string>& fi
   if (!text || !*text) return;
   for (const std::string& file : files) {
     const auto own = read_small_file(file);
-    if (own && !*own) static_cast<void>(write_small_file(file, **text));  // a shard may have no folder yet
+    if (own && !*own) static_cast<void>(write_protected(file, **text));  // a shard may have no folder yet
   }
   std::error_code ignored;
   std::filesystem::remove(from, ignored);
 }
 
 std::shared_ptr<ShardClock> ClockFiles::open(std::string file) {
-  const auto text = read_small_file(file);
-  auto last = text && *text ? decode(**text) : std::nullopt;
+  const auto found = read_protected(file, kClockFormat);
+  auto last = found && found->text ? decode(*found->text) : std::nullopt;
   auto clock = std::make_shared<ShardClock>(last, machine_time());
   all_.push_back({std::move(file), clock, std::move(last)});
   return clock;
@@ -72,7 +88,7 @@ void ClockFiles::keep() {
   const MachineTime now = machine_time();
   for (Kept& one : all_) {
     const auto next = one.clock->to_keep(one.last, now);
-    if (next && write_small_file(one.file, encode(*next))) one.last = next;
+    if (next && write_protected(one.file, encode(*next))) one.last = next;
   }
 }
 

@@ -9,8 +9,11 @@
 #include <vector>
 
 #include "actors/clock/shard_clock.hpp"
+#include "gateway/node/protected_file.hpp"
 
 namespace dkv {
+
+extern const FileFormat kClockFormat;
 
 /// By this process's clocks.
 MachineTime machine_time();

@@ -25,11 +25,9 @@ namespace {
 constexpr std::uint64_t kFormat = 2;
 constexpr std::string_view kShardPrefix = "shard-";
 constexpr const char* kLockFile = "lock";
-constexpr const char* kIdentityFile = "node.json";
 constexpr std::string_view kRemovedPrefix = "removed-";
 /// In the root of every ext4 volume.
 constexpr const char* kLostAndFound = "lost+found";
-constexpr const char* kIncarnationFile = "incarnation";
 constexpr const char* kStartsFile = "starts";
 
 std::string to_hex(std::uint64_t number) {
@@ -45,8 +43,11 @@ Result<bool> is_somebody_elses(const std::string& path) {
   for (std::filesystem::directory_iterator entry(path, code), end; !code && entry != end;
        entry.increment(code)) {
     const std::string name = entry->path().filename().string();
-    if (name == kIdentityFile) return false;
-    foreign = foreign || (name != kLockFile && name != kLostAndFound && name != new_name(kIdentityFile));
+    const std::string identity = DataFolder::kIdentityFile;
+    if (name == identity) return false;
+    const bool is_of_first_start = name == kLockFile || name == new_name(identity) ||
+                                   name == copy_name(identity) || name == new_name(copy_name(identity));
+    foreign = foreign || (!is_of_first_start && name != kLostAndFound);
   }
   if (code) return system_error(code.value(), "cannot list folder", path);
   return foreign;
@@ -78,24 +79,33 @@ Result<void> make_folder(const std::string& path) {
   return {};
 }
 
+/// 0 if it is invalid.
+std::uint64_t parse_incarnation(std::string_view text) {
+  std::uint64_t number = 0;
+  const char* end = text.data() + text.size();
+  const auto read = std::from_chars(text.data(), end, number, 16);
+  return read.ec == std::errc() && std::string_view(read.ptr, end) == "\n" ? number : 0;
+}
+
 /// Of a shard's folder, made where there is none.
 Result<std::uint64_t> incarnation_of(const std::string& folder) {
-  const std::string file = folder + "/" + kIncarnationFile;
-  const auto text = read_small_file(file);
-  if (!text) return text.error();
-  if (!*text) {
+  const std::string file = folder + "/" + DataFolder::kIncarnationFile;
+  const auto found = read_protected(file, kIncarnationFormat);
+  if (!found) return found.error();
+  if (!found->text) {
     const std::uint64_t made = random_number() | 1;
-    if (auto written = write_small_file(file, to_hex(made) + "\n"); !written) return written.error();
+    if (auto written = write_protected(file, to_hex(made) + "\n"); !written) return written.error();
     return made;
   }
-  std::uint64_t number = 0;
-  const char* end = (*text)->data() + (*text)->size();
-  const auto read = std::from_chars((*text)->data(), end, number, 16);
-  if (read.ec != std::errc() || number == 0 || std::string_view(read.ptr, end) != "\n")
-    return Error{Errc::corrupt, file +
-                                    " is damaged: invalid incarnation. If another node has the shard's data, "
-                                    "remove the file; this node then rejoins the shard as a new replica"};
+  const std::uint64_t number = parse_incarnation(*found->text);
+  if (number == 0) return Error{Errc::corrupt, file + " is damaged, and has no intact copy"};
   return number;
+}
+
+Result<std::optional<std::string>> read_identity(const std::string& folder) {
+  auto found = read_protected(folder + "/" + DataFolder::kIdentityFile, kIdentityFormat);
+  if (!found) return found.error();
+  return std::move(found->text);
 }
 
 std::string without_trailing_slashes(std::string path) {
@@ -108,7 +118,7 @@ std::string text_of(const nlohmann::json& json, const char* name) {
 }
 
 /// A JSON object of the format that this program knows.
-Result<nlohmann::json> parse_identity(const std::string& text, const std::string& file) {
+Result<nlohmann::json> parse_identity(std::string_view text, const std::string& file) {
   auto json = nlohmann::json::parse(text, nullptr, false);
   if (!json.is_object() || !json.contains("format") || !json["format"].is_number_unsigned()) {
     return Error{Errc::corrupt, file + " cannot be parsed: it is damaged or was written by another program"};
@@ -119,6 +129,16 @@ Result<nlohmann::json> parse_identity(const std::string& text, const std::string
                                           " only; start the version that wrote it"};
   }
   return json;
+}
+
+Result<std::string> node_in_identity(std::string_view text, const std::string& file) {
+  const auto json = parse_identity(text, file);
+  if (!json) return json.error();
+  const std::string name = text_of(*json, "node");
+  if (name.empty() || text_of(*json, "cluster").empty() || text_of(*json, "incarnation").empty()) {
+    return Error{Errc::corrupt, file + " is damaged: the node, cluster or incarnation is missing"};
+  }
+  return name;
 }
 
 /// `as_is`: it need not be possible to write there.
@@ -142,6 +162,17 @@ Result<int> lock(const std::string& folder, bool as_is) {
 }
 
 }  // namespace
+
+// It is written once.
+const FileFormat kIdentityFormat{
+    .is_valid = [](std::string_view text) { return node_in_identity(text, "").has_value(); },
+    .is_rewrite = [](std::string_view, std::string_view) { return false; }};
+
+// A new one is random, so about 15 of its 16 digits differ.
+const FileFormat kIncarnationFormat{
+    .is_valid = [](std::string_view text) { return parse_incarnation(text) != 0; },
+    .is_rewrite = [](std::string_view text,
+                     std::string_view before) { return differing_bytes(text, before) > 4; }};
 
 std::uint64_t random_number() {
   std::uint64_t number = 0;
@@ -172,7 +203,7 @@ Result<void> DataFolder::check(const std::string& wanted_path, const std::string
         "the folder " + path +
             " holds other files and no node.json: it is not a data folder; use an empty or new folder"};
   }
-  const auto identity = read_small_file(path + "/" + kIdentityFile);
+  const auto identity = read_identity(path);
   if (!identity) return identity.error();
   if (!*identity) return check_writable(path, "cannot write to folder");
   return DataFolder(path, -1).check_identity(**identity, node, cluster_id);
@@ -203,7 +234,7 @@ void DataFolder::count_start() {
 void DataFolder::forget_crashes() { (void)write_small_file(path_ + "/" + kStartsFile, "0\n"); }
 
 Result<void> DataFolder::claim(const std::string& node, std::uint64_t cluster_id) {
-  const auto identity = read_small_file(path_ + "/" + kIdentityFile);
+  const auto identity = read_identity(path_);
   if (!identity) return identity.error();
   const auto known =
       *identity ? check_identity(**identity, node, cluster_id) : write_identity(node, cluster_id);
@@ -264,7 +295,7 @@ Result<void> DataFolder::write_identity(const std::string& node, std::uint64_t c
   incarnation_ = to_hex(random_number()) + to_hex(random_number());
   const nlohmann::ordered_json identity = {
       {"format", kFormat}, {"node", node}, {"cluster", to_hex(cluster_id)}, {"incarnation", incarnation_}};
-  return write_small_file(path_ + "/" + kIdentityFile, identity.dump(2) + "\n");
+  return write_protected(path_ + "/" + kIdentityFile, identity.dump(2) + "\n");
 }
 
 DataFolder::ShardFolder DataFolder::shard_paths(const std::string& shard_name) const {
@@ -314,6 +345,7 @@ Result<std::string> DataFolder::set_all_aside() const {
   for (std::string& name : *names) name.insert(0, kShardPrefix);
   // The keeper's state goes last: after a crash it shows that the rest must go too.
   names->emplace_back(kTopologyFile);
+  names->push_back(copy_name(kTopologyFile));
   names->emplace_back(kKeeperFolder);
   std::error_code code;
   const std::filesystem::path from = path_;
@@ -360,16 +392,9 @@ Result<std::vector<std::string>> DataFolder::shard_names() const {
 }
 
 Result<std::string> DataFolder::node_name() const {
-  const std::string file = path_ + "/" + kIdentityFile;
-  const auto text = read_small_file(file);
+  const auto text = read_identity(path_);
   if (!text) return text.error();
-  const auto json = parse_identity(text->value_or(""), file);
-  if (!json) return json.error();
-  const std::string name = text_of(*json, "node");
-  if (name.empty() || text_of(*json, "cluster").empty() || text_of(*json, "incarnation").empty()) {
-    return Error{Errc::corrupt, file + " is damaged: the node, cluster or incarnation is missing"};
-  }
-  return name;
+  return node_in_identity(text->value_or(""), path_ + "/" + kIdentityFile);
 }
 
 }  // namespace dkv

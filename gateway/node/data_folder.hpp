@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/node/protected_file.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {
@@ -26,6 +27,10 @@ class DataFolder {
  public:
   static constexpr const char* kKeeperFolder = "keeper";
   static constexpr const char* kTopologyFile = "topology";
+  static constexpr const char* kIdentityFile = "node.json";
+  // In a shard's folder.
+  static constexpr const char* kIncarnationFile = "incarnation";
+  static constexpr const char* kClockFile = "clock";
 
   /// The errors of take() that can be found without changing or locking anything.
   static Result<void> check(const std::string& path, const std::string& node,
@@ -97,6 +102,9 @@ class DataFolder {
   std::string incarnation_;
   std::uint64_t crashes_ = 0;
 };
+
+extern const FileFormat kIdentityFormat;
+extern const FileFormat kIncarnationFormat;
 
 /// Bits that nobody can guess, from the system.
 std::uint64_t random_number();

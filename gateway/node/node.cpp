@@ -18,6 +18,7 @@
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
+#include "gateway/node/folder_files.hpp"
 #include "gateway/node/foreign_nodes.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/machine_memory.hpp"
@@ -456,6 +457,7 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
     failure = {data.error(), true};
     return nullptr;
   }
+  repair_small_files(*data, [&](const std::string& text) { setup.log(LogLevel::warning, text); });
   route_own_rpc(self, setup.address);
   std::unique_ptr<Node> node(new Node(std::make_unique<Impl>(setup, std::move(*data))));
   if (auto started = node->impl_->start(); !started) {

@@ -3,7 +3,6 @@
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/data_folder.hpp"
-#include "gateway/node/small_file.hpp"
 #include "topology/codec.hpp"
 #include "topology/lineage.hpp"
 
@@ -16,13 +15,24 @@ bool is_only_keeper(const SavedState& saved) {
 }
 }  // namespace
 
+// A rewrite has a newer version and some change, or else addresses from --new-hosts.
+const FileFormat kTopologyFormat{
+    .is_valid = [](std::string_view text) { return decode_topology(text).has_value(); },
+    .is_rewrite =
+        [](std::string_view text, std::string_view before) {
+          const auto now = decode_topology(text);
+          const auto then = decode_topology(before);
+          return now && then && differing_bytes(text, before) > 1 &&
+                 (now->version != then->version || now->nodes != then->nodes);
+        }};
+
 Result<SavedState> read_saved_state(const std::string& data) {
   SavedState saved;
   const std::string file = data + "/" + DataFolder::kTopologyFile;
-  const auto bytes = read_small_file(file);
-  if (!bytes) return bytes.error();
-  if (*bytes) {
-    auto topology = decode_topology(**bytes);
+  const auto found = read_protected(file, kTopologyFormat);
+  if (!found) return found.error();
+  if (found->text) {
+    auto topology = decode_topology(*found->text);
     if (!topology) {
       return Error{Errc::corrupt, file + " cannot be parsed (" + topology.error().message +
                                       "): remove it, and start this node with --join"};
@@ -48,7 +58,7 @@ Result<SavedState> read_saved_state(const std::string& data) {
 }
 
 Result<void> save_topology(const std::string& data, const Topology& topology) {
-  return write_small_file(data + "/" + DataFolder::kTopologyFile, encode(topology));
+  return write_protected(data + "/" + DataFolder::kTopologyFile, encode(topology));
 }
 
 bool has_split_from(const SavedState& saved, const Topology& cluster) {

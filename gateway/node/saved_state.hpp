@@ -5,10 +5,13 @@
 #include <optional>
 #include <string>
 
+#include "gateway/node/protected_file.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
+
+extern const FileFormat kTopologyFormat;
 
 struct SavedState {
   /// The newest topology known to be chosen. Null until a command has changed the cluster.

@@ -9,14 +9,18 @@
 #include "actors/store/store_check.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder_files.hpp"
+#include "gateway/node/small_file.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
 constexpr const char* kStoreFolder = "store";
+constexpr const char* kDamagedMarker = "damaged";
 
 std::string counted(std::uint64_t count, const std::string& what) {
   return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
@@ -70,6 +74,11 @@ ShardReport check_shard(const std::string& name, const DataFolder::ShardFolder& 
   report.log = std::move(*found);
   take_problems(report, report.store.problems, std::string(kStoreFolder) + "/");
   take_problems(report, report.log.problems, "");
+  if (const auto marker = read_small_file(folder.log + "/" + kDamagedMarker); marker && *marker) {
+    const std::string why = printable((*marker)->substr(0, (*marker)->find('\n')));
+    report.problems.add(
+        {kDamagedMarker, std::nullopt, "the node has marked this replica as damaged: " + why});
+  }
   if (report.store.shard && report.log.shard && report.store.shard != report.log.shard) {
     report.problems.add({"", std::nullopt,
                          "the log belongs to shard number " + std::to_string(report.log.shard->value) +
@@ -93,7 +102,7 @@ std::uint64_t bytes_in(const std::string& folder) {
 void print_log(const LogSurvey& log) {
   if (log.segments == 0) {
     std::printf("  log    empty\n");
-  } else if (log.problems.count > 0) {
+  } else if (log.problems.count + log.harmless.count > 0) {
     std::printf("  log    %s readable in %s, %s\n", counted(log.events, "event").c_str(),
                 counted(log.segments, "segment").c_str(), format_size(log.bytes).c_str());
   } else {
@@ -131,26 +140,24 @@ void print_store(const StoreSurvey& store) {
   }
 }
 
-void print_problems(const ShardReport& report) {
-  for (const Problem& problem : report.problems.first) {
+void print_problems(const Problems& problems, const char* mark) {
+  for (const Problem& problem : problems.first) {
     const std::string place =
         problem.offset ? " at offset " + std::to_string(*problem.offset) : std::string();
     const std::string file = problem.file.empty() ? "" : problem.file + place + ": ";
-    std::printf("  ! %s%s\n", file.c_str(), problem.what.c_str());
+    std::printf("  %s %s%s\n", mark, file.c_str(), problem.what.c_str());
   }
-  const std::uint64_t more = report.problems.count - report.problems.first.size();
-  if (more > 0) std::printf("  ! and %llu more\n", static_cast<unsigned long long>(more));
+  const std::uint64_t more = problems.count - problems.first.size();
+  if (more > 0) std::printf("  %s and %llu more\n", mark, static_cast<unsigned long long>(more));
 }
 
 void print_advice(const ShardReport& report, const std::string& data) {
-  const std::string damaged = data + "/damaged-" + report.name;
   std::printf(
-      "  To restore this shard from another node, first run:\n"
-      "    mv %s %s\n"
-      "  If this node is a replica of %s, start it: it fetches a snapshot from the primary.\n"
-      "  If it is the primary: stop and check a replica, copy its shard-%s here, and start both.\n"
-      "  Writes that had not reached the replica will be missing, so keep %s.\n",
-      report.folder.c_str(), damaged.c_str(), report.name.c_str(), report.name.c_str(), damaged.c_str());
+      "  If another node has a replica of %s, start this node. It checks that replica, and then rebuilds\n"
+      "  this one from it. distrikv status shows the progress.\n"
+      "  If there is no sound replica, keep what is readable:\n"
+      "    distrikv salvage %s --shard %s\n",
+      report.name.c_str(), data.c_str(), report.name.c_str());
 }
 
 void print_words(const ShardReport& report, const std::string& data) {
@@ -165,7 +172,8 @@ void print_words(const ShardReport& report, const std::string& data) {
   }
   print_log(report.log);
   print_store(report.store);
-  print_problems(report);
+  print_problems(report.log.harmless, "- harmless:");
+  print_problems(report.problems, "!");
   if (!sound) print_advice(report, data);
   std::printf("\n");
 }
@@ -184,6 +192,12 @@ Json json_of(const Problem& problem) {
   return json;
 }
 
+Json json_of(const Problems& problems) {
+  Json json = Json::array();
+  for (const Problem& problem : problems.first) json.push_back(json_of(problem));
+  return json;
+}
+
 Json json_of(const ShardReport& report) {
   Json json{{"name", report.name}, {"sound", report.problems.count == 0 && report.unchecked.empty()}};
   if (!report.unchecked.empty()) {
@@ -197,6 +211,7 @@ Json json_of(const ShardReport& report) {
                  {"bytes", log.bytes},
                  {"begin", json_of(log.begin)},
                  {"end", json_of(log.end)},
+                 {"sealed", log.is_sealed},
                  {"unfinished_bytes", log.unfinished_bytes},
                  {"left_over_segments", log.left_over},
                  {"spare_files", log.spares}};
@@ -209,28 +224,50 @@ Json json_of(const ShardReport& report) {
   if (store.applied) json["store"]["applied"] = json_of(*store.applied);
   if (store.import) json["store"]["copying"] = {{"records", store.import->records}};
   json["problem_count"] = report.problems.count;
-  json["problems"] = Json::array();
-  for (const Problem& problem : report.problems.first) json["problems"].push_back(json_of(problem));
+  json["problems"] = json_of(report.problems);
+  json["harmless"] = json_of(log.harmless);
   return json;
 }
 
 void print_json(const std::string& path, const Result<std::string>& node,
-                const std::vector<ShardReport>& reports, int code) {
+                const std::vector<FileDamage>& files, const std::vector<ShardReport>& reports, int code) {
   Json json{{"data", path}, {"sound", code == kOk}};
   if (node) {
     json["node"] = *node;
   } else {
     json["problem"] = node.error().message;
   }
+  json["damaged_files"] = Json::array();
+  for (const FileDamage& file : files) {
+    json["damaged_files"].push_back(
+        {{"file", file.file}, {"harmless", file.is_repairable}, {"remedy", file.remedy}});
+  }
   json["shards"] = Json::array();
   for (const ShardReport& report : reports) json["shards"].push_back(json_of(report));
   print(json);
 }
 
-int code_of(const Result<std::string>& node, const std::vector<ShardReport>& reports) {
+void print_summary(const std::vector<FileDamage>& files, const std::vector<ShardReport>& reports, int code) {
+  for (const FileDamage& file : files) {
+    std::printf("%s %s is damaged: %s.\n", file.is_repairable ? "- harmless:" : "!", file.file.c_str(),
+                file.remedy.c_str());
+  }
+  if (code != kOk) return;
+  const auto has_harmless = [](const ShardReport& report) { return report.log.harmless.count > 0; };
+  const std::string shards = counted(reports.size(), "shard");
+  if (files.empty() && std::ranges::none_of(reports, has_harmless)) {
+    std::printf("All is well: %s checked.\n", shards.c_str());
+  } else {
+    std::printf("No data is lost, and the node can start: %s checked. But the disk has damaged files.\n",
+                shards.c_str());
+  }
+}
+
+int code_of(const std::vector<FileDamage>& files, const std::vector<ShardReport>& reports) {
   const auto has_problems = [](const ShardReport& report) { return report.problems.count > 0; };
   const auto is_unchecked = [](const ShardReport& report) { return !report.unchecked.empty(); };
-  if (!node || std::any_of(reports.begin(), reports.end(), has_problems)) return kProblems;
+  if (!std::ranges::all_of(files, &FileDamage::is_repairable) || std::ranges::any_of(reports, has_problems))
+    return kProblems;
   return std::any_of(reports.begin(), reports.end(), is_unchecked) ? kUnavailable : kOk;
 }
 
@@ -246,6 +283,11 @@ int check_folder(const std::string& path, bool json) {
     report(names ? node.error() : names.error(), json);
     return kUnavailable;
   }
+  const auto files = check_small_files(*data);
+  if (!files) {
+    report(files.error(), json);
+    return kUnavailable;
+  }
   std::uint64_t bytes = 0;
   for (const std::string& name : *names) {
     bytes += bytes_in(data->shard_paths(name).log) + bytes_in(data->shard_paths(name).store);
@@ -258,16 +300,15 @@ int check_folder(const std::string& path, bool json) {
         check_shard(name, data->shard_paths(name), [&](std::uint64_t read) { progress.add(read); }));
   }
   progress.clear();
-  const int code = code_of(node, reports);
+  const int code = code_of(*files, reports);
   if (json) {
-    print_json(data->path(), node, reports, code);
+    print_json(data->path(), node, *files, reports, code);
     return code;
   }
   std::printf("%s, %s\n\n", data->path().c_str(),
               node ? ("the data folder of node " + *node).c_str() : "a data folder");
   for (const ShardReport& report : reports) print_words(report, data->path());
-  if (!node) std::printf("! %s. Restore the file from a backup.\n", node.error().message.c_str());
-  if (code == kOk) std::printf("All is well: %s checked.\n", counted(reports.size(), "shard").c_str());
+  print_summary(*files, reports, code);
   return code;
 }
 
@@ -277,11 +318,13 @@ class CheckCommand final : public Command {
     return {.name = "check",
             .summary = "Verify the data folder of a stopped node",
             .details =
-                "Verifies all checksums, and that the log and the store of each shard match. Reports damage "
-                "by file and offset, with recovery steps. The data is not modified.",
+                "Verifies all files, and that the log and the store of each shard match. Reports damage by "
+                "file and offset, with recovery steps. Damage that loses nothing and stops no start is "
+                "listed as harmless. The data is not modified.",
             .examples = "distrikv check /var/lib/distrikv/delhi\n",
             .exit_codes =
-                "0 no problems, 1 problems found, 2 usage error, 3 folder missing, unreadable or in use",
+                "0 no problems or only harmless ones, 1 problems found, 2 usage error, 3 folder missing, "
+                "unreadable or in use",
             .globals = Globals::json};
   }
 

@@ -99,6 +99,25 @@ TEST_F(KeeperFiles, OfWhichOneIsDamagedLoseNothing) {
   }
 }
 
+TEST_F(KeeperFiles, AreRepairedAfterAnyFlippedBitOrTruncationOfOne) {
+  ASSERT_TRUE(open());
+  ASSERT_TRUE(file_->save(state(101, 8)));
+  for (const char* name : {"keeper-a", "keeper-b"}) {
+    const std::size_t size = disk_.platter.files.at(name).content.size();
+    for (std::size_t i = 0; i < 9 * size; ++i) {
+      disk_.crash();
+      auto& file = disk_.platter.files.at(name);
+      if (i < size) file.content.resize(i);
+      if (i >= size) file.content[i % size] = static_cast<char>(file.content[i % size] ^ 1 << (i / size - 1));
+      file.durable = file.content;
+      ASSERT_EQ(KeeperFile::damaged_files(*disk_.open()), std::vector<std::string>{name}) << i;
+      ASSERT_EQ(KeeperFile::peek(*disk_.open())->state, state(101, 8)) << i;
+      ASSERT_EQ(*open(), state(101, 8)) << i;
+      ASSERT_TRUE(KeeperFile::damaged_files(*disk_.open()).empty()) << i;
+    }
+  }
+}
+
 TEST_F(KeeperFiles, BothDamagedAreRefused) {
   ASSERT_TRUE(open());
   ASSERT_TRUE(file_->save(state(101, 9)));

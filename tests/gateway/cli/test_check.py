@@ -147,8 +147,17 @@ class CheckTest(unittest.TestCase):
             self.assertEqual(first.get("offset"), offset, first)
             self.assertIn(f"{file} at offset {offset}: ", self.words)
         self.assertIn(word, first["what"])
-        self.assertIn("damaged-s", self.words)
+        self.assertIn(f"distrikv salvage {self.data} --shard s", self.words)
         return report
+
+    def expect_harmless(self, file, word=""):
+        """Of the log. It is a problem once the store needs the whole log."""
+        report = self.check(0)
+        self.assertEqual(report["harmless"][0]["file"], file)
+        self.assertIn(f"- harmless: {file}", self.words)
+        self.assertNotIn("All is well", self.words)
+        shutil.rmtree(os.path.dirname(self.store))
+        return self.expect_problem(file, word=word)
 
     def page_of(self, kind):
         """The number of a page of this kind in the store that is in use: its damage is reported."""
@@ -210,7 +219,23 @@ class CheckTest(unittest.TestCase):
             self.assertEqual(check(self.data).returncode, 0)
         self.assertEqual(contents(self.data), before)
 
+    def test_a_small_file_with_an_intact_copy_is_harmless(self):
+        names = ["node.json", "shard-s/incarnation", "shard-s/clock.copy", "keeper/keeper-b"]
+        for name in names:
+            self.flip(os.path.join(self.data, name), 10)
+        self.check(0)
+        report = json.loads(check(self.data, "--json").stdout)
+        self.assertEqual([(one["file"], one["harmless"]) for one in report["damaged_files"]],
+                         [(name, True) for name in names])
+        self.assertIn("node.json is damaged: the next start repairs it", self.words)
+
+    def test_the_marker_of_a_damaged_replica(self):
+        with open(os.path.join(self.shard, "damaged"), "w", encoding="utf-8") as marker:
+            marker.write("page 7 is damaged\n")
+        self.expect_problem("damaged", word="page 7 is damaged")
+
     def test_damage_to_the_identity_is_a_problem_of_its_own(self):
+        os.remove(os.path.join(self.data, "node.json.copy"))
         self.edit(os.path.join(self.data, "node.json"), lambda content: content[:20])
         self.assertEqual(check(self.data).returncode, 1)
         report = json.loads(check(self.data, "--json").stdout)
@@ -222,38 +247,44 @@ class CheckTest(unittest.TestCase):
     def test_a_byte_in_a_turn_of_the_log(self):
         segment = self.segments[1]
         self.flip(segment, 5000)
-        report = self.expect_problem(os.path.basename(segment), word="is unreadable")
+        report = self.expect_harmless(os.path.basename(segment), word="is unreadable")
         self.assertLessEqual(report["problems"][0]["offset"], 5000)
 
     def test_a_byte_in_a_segments_header(self):
         self.flip(self.segments[0], 30)
-        self.expect_problem(os.path.basename(self.segments[0]), 0)
+        self.assertIn("the seal has a copy", self.check(0)["harmless"][0]["what"])
+        os.remove(os.path.join(self.shard, "seal"))
+        self.assertEqual(self.expect_harmless(os.path.basename(self.segments[0]))["problems"][0]["offset"], 0)
 
     def test_each_of_several_damaged_segments_is_named(self):
         for segment in self.segments[:2]:
             self.flip(segment, 5000)
-        report = self.expect_problem(os.path.basename(self.segments[0]))
+        report = self.expect_harmless(os.path.basename(self.segments[0]))
         self.assertEqual(report["problem_count"], 2)
 
     def test_a_segment_that_was_cut_short(self):
         self.edit(self.segments[0], lambda content: content[:MIB // 2])
-        self.expect_problem(os.path.basename(self.segments[0]))
+        self.expect_harmless(os.path.basename(self.segments[0]))
 
     def test_a_segment_that_is_missing(self):
         os.remove(self.segments[1])
-        self.expect_problem(os.path.basename(self.segments[1]), word="missing")
+        self.expect_harmless(os.path.basename(self.segments[1]), word="missing")
 
     def test_the_log_is_gone(self):
         for segment in self.segments:
             os.remove(segment)
+        self.expect_problem(os.path.basename(self.segments[-1]), word="missing")
+        os.remove(os.path.join(self.shard, "seal"))
         self.check(1)
         self.assertIn("log files are missing", self.words)
 
-    def test_an_unfinished_last_turn_is_normal(self):
+    def test_an_unfinished_last_turn_is_normal_only_after_a_crash(self):
         def cut(content):
             end = len(content.rstrip(b"\0"))
             return content[:end - 3]
         self.edit(self.segments[-1], cut)
+        self.expect_problem(os.path.basename(self.segments[-1]), word="truncated")
+        os.remove(os.path.join(self.shard, "seal"))
         report = self.check(0)
         self.assertGreater(report["log"]["unfinished_bytes"], 0)
         self.assertIn("was not acknowledged; normal", self.words)

@@ -12,7 +12,12 @@ namespace {
 
 class ClockFile : public ::testing::Test {
  protected:
-  ~ClockFile() override { std::filesystem::remove(file_); }
+  ~ClockFile() override {
+    for (const char* end : {"", "-own", "-none"}) {
+      std::filesystem::remove(file_ + end);
+      std::filesystem::remove(copy_name(file_ + end));
+    }
+  }
   void write(const std::string& text) const { std::ofstream(file_) << text; }
 
   const std::string file_ =
@@ -40,7 +45,6 @@ TEST_F(ClockFile, OfAWholeNodeIsHandedDownToItsShardsOnce) {
   EXPECT_EQ(read_small_file(own).value(), "its own");
   EXPECT_EQ(read_small_file(none).value(), "the node's");
   EXPECT_FALSE(std::filesystem::exists(file_));
-  for (const std::string& file : {own, none}) std::filesystem::remove(file);
 }
 
 TEST_F(ClockFile, OfAnotherBootGoesByTheSystemClock) {

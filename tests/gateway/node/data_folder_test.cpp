@@ -157,6 +157,8 @@ TEST_F(DataFolderTest, RefusesAFolderOfSomebodyElseAndChangesNothing) {
 
 TEST_F(DataFolderTest, TakesWhatAFirstStartThatDiedLeftBehind) {
   write("lock", "");
+  write("node.json.copy", "");
+  write("node.json.copy.new", "");
   write("node.json.new", "{\"format\"");
   EXPECT_TRUE(take());
 }
@@ -217,6 +219,7 @@ TEST_F(DataFolderTest, InspectsNothingButADataFolder) {
 
 TEST_F(DataFolderTest, InspectsAFolderWhoseIdentityIsDamaged) {
   { ASSERT_TRUE(take()); }
+  std::filesystem::remove(path_ + "/node.json.copy");
   for (const char* text : {"", "{", R"({"format":2})", R"({"format":2,"node":"delhi"})"}) {
     write("node.json", text);
     EXPECT_EQ(DataFolder::inspect(path_)->node_name().error().code, Errc::corrupt) << text;
@@ -245,6 +248,7 @@ TEST_F(DataFolderTest, RefusesADamagedIncarnationRatherThanBeANewMember) {
   const auto folder = take();
   ASSERT_TRUE(folder);
   ASSERT_TRUE(folder->shard_folder("delhi"));
+  std::filesystem::remove(path_ + "/shard-delhi/incarnation.copy");
   for (const char* text : {"", "0000000000000000\n", "12", "zz\n", "12345678901234567890\n"}) {
     write("shard-delhi/incarnation", text);
     const auto damaged = folder->shard_folder("delhi");
