@@ -2,6 +2,7 @@
 // and run beside its nodes while these are replaced one after the other. The data is in tests/e2e/released.
 // The programs are in ../shared/released, beside the checkout; tests that need them are skipped without them.
 #include <algorithm>
+#include <functional>
 #include <gtest/gtest.h>
 
 #include "tests/e2e/cluster.hpp"
@@ -14,7 +15,9 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c"};
+// Their data.tar.xz records no addresses.
+const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = DKV_SOURCE "/tests/e2e/released";
 const fs::path kReleasedPrograms = DKV_SOURCE "/../shared/released";
 
@@ -127,30 +130,41 @@ class Released : public testing::Test {
   }
 };
 
+/// The layout for folders that record their addresses. These are the addresses of a user's local cluster, so
+/// only a test in a network namespace may use it.
+Layout recorded_layout() {
+  return {read_file(kReleasedData / "three-nodes.toml"),
+          {{"node-1", "127.0.0.2"}, {"node-2", "127.0.0.3"}, {"node-3", "127.0.0.4"}}};
+}
+
+/// Calls `body` in a new process that runs only the current test, in a network namespace.
+void in_own_network(const std::function<void()>& body) {
+  if (std::getenv("DISTRIKV_OWN_NETWORK") != nullptr) return body();
+  const Finished tried = run({"unshare", "--net", "--map-root-user", "true"});
+  if (tried.code != 0) GTEST_SKIP() << "this user may not make a network namespace: " << tried.err;
+  const testing::TestInfo& test = *testing::UnitTest::GetInstance()->current_test_info();
+  const Finished inside =
+      run({"unshare", "--net", "--map-root-user", "sh", "-c",
+           "ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec \"$@\"", "sh", program("e2e_test"),
+           std::string("--gtest_filter=") + test.test_suite_name() + "." + test.name()},
+          {.input = "", .environment = {}, .timeout = 300s});
+  EXPECT_EQ(inside.code, 0) << inside.out << inside.err;
+}
+
 TEST(ReleasedData, OpensWholeAndClientsAreServed) {
-  for (const std::string& release : kReleases) {
+  for (const std::string& release : kRelocatableReleases) {
     SCOPED_TRACE("release " + release);
     ReleasedCluster(release).expect_opens_whole();
   }
 }
 
-// These folders record their addresses, which are those of a user's local cluster. So the test runs itself
-// again in a network namespace.
 TEST(ReleasedData, OpensWholeAfterARebalance) {
-  if (std::getenv("DISTRIKV_OWN_NETWORK") == nullptr) {
-    const Finished tried = run({"unshare", "--net", "--map-root-user", "true"});
-    if (tried.code != 0) GTEST_SKIP() << "this user may not make a network namespace: " << tried.err;
-    const Finished inside =
-        run({"unshare", "--net", "--map-root-user", "sh", "-c",
-             "ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec \"$@\"", "sh", program("e2e_test"),
-             "--gtest_filter=ReleasedData.OpensWholeAfterARebalance"},
-            {.input = "", .environment = {}, .timeout = 300s});
-    EXPECT_EQ(inside.code, 0) << inside.out << inside.err;
-    return;
-  }
-  const Layout layout = {read_file(kReleasedData / "three-nodes.toml"),
-                         {{"node-1", "127.0.0.2"}, {"node-2", "127.0.0.3"}, {"node-3", "127.0.0.4"}}};
-  ReleasedCluster("670e94f", "data-rebalanced.tar.xz", layout).expect_opens_whole();
+  in_own_network(
+      [] { ReleasedCluster("670e94f", "data-rebalanced.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
+TEST(ReleasedData, OpensWholeAfterARestoreAndACompaction) {
+  in_own_network([] { ReleasedCluster("1bbb26c", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
@@ -202,13 +216,9 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
     const linear::Judgement judgement = linear::check(history);
     EXPECT_TRUE(judgement.ok()) << judgement.text();
   }
-};
 
-TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
-  for (const std::string& release : kReleases) {
-    if (release != kReleases.front() && GetParam() != 0) continue;  // all orders only for the oldest release
-    std::string mix = "release " + release + "; today's nodes:";
-    ReleasedCluster cluster(release);
+  static void upgrade(ReleasedCluster& cluster) {
+    std::string mix = "today's nodes:";
     cluster.set_node_program(cluster.released("distrikvd"));
     ASSERT_TRUE(cluster.start_and_wait(kReleasedNodes)) << mix << " none";
     cluster.set_node_program(program("distrikvd"));
@@ -230,6 +240,22 @@ TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
     load.stop();
     expect_possible(load.history());
   }
+};
+
+TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
+  for (const std::string& release : kRelocatableReleases) {
+    if (release != kReleases.front() && GetParam() != 0) continue;  // all orders only for the oldest release
+    SCOPED_TRACE("release " + release);
+    ReleasedCluster cluster(release);
+    ASSERT_NO_FATAL_FAILURE(upgrade(cluster));
+  }
+}
+
+TEST_P(RollingUpgrade, FromTheLatestRelease) {
+  in_own_network([] {
+    ReleasedCluster cluster(kReleases.back(), "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
 }
 
 INSTANTIATE_TEST_SUITE_P(BeginningWithNode, RollingUpgrade, testing::Values(0, 1, 2),

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from nodes import PATIENCE_S, ROOT, Cluster
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
+RELEASES = ("b7c07b5", "670e94f", "1bbb26c")
 
 
 class SystemTest(unittest.TestCase):

@@ -8,7 +8,7 @@ import threading
 
 import distrikv
 from nodes import PATIENCE_S, eventually
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 KEYS = 200
 
@@ -78,15 +78,23 @@ class ClientsTest(SystemTest):
                 [self.release(commit) / "distrikv", "scan", "--timeout=60", "--node", cluster.rpc("a")])
             self.assertEqual(len(listing.splitlines()), KEYS)
 
+    def test_released_clients_that_check_coverage_scan_through_a_change(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
+        self.filled(cluster)
+        client = self.client(cluster, self.released_package("1bbb26c"))
+        self.assertEqual(len(list(client.scan())), KEYS)
+        self.succeeds(cluster.cli("shard", "add", "s3", "b"))
+        self.assertEqual(len(list(client.scan())), KEYS)
+
     def test_scans_and_watches_work_with_released_nodes(self):
-        for commit in "b7c07b5", "670e94f":
+        for commit in RELEASES:
             cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
             programs, cluster.programs = cluster.programs, self.release(commit)
             cluster.start("a")
             cluster.wait_ready("a")
             cluster.programs = programs
             client = self.filled(cluster)
-            if commit == "670e94f":
+            if commit != "b7c07b5":
                 self.succeeds(cluster.cli("shard", "add", "s2", "a"))
             self.assertEqual(client.count(), KEYS)
             self.assertEqual(self.succeeds(cluster.cli("scan", "--delimiter=/")), "k/\n")

@@ -1,0 +1,96 @@
+"""Backup folders and secure clusters of released versions. tests/e2e/released_test.cpp has their open data folders."""
+
+import base64
+import hashlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+import distrikv
+from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
+from system_test import SystemTest
+
+RELEASE = "1bbb26c"
+DATA = ROOT / "tests/e2e/released" / RELEASE
+ONE_NODE = {"s1": ["a"]}
+
+
+def records_of(cluster: Cluster) -> dict[str, str]:
+    """In the form of expected.json."""
+    with distrikv.Client([cluster.rpc("a")], timeout=PATIENCE_S, credentials=cluster.credentials) as client:
+        return {base64.b64encode(item.key).decode(): hashlib.sha256(item.value).hexdigest()[:16] for item in client.scan()}
+
+
+class ReleasedBackup(SystemTest):
+    def setUp(self) -> None:
+        self.expected = json.loads((DATA / "expected.json").read_text())["records"]
+
+    def unpack(self, cluster: Cluster) -> str:
+        subprocess.run(["tar", "-xf", DATA / "backup.tar.xz", "-C", cluster.folder], check=True)
+        return str(cluster.folder / "backup")
+
+    def restored(self, backup: str, *options: str, programs: pathlib.Path = PROGRAMS) -> dict[str, str]:
+        cluster = self.cluster(ONE_NODE, ["a"])
+        cluster.programs = programs
+        self.succeeds(cluster.cli("restore", backup, *options))
+        return records_of(cluster)
+
+    def rerun_in_own_network(self) -> None:
+        unshare = ["unshare", "--net", "--map-root-user"]
+        if subprocess.run([*unshare, "true"], check=False).returncode != 0:
+            self.skipTest("this user may not make a network namespace")
+        self.succeeds(subprocess.run([*unshare, "sh", "-c", 'ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec "$@"', "sh",
+                                      sys.executable, "-m", "unittest", self.id()], capture_output=True, text=True, check=False))
+
+    def test_both_points_restore(self) -> None:
+        cluster = self.cluster(ONE_NODE, ["a"])
+        backup = self.unpack(cluster)
+        self.succeeds(cluster.cli("backup", "verify", backup))
+        self.assertEqual(self.restored(backup), self.expected)
+        older = self.restored(backup, "--at", "2026-12-26T15:29:13Z")
+        self.assertTrue(older and older != self.expected)
+        self.assertEqual(older, self.restored(backup, "--at", "2026-12-26T15:29:13Z", programs=self.release(RELEASE)))
+
+    def test_the_released_cluster_continues_its_backup(self) -> None:
+        if "DISTRIKV_OWN_NETWORK" not in os.environ:  # the folders record the addresses of a user's local cluster
+            return self.rerun_in_own_network()
+        cluster = self.cluster({"s": ["node-1", "node-2", "node-3"]}, [], start=False, network="127.0.0.")
+        shutil.copy(DATA.parent / "three-nodes.toml", cluster.topology_file)
+        subprocess.run(["tar", "-xf", DATA / "data.tar.xz", "-C", cluster.folder], check=True)
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_healthy()
+        backup = self.unpack(cluster)
+        self.succeeds(cluster.cli("set", "new", ""))
+        self.succeeds(cluster.cli("backup", backup))
+        self.succeeds(cluster.cli("backup", "verify", backup))
+        self.assertEqual(len(list(pathlib.Path(backup).glob("points/*/*.point"))), 3)
+        self.assertEqual(self.restored(backup), {**self.expected, "bmV3": hashlib.sha256().hexdigest()[:16]})
+        self.assertEqual(self.restored(backup, "--at", "2026-12-26T15:29:22Z"), self.expected)
+
+
+class ReleasedSecureCluster(SystemTest):
+    def test_a_rolling_upgrade_keeps_credentials_users_and_keys(self) -> None:
+        release = self.release(RELEASE)
+        cluster = self.cluster(start=False)
+        cluster.programs = release
+        cluster.secure()
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_healthy()
+        login = cluster.folder / "app.json"
+        self.succeeds(cluster.cli("user", "add", "app", "--write=app/", f"--out={login}"))
+        lines = "".join(json.dumps({"key": f"app/{i}", "value": str(i)}) + "\n" for i in range(100))
+        self.succeeds(cluster.cli("import", text=lines))
+        expected = records_of(cluster)
+        for node in cluster.first_nodes:
+            self.assertEqual(cluster.stop(node), 0)
+            cluster.programs = PROGRAMS
+            cluster.start(node)
+            for cluster.programs in PROGRAMS, release:
+                cluster.wait_healthy()
+                self.succeeds(cluster.cli("set", "app/7", "7", credentials=login))
+                self.assertIn("forbidden", cluster.cli("set", "other", "v", credentials=login).stderr)
+            self.assertEqual(records_of(cluster), expected)
+        self.assertEqual(len(expected), 100)
