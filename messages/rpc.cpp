@@ -357,6 +357,27 @@ void pack_maintenance(Packer& out, const Request& request) {
   out.uint(static_cast<std::uint64_t>(maintenance.service)).bytes(maintenance.query);
 }
 
+/// The body of a topology or status request is a list of flags that ends with the last one that is set.
+std::size_t detail_fields(bool whole, bool second, bool third) {
+  return !whole ? 0 : third ? 3 : second ? 2 : 1;
+}
+
+void pack_detail(Packer& out, bool whole, bool second, bool third) {
+  const std::size_t fields = detail_fields(whole, second, third);
+  out.array(fields);
+  for (std::size_t i = 0; i < fields; ++i) out.boolean(i != 1 || second);
+}
+
+void read_detail(Unpacker& in, Request& request) {
+  const bool is_status = request.type == Type::status;
+  const std::size_t fields = in.array();
+  request.whole = fields >= 1 && in.boolean();
+  bool& second = is_status ? request.with_usage : request.reads_extended_format;
+  second = fields >= 2 && in.boolean();
+  request.with_disk = is_status && fields >= 3 && in.boolean();
+  if (fields != detail_fields(request.whole, second, request.with_disk)) in.fail();
+}
+
 void read_release(Unpacker& in, Request& request) {
   auto range = std::make_shared<ReleaseRange>();
   in.array(2);
@@ -400,13 +421,11 @@ std::string encode(const Request& request) {
       out.array(2).uint(request.release->shard.value).uint(request.release->end);
       break;
     case Type::topology:
-    case Type::status: {
-      const bool second = request.type == Type::status ? request.with_usage : request.reads_extended_format;
-      const std::size_t flags = !request.whole ? 0 : second ? 2 : 1;
-      out.array(flags);
-      for (std::size_t i = 0; i < flags; ++i) out.boolean(true);
+      pack_detail(out, request.whole, request.reads_extended_format, false);
       break;
-    }
+    case Type::status:
+      pack_detail(out, request.whole, request.with_usage, request.with_disk);
+      break;
     default:
       out.array(0);
   }
@@ -430,14 +449,9 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
       read_operations(in, request);
       break;
     case Type::topology:
-    case Type::status: {
-      const std::size_t fields = in.array();
-      request.whole = fields >= 1 && in.boolean();
-      bool& second = request.type == Type::status ? request.with_usage : request.reads_extended_format;
-      second = fields == 2 && in.boolean();
-      if (fields != (!request.whole ? 0U : second ? 2U : 1U)) in.fail();
+    case Type::status:
+      read_detail(in, request);
       break;
-    }
     case Type::control:
       read_control(in, request);
       break;

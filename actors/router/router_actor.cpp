@@ -244,6 +244,7 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
   if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
+  if (message.request.with_disk) gathering.status.disk.emplace();
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)

@@ -27,18 +27,32 @@ Result<Body> body_of(Result<rpc::Reply> answer) {
   return Error{Errc::internal, "the node sent an unexpected reply"};
 }
 
-std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
-                                               std::span<const std::string> endpoints, bool whole, Time until,
-                                               bool with_usage = false) {
+rpc::Request status_request(bool whole, bool with_usage, bool with_disk) {
   rpc::Request request;
   request.type = rpc::Type::status;
   request.whole = whole;
   request.with_usage = with_usage;
+  request.with_disk = with_disk;
+  return request;
+}
+
+/// An older release refuses a request for details that it lacks. It is asked again without the newest one.
+std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
+                                               std::span<const std::string> endpoints, rpc::Request request,
+                                               std::chrono::milliseconds deadline) {
   std::vector<client::Dispatcher::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<NodeStatus>> statuses;
-  for (auto& answer : dispatcher.ask_each(std::move(questions), until))
+  for (auto& answer : dispatcher.ask_each(std::move(questions), Clock::now() + deadline))
     statuses.push_back(body_of<NodeStatus>(std::move(answer)));
+  if (!request.whole) return statuses;
+  (request.with_disk ? request.with_disk : request.with_usage ? request.with_usage : request.whole) = false;
+  // Without credentials, the security status alone is of no use.
+  request.whole = request.whole && (request.with_usage || dispatcher.has_credentials());
+  for (std::size_t i = 0; i < statuses.size(); ++i) {
+    if (!statuses[i] && statuses[i].error().code == Errc::bad_request)
+      statuses[i] = ask_for_status(dispatcher, endpoints.subspan(i, 1), request, deadline).front();
+  }
   return statuses;
 }
 }  // namespace
@@ -224,24 +238,16 @@ Result<NodeStatus> Client::status(const std::string& endpoint) {
 }
 
 std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endpoints) {
-  const Time until = Clock::now() + deadline_;
-  const bool is_whole = dispatcher_->has_credentials();
-  auto statuses = ask_for_status(*dispatcher_, endpoints, is_whole, until);
-  for (std::size_t i = 0; is_whole && i < statuses.size(); ++i) {
-    // An older release refuses the whole status. Silent nodes may have used up the first deadline.
-    if (!statuses[i] && statuses[i].error().code == Errc::bad_request)
-      statuses[i] =
-          ask_for_status(*dispatcher_, endpoints.subspan(i, 1), false, Clock::now() + deadline_).front();
-  }
-  return statuses;
+  return ask_for_status(*dispatcher_, endpoints, status_request(dispatcher_->has_credentials(), false, false),
+                        deadline_);
+}
+
+std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::string> endpoints) {
+  return ask_for_status(*dispatcher_, endpoints, status_request(true, false, true), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
-  auto statuses = ask_for_status(*dispatcher_, endpoints, true, Clock::now() + deadline_, true);
-  for (std::size_t i = 0; i < statuses.size(); ++i) {
-    if (!statuses[i] && statuses[i].error().code == Errc::bad_request) statuses[i] = status(endpoints[i]);
-  }
-  return statuses;
+  return ask_for_status(*dispatcher_, endpoints, status_request(true, true, true), deadline_);
 }
 
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {

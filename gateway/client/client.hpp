@@ -154,7 +154,9 @@ class Client {
   Result<NodeStatus> status(const std::string& endpoint);
   /// The same of many, asked all at once: nodes that do not answer cost one deadline together.
   std::vector<Result<NodeStatus>> status(std::span<const std::string> endpoints);
-  /// Like status(), with `usage` from the nodes whose release reports it.
+  /// Like status(), with `disk` and each member's `damage` from the nodes whose release reports them.
+  std::vector<Result<NodeStatus>> status_with_disk(std::span<const std::string> endpoints);
+  /// Like status_with_disk(), with `usage` too.
   std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.

@@ -72,7 +72,7 @@ Result<std::string> ClusterMonitor::query() {
   static_cast<void>(client_->topology_of(options_.seeds.front()));
   const auto view = look_at_cluster(*client_, StatusDetail::usage);
   if (!view) return Error{Errc::unavailable, "cannot query the cluster: " + view.error().message};
-  Diagnosis diagnosis = diagnose(*view);
+  Diagnosis diagnosis = diagnose(*view, report_clock_ms());
   const SecurityFindings security = inspect_security(*view, "", std::time(nullptr));
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
   auto json = report_json(*view, diagnosis, security);

@@ -83,6 +83,14 @@ bool waits_for_operator(const MemberStatus& copy) {
          compat::state_of(copy) == compat::State::empty || compat::state_of(copy) == compat::State::replaced;
 }
 
+bool is_damaged(const MemberStatus& copy) {
+  return !copy.damage.empty() || compat::state_of(copy) == compat::State::damaged;
+}
+
+std::string describe_copy(const std::string& node, const MemberStatus& copy) {
+  return node + ", " + (copy.primary ? "primary" : "replica") + " of shard " + copy.shard_name;
+}
+
 bool is_read_only(const MemberStatus& member) { return compat::state_of(member) == compat::State::read_only; }
 
 std::uint64_t lag_of(const MemberStatus& member) {
@@ -192,8 +200,8 @@ Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
     std::vector<std::string> endpoints;
     const std::vector<NodeInfo> nodes = client.nodes_of(**known);
     for (const NodeInfo& node : nodes) endpoints.push_back(node.rpc);
-    auto statuses =
-        detail == StatusDetail::usage ? client.status_with_usage(endpoints) : client.status(endpoints);
+    auto statuses = detail == StatusDetail::usage ? client.status_with_usage(endpoints)
+                                                  : client.status_with_disk(endpoints);
     if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
     reject_foreign_nodes(client, **known, endpoints, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);

@@ -66,6 +66,12 @@ std::string duties_of(const Topology& topology, NodeId node);
 /// A copy that does not lead by itself any more (MemberActor::explain_wait()).
 bool waits_for_operator(const MemberStatus& copy);
 
+/// Whether the copy has found damage in its files. Older releases never report any.
+bool is_damaged(const MemberStatus& copy);
+
+/// "pune, replica of shard delhi".
+std::string describe_copy(const std::string& node, const MemberStatus& copy);
+
 /// Whether this is a primary with a full disk, which serves only reads and deletes.
 bool is_read_only(const MemberStatus& member);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
@@ -25,7 +26,8 @@ using Findings = std::vector<std::string>;
 std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
   const auto& shards = view.topology->shards;
   const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
-    return is_member(shard, node.id) && view.server_of(shard.id) == nullptr;
+    return is_member(shard, node.id) &&
+           (view.server_of(shard.id) == nullptr || lacks_repair_source(view, shard));
   });
   if (is_needed || !view.has_register_majority()) return {};
   return " If it is permanently lost, join a new node, then run: distrikv node remove " + node.name;
@@ -85,13 +87,16 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
   }
 }
 
-std::string problem_of(const std::string& node, const MemberStatus& member) {
+/// Requires a copy without damage, which damage_problems() reports.
+std::string problem_of(const ClusterView& view, const std::string& node, const MemberStatus& member) {
   if (member.ready && member.problem.empty()) return {};
-  const std::string where =
-      node + ", " + (member.primary ? "primary" : "replica") + " of shard " + member.shard_name + ": ";
+  const std::string where = describe_copy(node, member) + ": ";
   if (is_read_only(member)) {
-    const bool has_heir = std::any_of(member.replicas.begin(), member.replicas.end(),
-                                      [](const ReplicaStatus& one) { return one.in_sync; });
+    const bool has_heir = std::ranges::any_of(member.replicas, [&](const ReplicaStatus& one) {
+      const NodeInfo* heir = view.topology->find_node(one.node);
+      const MemberStatus* copy = heir == nullptr ? nullptr : view.member(heir->id, member.shard);
+      return one.in_sync && (copy == nullptr || !is_damaged(*copy));
+    });
     if (!has_heir) return where + member.problem + ". Free disk space or delete keys.";
     return where + member.problem +
            ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
@@ -136,8 +141,8 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
     const NodeInfo* node = view.topology->find_node(replica.node);
     const MemberStatus* copy = node == nullptr ? nullptr : view.member(node->id, shard.id);
     // Of others all is said already.
-    if (replica.in_sync || in_sync.empty() || !replica.heard || copy == nullptr ||
-        !problem_of(replica.node, *copy).empty())
+    if (replica.in_sync || in_sync.empty() || !replica.heard || copy == nullptr || is_damaged(*copy) ||
+        !problem_of(view, replica.node, *copy).empty())
       continue;
     problems.push_back(
         "shard " + shard.name + ": the replica on " + replica.node +
@@ -146,7 +151,8 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
   if (!in_sync.empty() || view.topology->min_in_sync > 1) return;
   problems.push_back("shard " + shard.name +
                      ": no replica is in sync, so new writes are stored only on the primary and failover is "
-                     "not possible. Running replicas catch up automatically.");
+                     "not possible." +
+                     (is_damaged(primary) ? "" : " Running replicas catch up automatically."));
 }
 
 /// The copies of a shard that nobody serves, by what becomes of them.
@@ -171,6 +177,7 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
       if (is_in_sync) copies.needed.push_back(answer.node->name);
       continue;
     }
+    if (is_damaged(*copy)) continue;
     copies.compare = copies.compare || compat::state_of(*copy) == compat::State::comparing;
     // One that compares may be waiting for a node that never returns.
     const bool can_lead = !waits_for_operator(*copy) && compat::state_of(*copy) != compat::State::comparing &&
@@ -186,9 +193,10 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
   return copies;
 }
 
-/// The command that promotes the best replica. Empty if no suitable one is reachable.
+/// The command that promotes the best replica. Empty if no suitable one is reachable. A damaged one is not.
 std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
   const NodeInfo* server = view.server_of(shard.id);
+  if (server != nullptr && is_damaged(*view.member(server->id, shard.id))) return {};
   const NodeInfo* best = server != nullptr ? server : copies_of(view, shard).best;
   if (best == nullptr) return {};
   return "distrikv promote " + shard.name + " --to " + best->name +
@@ -210,11 +218,13 @@ std::string way_to_restart_empty(const ClusterView& view, const ShardInfo& shard
 
 /// What brings a shard back that nobody serves.
 std::string way_back(const ClusterView& view, const ShardInfo& shard) {
+  if (lacks_repair_source(view, shard)) return "until it has a sound copy.";
   const Copies copies = copies_of(view, shard);
   const std::string promote = promote_command(view, shard);
   const std::string then =
       promote.empty() ? "." : ", run: " + promote + " (shows what would be lost and asks for confirmation).";
   const MemberStatus* primary = view.member(shard.primary, shard.id);
+  if (primary != nullptr && is_damaged(*primary)) primary = nullptr;
   if (primary != nullptr && !waits_for_operator(*primary) &&
       compat::state_of(*primary) != compat::State::comparing)
     return view.has_register_majority() ? "until its primary " + view.name_of(shard.primary) + " is ready."
@@ -284,9 +294,15 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   const std::string who = (missing.size() == 1 ? "keeper " : "keepers ") + list(missing) +
                           (missing.size() == 1 ? " is unreachable" : " are unreachable");
   const std::string count = text_of(alive) + " of " + text_of(keepers.size());
+  const auto& shards = view.topology->shards;
+  // A missing node may have the last sound copy of a shard.
+  const bool needs_their_data =
+      std::ranges::any_of(shards, [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); });
   if (view.has_register_majority()) {
     problems.push_back(who + ": " + count + " remain, and a majority is " + text_of(keepers.size() / 2 + 1) +
-                       ". Start it; one with an empty data folder is admitted within seconds.");
+                       (needs_their_data
+                            ? ". Start it with its data folder."
+                            : ". Start it; one with an empty data folder is admitted within seconds."));
     return;
   }
   const std::vector<std::string> silent = view.silent_nodes();
@@ -301,14 +317,14 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   } else {
     way += "Start " + list(silent) + " with " +
            (silent.size() == 1 ? "its data folder" : "their data folders") + ".";
-    const auto& shards = view.topology->shards;
     const auto with_copy = std::find_if(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
-      return copies_of(view, shard).best != nullptr;
+      return !promote_command(view, shard).empty();
     });
     if (with_copy != shards.end()) {
       way += " Only if " + std::string(silent.size() == 1 ? "it is" : "they are") +
              " permanently lost, run: " + promote_command(view, *with_copy) +
              " (shows what would be lost and asks for confirmation).";
+      if (needs_their_data) way += " That may abandon the last sound copy of a damaged shard.";
     }
   }
   problems.push_back(std::move(way));
@@ -368,12 +384,13 @@ void add_removal_problems(const ClusterView& view, Findings& problems) {
 }
 
 Findings problems_of(const ClusterView& view) {
-  Findings problems;
+  Findings problems = damage_problems(view);
   for (const Answer& answer : view.answers) {
     add_node_problems(view, answer, problems);
     if (!answer.status) continue;
     for (const MemberStatus& member : answer.status->members) {
-      if (auto problem = problem_of(answer.node->name, member); !problem.empty())
+      if (is_damaged(member)) continue;
+      if (auto problem = problem_of(view, answer.node->name, member); !problem.empty())
         problems.push_back(std::move(problem));
     }
   }
@@ -439,7 +456,9 @@ void add_capacity_notices(const Answer& node, Findings& notices) {
   }
   for (const MemberStatus& member : node.status->members) {
     const ShardUsage& usage = member.usage;
-    if (usage.is_compacting || usage.allocated_bytes < 3 * usage.live_bytes + kNotableUnusedBytes) continue;
+    if (usage.is_compacting || is_damaged(member) ||
+        usage.allocated_bytes < 3 * usage.live_bytes + kNotableUnusedBytes)
+      continue;
     notices.push_back("Shard " + member.shard_name + " on " + name + " has " +
                       format_size(usage.allocated_bytes - usage.live_bytes) +
                       " of unused disk space. To free it now, run: distrikv compact --shard " +
@@ -472,12 +491,14 @@ Findings notices_of(const ClusterView& view) {
 
 }  // namespace
 
-Diagnosis diagnose(const ClusterView& view) {
+Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   const auto& shards = view.topology->shards;
   const bool is_writable = std::all_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
     return view.takes_writes(shard.id) || view.slots_of(shard.id) == 0;
   });
-  return {problems_of(view), notices_of(view), is_writable, zone_warnings(view)};
+  Findings warnings = zone_warnings(view);
+  for (std::string& warning : scrub_warnings(view, now_ms)) warnings.push_back(std::move(warning));
+  return {problems_of(view), notices_of(view), is_writable, std::move(warnings)};
 }
 
 }  // namespace dkv

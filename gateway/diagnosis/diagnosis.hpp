@@ -2,6 +2,7 @@
 // command line.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -14,9 +15,10 @@ struct Diagnosis {
   std::vector<std::string> problems;  // empty if the cluster is healthy
   std::vector<std::string> notices;   // changes in progress and risky settings
   bool is_writable = false;           // every shard that owns slots accepts writes
-  std::vector<std::string> warnings{};  // about zones; the cluster is healthy nevertheless
+  std::vector<std::string> warnings{};  // about zones and scrubs; the cluster is healthy nevertheless
 };
 
-Diagnosis diagnose(const ClusterView& view);
+/// `now_ms` is a Unix time.
+Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms);
 
 }  // namespace dkv

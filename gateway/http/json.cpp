@@ -57,6 +57,8 @@ Json member_json(const MemberStatus& member) {
                {"lease_ms", member.lease_ms},
                {"replicas", Json::array()}};
   for (const auto& replica : member.replicas) json["replicas"].push_back(replica_json(replica));
+  if (!member.damage.empty()) json["damage"] = member.damage;
+  if (member.scrubbed_ms != 0) json["scrubbed_ms"] = member.scrubbed_ms;
   if (const ShardUsage& usage = member.usage; usage.allocated_bytes != 0) {
     json["disk"] = {{"live_bytes", usage.live_bytes},
                     {"allocated_bytes", usage.allocated_bytes},
@@ -237,6 +239,11 @@ std::string status_json(const NodeStatus& status) {
     json["keepers"].push_back(
         {{"node", keeper.node}, {"reached", keeper.reached}, {"silent_ms", keeper.silent_ms}});
   for (const auto& member : status.members) json["members"].push_back(member_json(member));
+  if (status.disk) {
+    json["disk"] = {{"recent_repairs", status.disk->recent_repairs},
+                    {"failing", status.disk->is_failing},
+                    {"scrub_interval_ms", status.disk->scrub_interval_ms}};
+  }
   if (status.security) {
     json["security"] = {{"mode", status.security->mode},
                         {"open_ports", status.security->open_ports},

@@ -144,6 +144,8 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_compactions_total", "counter", "Compactions completed.", &ShardMeasures::compactions);
   family("distrikv_compaction_failures_total", "counter", "Compactions that failed or lacked room.",
          &ShardMeasures::compactions_failed);
+  family("distrikv_scrub_bytes_total", "counter", "Bytes that scrubs have checked.",
+         &ShardMeasures::scrub_bytes);
   page.family("distrikv_backup_age_seconds", "gauge",
               "Time since the last restore point that was reported to this node as the shard's primary.");
   const double now = in_seconds(std::chrono::system_clock::now().time_since_epoch());
@@ -175,6 +177,28 @@ void add_members(const NodeStatus& status, Page& page) {
          [](const auto& one) { return one.commit.value; });
   family("distrikv_copy_lag", "Replication lag in events.",
          [](const auto& one) { return compat::replication_lag(one); });
+}
+
+void add_disk_health(const NodeStatus& status, Page& page) {
+  page.family("distrikv_copy_damaged", "gauge",
+              "1 if the shard's files on this node are known to be damaged.");
+  for (const MemberStatus& member : status.members)
+    page.sample(shard_label(member.shard_name), std::uint64_t{!member.damage.empty()});
+  page.family("distrikv_last_scrub_timestamp_seconds", "gauge",
+              "When the last complete scrub ended, in seconds since the Unix epoch. 0 if there was none.");
+  for (const MemberStatus& member : status.members) {
+    if (!member.is_volatile) page.sample(shard_label(member.shard_name), member.scrubbed_ms / 1000);
+  }
+  if (!status.disk) return;
+  page.family("distrikv_scrub_interval_seconds", "gauge",
+              "Time between background scrubs. 0 if they are off.");
+  page.sample("", static_cast<double>(status.disk->scrub_interval_ms) / 1e3);
+  page.family("distrikv_recent_repairs", "gauge",
+              "Replicas that were rebuilt after damage in the last week.");
+  page.sample("", status.disk->recent_repairs);
+  page.family("distrikv_disk_failing", "gauge",
+              "1 if damage has recurred so often that the disk should be replaced.");
+  page.sample("", std::uint64_t{status.disk->is_failing});
 }
 
 /// Only a shard's primary reports these.
@@ -276,6 +300,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_memory(measures, levels, page);
   add_members(status, page);
   add_replication(status, page);
+  add_disk_health(status, page);
   add_measures(measures, page);
   add_folders(levels, page);
   add_requests(measures, page);

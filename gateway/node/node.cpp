@@ -202,6 +202,7 @@ class Node::Impl {
   std::optional<NodeStatus> status() {
     rpc::Request request;
     request.type = rpc::Type::status;
+    request.with_disk = true;
     rpc::Reply reply = world_.call(std::move(request), kStatusTimeout);
     auto* status = std::get_if<NodeStatus>(&reply.body);
     return status != nullptr ? std::optional(std::move(*status)) : std::nullopt;

@@ -29,13 +29,23 @@ interface NodeUsage {
   latency_bounds_us: number[];
 }
 
+interface MemberStatus {
+  shard: string;
+  volatile: boolean;
+  damage?: string;
+  scrubbed_ms?: number;
+}
+
 interface NodeReport {
   name: string;
   zone: string;
   http: string;
   reachable: boolean;
   error?: string;
-  status?: { version: string; ready: boolean; isolated: boolean };
+  status?: {
+    version: string; ready: boolean; isolated: boolean; members: MemberStatus[];
+    disk?: {failing: boolean}
+  };
   usage?: NodeUsage;
 }
 

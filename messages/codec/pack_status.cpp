@@ -89,9 +89,12 @@ void pack_usage(Packer& out, const NodeUsage& usage, const std::vector<MemberSta
   out.uint(usage.memory_budget).uint(usage.memory_used).boolean(usage.is_exposed);
 }
 
-void read_usage(Unpacker& in, NodeStatus& status) {
+/// `may_be_empty`: an empty array stands for no usage.
+void read_usage(Unpacker& in, NodeStatus& status, bool may_be_empty) {
+  const std::size_t fields = in.array();
+  if (fields == 0 && may_be_empty) return;
+  if (fields != 9) in.fail();
   NodeUsage& usage = status.usage.emplace();
-  in.array(9);
   usage.uptime_ms = in.uint();
   usage.reads = in.uint();
   usage.writes = in.uint();
@@ -113,6 +116,26 @@ void read_usage(Unpacker& in, NodeStatus& status) {
   usage.memory_budget = in.uint();
   usage.memory_used = in.uint();
   usage.is_exposed = in.boolean();
+}
+
+void pack_disk(Packer& out, const DiskHealth& disk, const std::vector<MemberStatus>& members) {
+  out.array(4).uint(disk.recent_repairs).boolean(disk.is_failing).uint(disk.scrub_interval_ms);
+  out.array(members.size());
+  for (const MemberStatus& member : members) out.array(2).text(member.damage).uint(member.scrubbed_ms);
+}
+
+void read_disk(Unpacker& in, NodeStatus& status) {
+  DiskHealth& disk = status.disk.emplace();
+  in.array(4);
+  disk.recent_repairs = in.uint();
+  disk.is_failing = in.boolean();
+  disk.scrub_interval_ms = in.uint();
+  in.array(status.members.size());
+  for (MemberStatus& member : status.members) {
+    in.array(2);
+    member.damage = std::string(in.bytes(kMaxRequestBytes));
+    member.scrubbed_ms = in.uint();
+  }
 }
 
 KeeperStatus read_keeper(Unpacker& in) {
@@ -143,7 +166,7 @@ SecurityStatus read_security(Unpacker& in) {
 }  // namespace
 
 void pack_status(Packer& out, const NodeStatus& status) {
-  out.array(!status.security ? 8 : status.usage ? 10 : 9);
+  out.array(!status.security ? 8 : status.disk ? 11 : status.usage ? 10 : 9);
   out.text(status.node).text(status.version).uint(status.topology_version);
   out.uint(status.topology_change).boolean(status.ready).boolean(status.isolated);
   out.array(status.keepers.size());
@@ -158,12 +181,15 @@ void pack_status(Packer& out, const NodeStatus& status) {
   out.bytes(status.security->certificate_pem).array(status.security->problems.size());
   for (const std::string& problem : status.security->problems) out.text(problem);
   if (status.usage) pack_usage(out, *status.usage, status.members);
+  if (!status.disk) return;
+  if (!status.usage) out.array(0);
+  pack_disk(out, *status.disk, status.members);
 }
 
 NodeStatus read_status(Unpacker& in) {
   NodeStatus status;
   const std::size_t fields = in.array();
-  if (fields < 8 || fields > 10) in.fail();
+  if (fields < 8 || fields > 11) in.fail();
   status.node = std::string(in.bytes(kMaxWireNameBytes));
   status.version = std::string(in.bytes(kMaxWireNameBytes));
   status.topology_version = in.uint();
@@ -177,7 +203,8 @@ NodeStatus read_status(Unpacker& in) {
   for (std::size_t i = 0; i < members && i < kMaxMembers && in.ok(); ++i)
     status.members.push_back(read_member(in));
   if (fields >= 9) status.security = read_security(in);
-  if (fields == 10) read_usage(in, status);
+  if (fields >= 10) read_usage(in, status, fields == 11);
+  if (fields == 11) read_disk(in, status);
   return status;
 }
 

@@ -55,6 +55,38 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
 
+      # An automatic repair normally ends the damage sooner.
+      - alert: DistrikvCopyDamaged
+        expr: distrikv_copy_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} is damaged on {{ $labels.instance }} and has not been repaired. Run distrikv status."
+
+      - alert: DistrikvCopyRepaired
+        expr: distrikv_recent_repairs > 0 unless on (job, instance) distrikv_disk_failing == 1
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} rebuilt a damaged replica in the last week. Check its disk."
+
+      - alert: DistrikvDiskFailing
+        expr: distrikv_disk_failing == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} damages data repeatedly. Replace it."
+
+      # Without a complete scrub, the time counts from the node's start.
+      - alert: DistrikvScrubOverdue
+        expr: |
+          time() - (
+            distrikv_last_scrub_timestamp_seconds > 0
+            or distrikv_last_scrub_timestamp_seconds + on (job, instance) group_left process_start_time_seconds
+          ) > on (job, instance) group_left 2 * (distrikv_scrub_interval_seconds > 0) + 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub of shard {{ $labels.shard }} on {{ $labels.instance }} is overdue."
+
       - alert: DistrikvCertificateExpires
         expr: distrikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}

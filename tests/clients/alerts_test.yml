@@ -128,3 +128,55 @@ tests:
             exp_annotations: {summary: "The last backup of shard old is more than 26 hours old."}
           - exp_labels: {job: distrikv, shard: restarted, severity: warning}
             exp_annotations: {summary: "The last backup of shard restarted is more than 26 hours old."}
+
+  - name: damage that is not repaired soon, a repair, and a failing disk
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_copy_damaged{job="distrikv", instance="a", shard="repaired"}', values: 0 1 1 0x10}
+      - {series: 'distrikv_copy_damaged{job="distrikv", instance="b", shard="stuck"}', values: 0 1x12}
+      - {series: 'distrikv_recent_repairs{job="distrikv", instance="a"}', values: 0x2 1x10}
+      - {series: 'distrikv_disk_failing{job="distrikv", instance="a"}', values: 0x13}
+      - {series: 'distrikv_recent_repairs{job="distrikv", instance="b"}', values: 3x13}
+      - {series: 'distrikv_disk_failing{job="distrikv", instance="b"}', values: 1x13}
+    alert_rule_test:
+      - {alertname: DistrikvCopyDamaged, eval_time: 2m, exp_alerts: []}
+      - {alertname: DistrikvCopyRepaired, eval_time: 2m, exp_alerts: []}
+      - alertname: DistrikvCopyDamaged
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: b, shard: stuck, severity: critical}
+            exp_annotations: {summary: "Shard stuck is damaged on b and has not been repaired. Run distrikv status."}
+      - alertname: DistrikvCopyRepaired
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: info}
+            exp_annotations: {summary: "a rebuilt a damaged replica in the last week. Check its disk."}
+      - alertname: DistrikvDiskFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: b, severity: critical}
+            exp_annotations: {summary: "The disk of b damages data repeatedly. Replace it."}
+
+  - name: a scrub is overdue after two intervals and a day, unless scrubs are off or the node has just started
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_scrub_interval_seconds{job="distrikv", instance="a"}', values: 3600x1800}
+      - {series: 'process_start_time_seconds{job="distrikv", instance="a"}', values: 60x1800}
+      - {series: 'distrikv_last_scrub_timestamp_seconds{job="distrikv", instance="a", shard="fresh"}', values: 60+60x1800}
+      - {series: 'distrikv_last_scrub_timestamp_seconds{job="distrikv", instance="a", shard="old"}', values: 600x1800}
+      - {series: 'distrikv_last_scrub_timestamp_seconds{job="distrikv", instance="a", shard="never"}', values: 0x1800}
+      - {series: 'distrikv_scrub_interval_seconds{job="distrikv", instance="off"}', values: 0x1800}
+      - {series: 'process_start_time_seconds{job="distrikv", instance="off"}', values: 60x1800}
+      - {series: 'distrikv_last_scrub_timestamp_seconds{job="distrikv", instance="off", shard="old"}', values: 600x1800}
+      - {series: 'distrikv_scrub_interval_seconds{job="distrikv", instance="new"}', values: 3600x1800}
+      - {series: 'process_start_time_seconds{job="distrikv", instance="new"}', values: 86400x1800}
+      - {series: 'distrikv_last_scrub_timestamp_seconds{job="distrikv", instance="new", shard="never"}', values: 0x1800}
+    alert_rule_test:
+      - {alertname: DistrikvScrubOverdue, eval_time: 26h, exp_alerts: []}
+      - alertname: DistrikvScrubOverdue
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, shard: old, severity: warning}
+            exp_annotations: {summary: "The scrub of shard old on a is overdue."}
+          - exp_labels: {job: distrikv, instance: a, shard: never, severity: warning}
+            exp_annotations: {summary: "The scrub of shard never on a is overdue."}

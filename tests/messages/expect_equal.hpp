@@ -26,6 +26,8 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
   EXPECT_EQ(got.ack, wanted.ack);
   EXPECT_EQ(got.atomic, wanted.atomic);
   EXPECT_EQ(got.whole, wanted.whole);
+  EXPECT_EQ(got.with_usage, wanted.with_usage);
+  EXPECT_EQ(got.with_disk, wanted.with_disk);
   ASSERT_EQ(got.control == nullptr, wanted.control == nullptr);
   if (wanted.control) {
     EXPECT_EQ(*got.control, *wanted.control);

@@ -312,6 +312,21 @@ TEST(RpcReply, PeeksNoIdFromWhatIsNoReply) {
   }
 }
 
+TEST(RpcReply, CarriesDamageOnlyWithTheDisksHealth) {
+  NodeStatus status;
+  status.security = open_node_status();
+  status.usage.emplace().reads = 5;
+  status.members.emplace_back().usage.keys = 9;
+  const std::string as_released = rpc::encode(rpc::Reply{1, status});
+  status.members[0].damage = "page 7 is damaged";
+  status.members[0].scrubbed_ms = 1234;
+  EXPECT_EQ(rpc::encode(rpc::Reply{1, status}), as_released);
+  status.disk = DiskHealth{3, true, 1000};
+  const auto decoded = rpc::decode_reply(rpc::encode(rpc::Reply{1, status}), {});
+  ASSERT_TRUE(decoded) << decoded.error().message;
+  EXPECT_EQ(std::get<NodeStatus>(decoded->body), status);
+}
+
 TEST(RpcReply, PeeksTheIdInWhicheverFormItIs) {
   for (const std::string& id : {"\x05"s, "\xcc\x05"s, "\xcf\0\0\0\0\0\0\0\x05"s, "\xd0\x05"s, "\xd1\0\x05"s,
                                 "\xd3\0\0\0\0\0\0\0\x05"s}) {

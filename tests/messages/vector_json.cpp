@@ -133,6 +133,8 @@ MemberStatus member_of(const json& meaning) {
                       meaning.at("leased"),
                       meaning.at("lease_ms"),
                       {}};
+  member.damage = meaning.value("damage", "");
+  member.scrubbed_ms = meaning.value("scrubbed_ms", std::uint64_t{0});
   for (const json& replica : meaning.at("replicas")) {
     member.replicas.push_back({replica.at("node"), replica.at("in_sync"), replica.at("counted"),
                                replica.at("heard"), Seq{replica.at("durable")}, replica.at("lag_events"),
@@ -153,6 +155,12 @@ NodeStatus status_of(const json& meaning) {
   for (const json& keeper : meaning.at("keepers"))
     status.keepers.push_back({keeper.at("node"), keeper.at("reached"), keeper.at("silent_ms")});
   for (const json& member : meaning.at("members")) status.members.push_back(member_of(member));
+  if (meaning.contains("security"))
+    status.security = SecurityStatus{meaning["security"].at("mode"), meaning["security"].at("open_ports")};
+  if (meaning.contains("disk")) {
+    const json& disk = meaning["disk"];
+    status.disk = DiskHealth{disk.at("recent_repairs"), disk.at("failing"), disk.at("scrub_interval_ms")};
+  }
   return status;
 }
 
@@ -419,6 +427,8 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
   if (type != "operations") {
     request.type = type == "topology" ? rpc::Type::topology : rpc::Type::status;
     request.whole = meaning.value("whole", false);
+    request.with_usage = meaning.value("with_usage", false);
+    request.with_disk = meaning.value("with_disk", false);
     return request;
   }
   request.read = read_mode_of(meaning);

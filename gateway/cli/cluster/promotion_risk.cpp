@@ -10,14 +10,17 @@ namespace dkv::cli {
 namespace {
 
 std::string reach_of(const MemberStatus& copy) {
+  if (compat::state_of(copy) == compat::State::damaged) return "is damaged and cannot be opened";
   if (!is_known(copy)) return "is not open yet, so its position is unknown";
   return "ends at event " + std::to_string(copy.durable.value) + " (epoch " +
-         std::to_string(copy.epoch.value) + ")";
+         std::to_string(copy.epoch.value) + ")" + (is_damaged(copy) ? " and is damaged" : "");
 }
 
 /// Whether the copy has all committed writes. The in-sync set names a node, whose folder may have changed
 /// since.
 const char* completeness_of(const ShardInfo& shard, NodeId node, const MemberStatus& copy) {
+  if (is_damaged(copy))
+    return "It is DAMAGED: its unreadable keys are lost once the other copies are replaced by it.\n";
   if (!is_known(copy)) return "It may lack any of the shard's keys.\n";
   if (copy.head == Seq{} && copy.durable == Seq{})
     return "It is EMPTY: promoting it permanently loses all keys of the shard.\n";
@@ -52,6 +55,7 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
       continue;
     }
     words += "The replica on " + answer.node->name + " " + reach_of(*other) + ".\n";
+    if (is_damaged(*other)) continue;
     if (newest == nullptr || other->durable > newest->durable) {
       newest = other;
       newest_node = answer.node->name;

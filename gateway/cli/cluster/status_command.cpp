@@ -1,4 +1,5 @@
 // `distrikv status`: prints a ClusterView and its Diagnosis as a table or as JSON.
+#include <algorithm>
 #include <cstdio>
 #include <ctime>
 #include <map>
@@ -7,6 +8,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
@@ -38,7 +40,14 @@ Cell disk_cell(const ShardUsage& usage) {
           (usage.is_compacting ? ", compacting" : "")};
 }
 
-void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
+Cell scrub_cell(const MemberStatus& member, std::uint64_t now_ms) {
+  if (is_damaged(member)) return {"damaged", Tone::bad};
+  if (member.scrubbed_ms == 0) return {"-"};
+  return {format_age(now_ms - std::min(now_ms, member.scrubbed_ms)) + " ago"};
+}
+
+void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node,
+             std::uint64_t now_ms) {
   const bool leads = shard.primary == node.id;
   const MemberStatus* member = view.member(node.id, shard.id);
   if (member == nullptr) {
@@ -53,12 +62,14 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
                {"-"},
                leads ? Cell{"-"} : sync_cell(view, shard, node.id),
                {"-"},
+               {"-"},
                {"-"}});
     return;
   }
-  const Tone tone = member->ready && !compat::lacks_copies(*member)      ? Tone::good
-                    : compat::state_of(*member) == compat::State::failed ? Tone::bad
-                                                                         : Tone::warning;
+  const bool is_bad = is_damaged(*member) || compat::state_of(*member) == compat::State::failed;
+  const Tone tone = is_bad                                            ? Tone::bad
+                    : member->ready && !compat::lacks_copies(*member) ? Tone::good
+                                                                      : Tone::warning;
   const std::uint64_t lag = lag_of(*member);
   table.add({{node.name},
              {shard.name},
@@ -70,22 +81,24 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
              {member->primary ? "-" : shown(lag), lag > 0 ? Tone::warning : Tone::plain},
              member->primary ? Cell{"-"} : sync_cell(view, shard, node.id),
              lease_cell(*member),
-             disk_cell(member->usage)});
+             disk_cell(member->usage),
+             scrub_cell(*member, now_ms)});
 }
 
-void print_table(const ClusterView& view) {
+void print_table(const ClusterView& view, std::uint64_t now_ms) {
   Table table({"NODE", "SHARD", "ROLE", "STATE", "EPOCH", "HEAD", "COMMIT", "LAG", "IN SYNC", "LEASE",
-               "LIVE / ALLOCATED"});
+               "LIVE / ALLOCATED", "SCRUBBED"});
   for (const Answer& answer : view.answers) {
     bool placed = false;
     for (const ShardInfo& shard : view.topology->shards) {
       if (!is_member(shard, answer.node->id)) continue;
-      add_row(table, view, shard, *answer.node);
+      add_row(table, view, shard, *answer.node, now_ms);
       placed = true;
     }
     if (placed) continue;
     const Cell state = answer.status ? Cell{"running", Tone::good} : Cell{"unreachable", Tone::bad};
-    table.add({{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
+    table.add(
+        {{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
   }
   table.print();
 }
@@ -150,15 +163,16 @@ class StatusCommand final : public Command {
     Observer client(*made);
     const auto view = look_at_cluster(client, StatusDetail::usage);
     if (!view) return report(view.error(), options.json);
-    Diagnosis diagnosis = diagnose(*view);
+    const std::time_t now = std::time(nullptr);
+    const auto now_ms = static_cast<std::uint64_t>(now) * 1000;
+    Diagnosis diagnosis = diagnose(*view, now_ms);
     const auto credentials = read_client_credentials(credentials_path(options));
-    const SecurityFindings security =
-        inspect_security(*view, credentials ? credentials->ca_pem : "", std::time(nullptr));
+    const SecurityFindings security = inspect_security(*view, credentials ? credentials->ca_pem : "", now);
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     if (options.json) {
       print(report_json(*view, diagnosis, security));
     } else {
-      print_table(*view);
+      print_table(*view, now_ms);
       print_diagnosis(*view, diagnosis, security);
     }
     return diagnosis.is_writable ? kOk : kUnavailable;

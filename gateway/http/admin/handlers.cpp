@@ -82,9 +82,10 @@ std::string ready_text(const NodeStatus& status) {
   return "ready\n";
 }
 
-rpc::Reply ask_node(const Context& context, rpc::Type type) {
+rpc::Reply local_status(const Context& context) {
   rpc::Request request;
-  request.type = type;
+  request.type = rpc::Type::status;
+  request.with_disk = true;
   return context.backend.call(std::move(request), context.options.call_timeout);
 }
 
@@ -120,7 +121,7 @@ Answer handle_readiness(const Context& context, const Request& request, const Ta
     const bool is_ready = context.backend.is_ready(context.options.call_timeout);
     return is_ready ? plain(200, "ready\n") : answer_to(Error{Errc::unavailable, "not ready"});
   }
-  const auto reply = ask_node(context, rpc::Type::status);
+  const auto reply = local_status(context);
   if (const auto* status = std::get_if<NodeStatus>(&reply.body)) {
     // Isolated it serves on: were it "not ready", the loss of the keepers would take every node out of
     // service.
@@ -134,7 +135,7 @@ Answer handle_readiness(const Context& context, const Request& request, const Ta
 
 Answer handle_status(const Context& context, const Request&, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  const auto reply = ask_node(context, rpc::Type::status);
+  const auto reply = local_status(context);
   if (const auto* status = std::get_if<NodeStatus>(&reply.body)) return json_answer(status_json(*status));
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   return answer_to(Error{Errc::internal, "the node returned no status"});

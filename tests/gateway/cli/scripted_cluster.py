@@ -19,6 +19,7 @@ BAD_REQUEST, UNAVAILABLE = 3, 7
 NAMES = ("alpha", "beta", "gamma")
 SLOTS = 16384
 ANY_RATE = 2**32 - 1
+WEEK_MS = 7 * 86400_000
 
 
 class Node:
@@ -79,6 +80,9 @@ class Cluster:
         self.old = {}  # node: the primary that it still believes in
         self.leaderless = False
         self.said = {}  # node: whether its copy is ready, its state and its problem
+        self.damage = {}  # node: what is damaged in its copy
+        self.scrubbed_ms = {}  # node: when its copy was last scrubbed
+        self.failing = set()  # the nodes whose disks are
         self.on_control = lambda node, action, to: (CONTROL, ["done"])
         self.controls = []
         self.town = None  # a second shard, once commands have changed the cluster
@@ -103,7 +107,7 @@ class Cluster:
             return TOPOLOGY, [self.version_at(name), self.topology(name, is_whole=body[:1] == [True])]
         if type_ == STATUS:
             self.on_status(name)
-            return STATUS, self.status(name)
+            return STATUS, self.status(name, with_disk=body[2:] == [True])
         self.controls.append((name, *body))
         return self.on_control(name, body[0], body[2])
 
@@ -138,7 +142,7 @@ class Cluster:
         first = SLOTS - of_town
         return [[start, end - 1, shard] for start, end, shard in ((0, first, 1), (first, SLOTS, 2)) if start < end]
 
-    def status(self, name):
+    def status(self, name, with_disk):
         leads = name == self.primary and not self.leaderless
         isolated = name in self.isolated
         keepers = [[one, one not in self.silent_keepers | self.down and not isolated
@@ -154,7 +158,12 @@ class Cluster:
         if self.town and name == "gamma":
             members.append([2, "town", True, True, "serving", "", 2, 9, 9, 9, 9, self.town.left, 0, *self.town.copied,
                             False, True, 0, []])
-        return [name, "0.1.0", self.version_at(name), 1, True, isolated, keepers, members]
+        status = [name, "0.1.0", self.version_at(name), 1, True, isolated, keepers, members]
+        if not with_disk:
+            return status
+        copies = [[self.damage.get(name, ""), self.scrubbed_ms.get(name, 0)]] * len(members)
+        disk = [3 * (name in self.failing), name in self.failing, WEEK_MS, copies]
+        return [*status, ["off", [], 0, b"", []], [], disk]
 
 
 class ScriptedTest(unittest.TestCase):

@@ -344,7 +344,10 @@ TEST_F(OpenApi, AnErrorAndWhatIsNotReadyAreAsDescribed) {
   MemberStatus member;
   member.shard_name = "delhi";
   member.replicas.push_back({"mumbai", true, true, true, Seq{4}, 0, 7});
+  member.damage = "page 7 is damaged";
+  member.scrubbed_ms = 1234;
   backend.status.members.push_back(member);
+  backend.status.disk = DiskHealth{3, true, 1000};
   EXPECT_EQ(mismatch(Json::parse(ServerTest::ask("GET", "/v1/status").body), schemas.at("NodeStatus")), "");
   backend.status.ready = false;
   EXPECT_EQ(mismatch(Json::parse(ServerTest::ask("GET", "/readyz").body), schemas.at("NotReady")), "");

@@ -76,6 +76,22 @@ TEST_F(Metrics, ShowEachCopyOfAShard) {
   EXPECT_FALSE(shows("distrikv_led_total{shard=\"delhi\"} 2"));
 }
 
+TEST_F(Metrics, ShowDamageScrubsAndAFailingDisk) {
+  MemberStatus& copy = status_.members.emplace_back();
+  copy.shard_name = "delhi";
+  EXPECT_TRUE(shows("distrikv_copy_damaged{shard=\"delhi\"} 0"));
+  copy.damage = "page 7 is damaged";
+  copy.scrubbed_ms = 5500;
+  status_.disk = DiskHealth{3, true, 1500};
+  measures_.of("delhi")->scrub_bytes.add(4096);
+  EXPECT_TRUE(shows("distrikv_copy_damaged{shard=\"delhi\"} 1"));
+  EXPECT_TRUE(shows("distrikv_last_scrub_timestamp_seconds{shard=\"delhi\"} 5"));
+  EXPECT_TRUE(shows("distrikv_scrub_bytes_total{shard=\"delhi\"} 4096"));
+  EXPECT_TRUE(shows("distrikv_scrub_interval_seconds 1.5"));
+  EXPECT_TRUE(shows("distrikv_recent_repairs 3"));
+  EXPECT_TRUE(shows("distrikv_disk_failing 1"));
+}
+
 TEST_F(Metrics, KnowTheProcessAndItsDisk) {
   const auto path = std::filesystem::temp_directory_path() / ("metrics-" + std::to_string(::getpid()));
   auto data = DataFolder::take(path.string(), "delhi", 1);

@@ -22,6 +22,9 @@ def load(*path):
 
 
 VECTORS = load("messages", "vectors.json")
+# This client never asks for the disk's health.
+VECTORS["rpc_requests"] = [one for one in VECTORS["rpc_requests"] if "with_disk" not in one["request"]]
+VECTORS["rpc_replies"] = [one for one in VECTORS["rpc_replies"] if "disk" not in one["reply"].get("status", ())]
 
 
 def operation(meaning):

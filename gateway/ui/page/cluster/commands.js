@@ -4,9 +4,8 @@ import {ApiError, request, sleep} from '../api.js';
 import { confirmAction, toast } from "../dialog.js";
 import { field, h } from "../dom.js";
 
-/** @param {ShardReport} shard */
-export async function failOver(shard) {
-  const candidates = shard.replicas.filter((replica) => replica.sync === "in_sync");
+/** @param {ShardReport} shard @param {ShardReport["replicas"]} candidates */
+export async function failOver(shard, candidates) {
   const target = h("select", {}, ...candidates.map((replica) => h("option", {}, replica.node)));
   const isDone = await confirmAction({
     title: `Fail over shard ${shard.name}?`,
