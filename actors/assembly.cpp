@@ -37,6 +37,21 @@ NodeOptions volatile_limits(NodeOptions limits) {
   return limits;
 }
 
+std::vector<PlacedActor> assemble_unopened_copy(const ShardInfo& shard, NodeId node,
+                                                const NodeOptions& options, const Error& damage) {
+  // No marker: the next start finds the damage again, unless the files have been put right.
+  options.copy.health->note_damage(damage.message, false);
+  MemberOptions member_options;
+  member_options.copy.health = options.copy.health;
+  member_options.timing = options.timing;
+  member_options.process = options.process;
+  member_options.rules = options.member_rules;
+  const Address member{node, Role::member, shard.id};
+  std::vector<PlacedActor> actors;
+  actors.push_back({"main", member, std::make_unique<MemberActor>(member, nullptr, member_options)});
+  return actors;
+}
+
 }  // namespace
 
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
@@ -48,7 +63,9 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   options.process ^= shard.change;
   const bool is_volatile = shard.store == StoreKind::memory;
   auto storage = is_volatile ? volatile_storage(options) : open_storage(shard);
-  if (!storage) return storage.error();
+  if (!storage && storage.error().code != Errc::corrupt) return storage.error();
+  options.copy.health = options.track_health(shard);
+  if (!storage) return assemble_unopened_copy(shard, node, options, storage.error());
   NodeOptions limits = is_volatile ? volatile_limits(options) : options;
   limits.copy.clock = storage->clock;
   limits.copy.measures = options.measures->of(shard.name);
@@ -91,7 +108,9 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
                                                const OpenKeeper& open_keeper) {
   std::vector<PlacedActor> actors;
   const Address router{node, Role::router, {}};
-  actors.push_back({"main", router, std::make_unique<RouterActor>(router, options.primary.max_value_bytes)});
+  actors.push_back(
+      {"main", router,
+       std::make_unique<RouterActor>(router, options.primary.max_value_bytes, options.disk_health)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});

@@ -50,6 +50,11 @@ struct NodeOptions {
   /// At its start: what the clocks of volatile shards begin with.
   MachineTime machine;
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
+  /// Called for each copy that is assembled, after its storage has been opened.
+  std::function<std::shared_ptr<CopyHealth>(const ShardInfo&)> track_health = [](const ShardInfo&) {
+    return std::make_shared<CopyHealth>();
+  };
+  std::function<DiskHealth()> disk_health{};
   UserPolicy user_policy{};
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
@@ -66,7 +71,8 @@ using OpenStorage = std::function<Result<MemberStorage>(const ShardInfo& shard)>
 /// Opens the folder of the node's keeper, made if missing.
 using OpenKeeper = std::function<Result<std::unique_ptr<Disk>>()>;
 
-/// Those of one copy of a shard: what a node gets when it is given one while it runs.
+/// Those of one copy of a shard: what a node gets when it is given one while it runs. If `open_storage`
+/// reports corrupt, there is only a member, which waits for repair.
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
                                                const NodeOptions& options, const OpenStorage& open_storage);
 

@@ -11,6 +11,7 @@ constexpr std::size_t kMaxSweptPerStep = 128;
 constexpr Duration kSweepInterval = 100ms;
 // Shorter than the time between checkpoints, so that each drops its share of the outcomes.
 constexpr Duration kHorizonInterval = 1s;
+constexpr Duration kSweepPauseAfterError = 1s;
 }  // namespace
 
 void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
@@ -26,9 +27,9 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
   const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, remove, disk_);
   if (!disk_.is_pending() && now >= next_horizon()) expire_outcomes(now, out);
   if (!disk_.is_pending()) disk_ = {};
+  errors_.note(state_, "cannot scan for expired records", finished, out);
   if (!finished) {
-    state_.log(LogLevel::error, "cannot scan for expired records; retrying: " + finished.error().message,
-               out);
+    not_before_ = now + kSweepPauseAfterError;
   } else if (!*finished) {
     not_before_ = now;
   }

@@ -6,6 +6,7 @@
 
 #include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/execution/read_errors.hpp"
 #include "actors/safety_rule.hpp"
 
 namespace dkv {
@@ -33,6 +34,7 @@ class ExpirySweeper {
   TimePoint not_before_{};
   TimePoint horizon_not_before_{};
   DiskWait disk_;
+  ReadErrors errors_;
 };
 
 }  // namespace dkv

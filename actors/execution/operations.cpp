@@ -48,7 +48,7 @@ std::optional<OperationResult> check_condition(const Operation& operation, Worki
   return std::nullopt;
 }
 
-/// A damaged record can be replaced or deleted, but nothing else may be decided by it.
+/// A write that ignores the old record does not need its value.
 Result<ShardCopy::Presence> look_up_replaced(const Operation& operation, WorkingSet& records) {
   return records.look_up(operation.key,
                          ignores_old_record(operation) ? Store::Check::header : Store::Check::record);

@@ -20,9 +20,8 @@ OperationResult WorkingSet::get(const Operation& operation, std::size_t& room) {
   OperationResult result =
       pending ? get_pending(operation, *pending, room) : state_.copy.read(operation, room, now_, &is_expired);
   if (is_expired) {
-    if (!confirm_expired(operation.key)) {
-      result = OperationResult::failed(
-          Errc::corrupt, "the record is damaged (checksum mismatch); overwrite or delete the key");
+    if (const auto confirmed = confirm_expired(operation.key); !confirmed) {
+      result = failed_result(confirmed.error());
     } else if (const auto error = journal_.backpressure()) {
       result = failed_result(*error);
     } else {
@@ -58,15 +57,23 @@ Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Che
   auto found = state_.copy.look_up(key, check);
   if (!found || !found->version) return found;
   found->changed = std::min(found->changed, state_.event_of(*found->version));
-  if (!state_.copy.is_over(found->expires_ms, now_) || !confirm_expired(key)) return found;
+  if (!state_.copy.is_over(found->expires_ms, now_)) return found;
+  if (const auto confirmed = confirm_expired(key); !confirmed) return confirmed.error();
   return ShardCopy::Presence{std::nullopt, expire(key).seq};
+}
+
+template <class Stored>
+Result<std::optional<Stored>> WorkingSet::unless_expired(std::string_view key,
+                                                         Result<std::optional<Stored>> found) {
+  if (!found || !*found || !state_.copy.is_over((*found)->expires_ms, now_)) return found;
+  if (const auto confirmed = confirm_expired(key); !confirmed) return confirmed.error();
+  depend_on(expire(key).seq);
+  return std::optional<Stored>{};
 }
 
 Result<std::optional<StoredRecord>> WorkingSet::find(std::string_view key, std::size_t max_bytes) {
   if (const auto index = batch_.find(key)) return pending_record(*index, max_bytes);
-  auto found = state_.copy.get(key, max_bytes);
-  if (found && *found && expire_if_due(key, **found)) found->reset();
-  return found;
+  return unless_expired(key, state_.copy.get(key, max_bytes));
 }
 
 Result<std::optional<TypedRecord>> WorkingSet::find_typed(std::string_view key) {
@@ -75,9 +82,7 @@ Result<std::optional<TypedRecord>> WorkingSet::find_typed(std::string_view key) 
     if (!record) return std::optional<TypedRecord>{};
     return std::optional(TypedRecord{std::move(*record), pending_type(*index)});
   }
-  auto found = state_.copy.get_typed(key);
-  if (found && *found && expire_if_due(key, **found)) found->reset();
-  return found;
+  return unless_expired(key, state_.copy.get_typed(key));
 }
 
 std::optional<StoredRecord> WorkingSet::pending_record(std::size_t index, std::size_t max_bytes) const {
@@ -91,16 +96,10 @@ std::shared_ptr<const std::string> WorkingSet::pending_type(std::size_t index) c
   return std::make_shared<const std::string>(batch_.events()[index - 1].value);
 }
 
-bool WorkingSet::expire_if_due(std::string_view key, const StoredRecord& record) {
-  if (!state_.copy.is_over(record.expires_ms, now_) || !confirm_expired(key)) return false;
-  depend_on(expire(key).seq);
-  return true;
-}
-
 /// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing.
-bool WorkingSet::confirm_expired(std::string_view key) {
+Result<void> WorkingSet::confirm_expired(std::string_view key) {
   const auto checked = state_.copy.look_up(key, Store::Check::record);
-  return checked && state_.copy.is_over(checked->expires_ms, now_);
+  return checked ? Result<void>() : checked.error();
 }
 
 // ---- writes
@@ -143,7 +142,7 @@ Position WorkingSet::put_reserved(std::string_view key, std::string_view value, 
 void WorkingSet::remove_content_type(std::string_view key) {
   const std::string_view stale = keep(type_key(slot_of(key).value, key));
   const auto found = look_up(stale, Store::Check::header);
-  if (found && found->version) add({EventType::remove, stale, {}});
+  if (!found || found->version) add({EventType::remove, stale, {}});
 }
 
 std::uint64_t WorkingSet::expiry_of(const Ttl& ttl) const {

@@ -91,8 +91,9 @@ class WorkingSet {
   OperationResult get_pending(const Operation& operation, std::size_t index, std::size_t& room);
   std::optional<StoredRecord> pending_record(std::size_t index, std::size_t max_bytes) const;
   std::shared_ptr<const std::string> pending_type(std::size_t index) const;
-  bool expire_if_due(std::string_view key, const StoredRecord& record);
-  bool confirm_expired(std::string_view key);
+  template <class Stored>
+  Result<std::optional<Stored>> unless_expired(std::string_view key, Result<std::optional<Stored>> found);
+  Result<void> confirm_expired(std::string_view key);
   Position expire(std::string_view key) { return add({EventType::remove, key, {}}); }
   void remove_content_type(std::string_view key);
 

@@ -17,7 +17,7 @@ constexpr Duration kFlushPatience = 10s;
 Result<std::string> CompactionRequests::answer(std::string_view query, ShardCopy& copy, TimePoint now) {
   const auto asked = compact::decode_query(query);
   if (!asked) return asked.error();
-  const StoreSpace* const space = store_.space();
+  const StoreSpace* const space = copy.store().space();
   if (space == nullptr) return Error{Errc::bad_request, "the shard is volatile, and has no file to compact"};
   const auto run = std::ranges::find(runs_, asked->run, &Run::id);
   if (run == runs_.end()) {

@@ -16,8 +16,7 @@ namespace dkv {
 
 class CompactionRequests {
  public:
-  CompactionRequests(Address member, Store& store)
-      : checkpoint_{member.node, Role::checkpoint, member.shard}, store_(store) {}
+  explicit CompactionRequests(Address member) : checkpoint_{member.node, Role::checkpoint, member.shard} {}
 
   /// Returns the encoded compact::Answer. Errors: bad_request, and those of the run's compaction.
   Result<std::string> answer(std::string_view query, ShardCopy& copy, TimePoint now);
@@ -37,7 +36,6 @@ class CompactionRequests {
   };
 
   Address checkpoint_;
-  Store& store_;
   std::deque<Run> runs_;        // oldest first
   std::optional<Flush> flush_;  // for the runs that are not asked yet
   bool is_asking_ = false;      // a CompactStore has no answer yet

@@ -20,6 +20,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
     if (!best) return refuse("the shard has no reachable in-sync replica to take over");
     to = *best;
   }
+  if (in_sync.is_damaged(to, now)) return refuse("the target node's replica is waiting for repair");
   if (!in_sync.can_succeed(to, now))
     return refuse("the target node is unreachable or has no in-sync replica of the shard");
   attempt_ = Attempt{requester, to, now + kDrainTimeout};
@@ -27,6 +28,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
 
 void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (!attempt_) stop_.is_active() ? start_for_stop(in_sync, now) : start_for_removal(in_sync, now);
+  if (!attempt_ && !stop_.is_active() && view_.health->is_damaged()) start_for_damage(in_sync, now);
   if (!is_draining()) return;
   const NodeId to = attempt_->to;
   const auto abandon = [&](const char* reason) {
@@ -34,6 +36,7 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   };
   if (!view_.is_in_sync(to)) return abandon(" is no longer in sync; the primary is unchanged");
   if (in_sync.is_stopping(to)) return abandon(" is stopping; the primary is unchanged");
+  if (in_sync.is_damaged(to, now)) return abandon(" is damaged; the primary is unchanged");
   if (now >= attempt_->deadline) return abandon(" did not catch up within 5 s; the primary is unchanged");
   if (proposer_.pending() || now >= in_sync.lease_ends_at(now)) return;
   if (in_sync.is_drained_to(to) || !view_.rules.stop_first) propose(out);
@@ -57,6 +60,14 @@ void Handover::start_for_removal(const InSyncSet& in_sync, TimePoint now) {
   }
   if (!to || !in_sync.is_serving(now)) return;
   removal_retry_at_ = now + 2 * kDrainTimeout;
+  attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
+}
+
+void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
+  if (now < damage_retry_at_ || view_.isolated || proposer_.pending()) return;
+  const auto to = in_sync.best_successor(now);
+  if (!to || !in_sync.knows_replicas(now) || !in_sync.is_serving(now)) return;
+  damage_retry_at_ = now + 2 * kDrainTimeout;
   attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
 }
 

@@ -1,6 +1,6 @@
 // A primary's voluntary transfer of its shard to an in-sync replica: on an operator's request, before a
-// planned stop, or because the node is being removed. It drains all requests before it asks the register
-// (R16).
+// planned stop, because the node is being removed, or because its copy is damaged. It drains all requests
+// before it asks the register (R16).
 #pragma once
 
 #include <optional>
@@ -41,6 +41,7 @@ class Handover {
   bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }
   void start_for_stop(const InSyncSet& in_sync, TimePoint now);
   void start_for_removal(const InSyncSet& in_sync, TimePoint now);
+  void start_for_damage(const InSyncSet& in_sync, TimePoint now);
   void propose(Effects& out);
   void finish(Errc code, std::string text, Effects& out);
 
@@ -49,6 +50,7 @@ class Handover {
   PlannedStop& stop_;
   std::optional<Attempt> attempt_;
   TimePoint removal_retry_at_{};
+  TimePoint damage_retry_at_{};
 };
 
 }  // namespace dkv

@@ -16,9 +16,11 @@ constexpr std::uint64_t kMaxCandidateLagEvents = 10'000;
 constexpr Duration kRevocationDelay = 200ms;
 }  // namespace
 
-InSyncSet::InSyncSet(const ShardView& view, const Term& term, Proposer& proposer, PrimaryActor& primary)
+InSyncSet::InSyncSet(const ShardView& view, const Term& term, const SourceCheck& sources, Proposer& proposer,
+                     PrimaryActor& primary)
     : view_(view),
       term_(term),
+      sources_(sources),
       proposer_(proposer),
       primary_(primary),
       lease_(view.timing.lease),
@@ -75,6 +77,7 @@ void InSyncSet::review(TimePoint now, Effects& out) {
 
 const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
   if (now >= lease_.until(node)) {
+    if (sources_.is_damaged(node, 0, now)) return " needs repair";
     if (is_stopping(node)) return " was stopped";
     // After a pause of this node, the replica may have taken over.
     if (now >= term_.grants_due_at() || blocks_commits(node, now)) return " is silent";
@@ -143,8 +146,20 @@ bool InSyncSet::is_stopping(NodeId node) const {
   return found != replicas_.end() && found->second.is_stopping;
 }
 
+bool InSyncSet::is_damaged(NodeId node, TimePoint now) const {
+  const auto found = replicas_.find(node);
+  return sources_.is_damaged(node, found == replicas_.end() ? 0 : found->second.incarnation, now) &&
+         view_.rules.sound_heir;
+}
+
+bool InSyncSet::has_sound_replica(TimePoint now) const {
+  return std::ranges::any_of(view_.shard->replicas, [&](NodeId node) {
+    return (view_.is_in_sync(node) || now < lease_.until(node)) && !is_damaged(node, now);
+  });
+}
+
 bool InSyncSet::can_succeed(NodeId node, TimePoint now) const {
-  return view_.is_in_sync(node) && now < lease_.until(node) && !is_stopping(node);
+  return view_.is_in_sync(node) && now < lease_.until(node) && !is_stopping(node) && !is_damaged(node, now);
 }
 
 std::optional<NodeId> InSyncSet::best_successor(TimePoint now) const {

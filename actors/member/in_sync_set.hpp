@@ -11,6 +11,7 @@
 
 #include "actors/member/lease.hpp"
 #include "actors/member/proposer.hpp"
+#include "actors/member/source_check.hpp"
 #include "actors/member/term.hpp"
 
 namespace dkv {
@@ -20,7 +21,8 @@ class PrimaryActor;
 class InSyncSet {
  public:
   /// Lives for one term. `primary` must start out counting the in-sync replicas of the view.
-  InSyncSet(const ShardView& view, const Term& term, Proposer& proposer, PrimaryActor& primary);
+  InSyncSet(const ShardView& view, const Term& term, const SourceCheck& sources, Proposer& proposer,
+            PrimaryActor& primary);
 
   void on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now);
   /// Returns false if the acknowledgement comes from a replaced folder and must be discarded.
@@ -38,7 +40,13 @@ class InSyncSet {
   bool is_serving(TimePoint now) const;
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
   bool is_stopping(NodeId node) const;
-  /// `node` is in sync, is not stopping, and its grant is valid.
+  /// D1: `node` reports damage.
+  bool is_damaged(NodeId node, TimePoint now) const;
+  /// A replica that reports no damage is in sync, or is catching up.
+  bool has_sound_replica(TimePoint now) const;
+  /// The term has lasted long enough for damaged replicas to have reported.
+  bool knows_replicas(TimePoint now) const { return now >= term_.began_at() + view_.timing.reconnect_time(); }
+  /// `node` is in sync, is neither stopping nor damaged, and its grant is valid.
   bool can_succeed(NodeId node, TimePoint now) const;
   /// Of the replicas that can_succeed(), the one with the longest log.
   std::optional<NodeId> best_successor(TimePoint now) const;
@@ -62,6 +70,7 @@ class InSyncSet {
 
   const ShardView& view_;
   const Term& term_;
+  const SourceCheck& sources_;
   Proposer& proposer_;
   PrimaryActor& primary_;
   Lease lease_;

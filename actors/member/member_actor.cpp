@@ -8,13 +8,15 @@
 #include "actors/reply.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
+#include "messages/verify.hpp"
 
 namespace dkv {
 
 MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptions options)
     : store_(std::move(store)),
       options_(std::move(options)),
-      view_{self, options_.process, options_.incarnation, options_.timing, options_.rules},
+      view_{self,           options_.process,    options_.incarnation, options_.timing,
+            options_.rules, options_.copy.health},
       grantor_(view_, *options_.copy.clock),
       election_(view_, grantor_, stop_, proposer_, surveyor_,
                 ElectionTimer(view_, *options_.copy.clock, options_.lets_others_go_first)) {}
@@ -55,14 +57,15 @@ void MemberActor::on_wake(TimePoint now, Effects& out) {
 TimePoint MemberActor::wake_at() const {
   TimePoint wake = role() == nullptr ? kNever : role()->wake_at();
   if (is_leading()) wake = std::min(wake, term_.wake_at());
-  if (replica_) wake = std::min(wake, election_.wake_at(*replica_));
-  return wake;
+  if (replica_ && !repair_.is_released()) wake = std::min(wake, election_.wake_at(*replica_));
+  return std::min(wake, repair_.wake_at());
 }
 
 void MemberActor::on_turn_end(TimePoint now, Effects& out) {
+  if (view_.shard != nullptr) tick_repair(now, out);
   if (role() == nullptr) return;
   if (is_leading() && term_.is_deposed()) step_down(out);
-  if (replica_) {
+  if (replica_ && !repair_.is_released()) {
     if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);
@@ -83,6 +86,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
   if (mandate.restarts_empty) all.remark = "restarted empty: all replicas of this volatile shard were lost";
   replica_.reset();
   responder_.clear();
+  sources_.begin_term();
   surveyor_.cancel();
   surveyor_.mark_complete();
   view_.log(LogLevel::info,
@@ -91,7 +95,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
             out);
   primary_ = std::make_unique<PrimaryActor>(view_.self, std::move(all), options_.primary, mandate.epoch,
                                             view_.shard->in_sync, out);
-  in_sync_ = std::make_unique<InSyncSet>(view_, term_, proposer_, *primary_);
+  in_sync_ = std::make_unique<InSyncSet>(view_, term_, sources_, proposer_, *primary_);
 }
 
 void MemberActor::tick_primary(TimePoint now, Effects& out) {
@@ -103,6 +107,7 @@ void MemberActor::tick_primary(TimePoint now, Effects& out) {
   handover_.tick(*in_sync_, now, out);
   primary_->set_lease(in_sync_->lease_ends_at(now));
   primary_->set_handing_over(handover_.is_active());
+  primary_->set_has_successor(in_sync_->has_sound_replica(now));
 }
 
 void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
@@ -185,6 +190,8 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   const bool was_member = before != nullptr && is_member(*before, self.node);
   if (!was_member && is_member(*shard, self.node)) out.send({self.node, Role::router, {}}, MemberStarted{});
   election_.on_topology(before, now);
+  repair_.on_topology();
+  if (store_ == nullptr) return;
   if (role() == nullptr)
     replica_ = std::make_unique<ReplicaActor>(self, store_, options_.copy, options_.replica);
   // M5: only the leading process can acquire slots, so the epoch that began with them is its own.
@@ -209,7 +216,12 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   if (!replica_ || ignores_primary() || !grantor_.accept(message, from, now)) return true;
   election_.restart_timer(now);
   const bool is_stalled = !replica_->makes_progress(now) && view_.rules.quiet;  // R18
-  if (!stop_.is_active() && !is_stalled) grantor_.grant(now, out);
+  repair_.report(from, now, out);
+  if (repair_.is_leaving()) {
+    grantor_.revoke_last(out);
+  } else if (!stop_.is_active() && !is_stalled) {
+    grantor_.grant(now, out);
+  }
   return true;
 }
 
@@ -225,6 +237,13 @@ bool MemberActor::handle(peer::ReplicaAck& message, const Address& from, TimePoi
 // ---- surveys
 
 bool MemberActor::handle(peer::CopyQuery& message, const Address& from, TimePoint now, Effects& out) {
+  // C1: a damaged copy is no reason to remove another.
+  if (message.request >= peer::kStewardRequests && repair_.is_wanted() && view_.rules.sound_confirms)
+    return true;
+  if (is_unreadable()) {
+    if (view_.shard != nullptr) responder_.answer_as_unreadable({from, message}, out);
+    return true;
+  }
   if (replica_) responder_.answer_as_replica({from, message}, *replica_, now, out);
   // R18: a primary that cannot serve must not keep another member from leading.
   if (is_leading() && !term_.is_deposed() && !primary_->has_failed() && !term_.is_stuck(now))
@@ -253,6 +272,60 @@ bool MemberActor::handle(LogReadFailed& message, const Address&, TimePoint, Effe
   return true;
 }
 
+// ---- damage
+
+bool MemberActor::handle(LogFailed& message, const Address&, TimePoint, Effects&) {
+  // No marker: the log is read again at every start.
+  if (message.error.code == Errc::corrupt) view_.health->note_damage(message.error.message, false);
+  return false;
+}
+
+bool MemberActor::handle(ImportFailed& message, const Address&, TimePoint, Effects&) {
+  if (message.error.code == Errc::corrupt) view_.health->note_damage(message.error.message);
+  return false;
+}
+
+bool MemberActor::handle(StoreDamaged& message, const Address&, TimePoint, Effects&) {
+  view_.health->note_damage(message.error.message);
+  return true;
+}
+
+bool MemberActor::handle(StoreScrubbed& message, const Address&, TimePoint, Effects&) {
+  sources_.on_scrubbed(message.token);
+  return true;
+}
+
+bool MemberActor::handle(peer::DamageReport& message, const Address& from, TimePoint now, Effects&) {
+  if (view_.shard != nullptr && is_member(*view_.shard, from.node))
+    sources_.on_report(from.node, message, now);
+  return true;
+}
+
+bool MemberActor::handle(peer::SourceChecked& message, const Address& from, TimePoint, Effects&) {
+  repair_.on_checked(from.node, message);
+  return true;
+}
+
+void MemberActor::tick_repair(TimePoint now, Effects& out) {
+  sources_.tick(is_leading() && !term_.is_deposed() && in_sync_->is_serving(now), now, out);
+  const bool was_leaving = repair_.is_leaving();
+  const bool is_at_rest = !primary_ && !proposer_.pending() && !stop_.is_active();
+  repair_.tick(is_at_rest && (!replica_ || replica_->accepts_primary()), now, out);
+  if (repair_.is_leaving() && !was_leaving) grantor_.revoke_last(out);
+}
+
+bool MemberActor::is_unreadable() const {
+  return view_.health->is_damaged() &&
+         (store_ == nullptr || (replica_ && replica_->has_failed()) || (primary_ && primary_->has_failed()));
+}
+
+bool MemberActor::has_successor(TimePoint now) const {
+  if (view_.shard == nullptr || !view_.is_registered_primary()) return false;
+  if (is_leading() && !primary_->has_failed()) return in_sync_->has_sound_replica(now);
+  return std::ranges::any_of(view_.shard->in_sync,
+                             [&](NodeId node) { return !sources_.is_damaged(node, 0, now); });
+}
+
 // ---- operators
 
 bool MemberActor::handle(HandOver& message, const Address& from, TimePoint now, Effects& out) {
@@ -268,11 +341,13 @@ bool MemberActor::handle(HandOver& message, const Address& from, TimePoint now, 
 bool MemberActor::handle(ForcePromotion& message, const Address& from, TimePoint now, Effects& out) {
   const Requester requester{from, message.token};
   const auto refuse = [&](const char* reason) { requester.reply(Errc::unavailable, reason, out); };
-  const bool lacks_quorum = role() == nullptr || view_.isolated;
+  const bool lacks_quorum = view_.shard == nullptr || view_.isolated;
   // This comes first, because a primary can keep serving while the register is lost.
   if (message.gives_up_silent && lacks_quorum) {
     out.send({view_.self.node, Role::registrar, {}}, BeginRegisterAnew{});
     refuse("rebuilding the register without the unreachable nodes; retry in a few seconds");
+  } else if (is_unreadable() || repair_.is_released()) {
+    refuse("this replica is damaged or is being rebuilt, and cannot be promoted");
   } else if (is_leading()) {
     requester.reply(Errc::ok, "this node is already the shard's primary", out);
   } else if (lacks_quorum) {
@@ -328,11 +403,14 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
   } else {
     status.shard = view_.self.shard;
     compat::set_state(status, compat::State::starting);
-    status.problem = "waiting for a majority of the cluster's keepers";
+    if (view_.shard == nullptr) status.problem = "waiting for a majority of the cluster's keepers";
   }
+  if (is_unreadable()) compat::set_state(status, compat::State::damaged);
+  repair_.explain(has_successor(now), now, status);
+  status.scrubbed_ms = options_.copy.measures->scrubbed_ms.value();
   if (message.with_usage && role() != nullptr)
     status.usage = copy().usage(view_.topology->slots, status.shard);
-  if (store_->space() != nullptr) {
+  if (store_ != nullptr && store_->space() != nullptr) {
     const ShardMeasures& measures = *options_.copy.measures;
     status.usage.live_bytes = measures.live_bytes.value();
     status.usage.allocated_bytes = measures.allocated_bytes.value();
@@ -351,7 +429,13 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
 // ---- requests
 
 /// The router's topology may be older or newer than this member's.
-std::optional<Error> MemberActor::refusal_of(const rpc::Request& request) const {
+std::optional<Error> MemberActor::refusal_of(const rpc::Request& request, TimePoint now) const {
+  if (is_unreadable()) {
+    const bool is_last = view_.shard != nullptr && view_.is_registered_primary() && !has_successor(now);
+    const bool is_verify = request.maintenance && request.maintenance->service == rpc::Service::verify;
+    return Error{is_last || is_verify ? Errc::corrupt : Errc::unavailable,
+                 "this node's copy of the shard is damaged: " + view_.health->damage()};
+  }
   if (role() == nullptr)
     return Error{Errc::unavailable, "this node has not reached a majority of the cluster's keepers yet"};
   const bool role_can_answer = replica_ ? request.read == ReadMode::replica && !rpc::has_writes(request)
@@ -361,24 +445,34 @@ std::optional<Error> MemberActor::refusal_of(const rpc::Request& request) const 
   return std::nullopt;
 }
 
+std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance& request, TimePoint now,
+                                                         Effects& out) {
+  if (request.service == rpc::Service::compact && role() != nullptr)
+    return compactions_.answer(request.query, copy(), now);
+  if (request.service != rpc::Service::verify || view_.shard == nullptr) return std::nullopt;
+  const auto query = verify::decode_query(request.query);
+  if (!query || query->step != verify::Step::rebuild) return std::nullopt;
+  if (auto accepted = repair_.request(query->at.epoch, out); !accepted) return accepted.error();
+  return verify::encode(verify::Answer{});
+}
+
 bool MemberActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
   const auto& maintenance = message.request.maintenance;
-  if (maintenance && maintenance->service == rpc::Service::compact && role() != nullptr) {
+  if (auto answer = maintenance ? maintain(*maintenance, now, out) : std::nullopt) {
     rpc::Reply reply{message.request.request_id, {}};
-    auto answer = compactions_.answer(maintenance->query, copy(), now);
-    answer ? reply.body = rpc::MaintenanceReply{std::move(*answer)} : reply.body = answer.error();
+    *answer ? reply.body = rpc::MaintenanceReply{std::move(**answer)} : reply.body = answer->error();
     send_reply(view_.self.node, std::move(message.origin), std::move(reply), out);
     return true;
   }
-  auto refusal = refusal_of(message.request);
+  auto refusal = refusal_of(message.request, now);
   if (!refusal) return false;
   out.send({view_.self.node, Role::client, {}},
            ClientReply{std::move(message.origin), {message.request.request_id, std::move(*refusal)}});
   return true;
 }
 
-bool MemberActor::handle(PartRequest& message, const Address&, TimePoint, Effects& out) {
-  auto refusal = refusal_of(message.request);
+bool MemberActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
+  auto refusal = refusal_of(message.request, now);
   if (!refusal) return false;
   out.send({view_.self.node, Role::router, {}},
            PartReply{message.token, {message.request.request_id, std::move(*refusal)}});

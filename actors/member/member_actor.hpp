@@ -11,6 +11,7 @@
 #include "actors/member/election.hpp"
 #include "actors/member/handover.hpp"
 #include "actors/member/in_sync_set.hpp"
+#include "actors/member/repair.hpp"
 #include "actors/member/survey_responder.hpp"
 #include "actors/primary/primary_actor.hpp"
 #include "actors/replica/replica_actor.hpp"
@@ -32,6 +33,7 @@ struct MemberOptions {
 
 class MemberActor final : public Actor {
  public:
+  /// Without a `store` the copy could not be opened. It must be marked as damaged, and only waits for repair.
   MemberActor(Address self, std::shared_ptr<Store> store, MemberOptions options);
   // The components refer to each other.
   MemberActor(const MemberActor&) = delete;
@@ -77,10 +79,16 @@ class MemberActor final : public Actor {
   bool handle(HandOver& message, const Address& from, TimePoint now, Effects& out);
   bool handle(ForcePromotion& message, const Address& from, TimePoint now, Effects& out);
   bool handle(CompactionEnded& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(LogFailed& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(ImportFailed& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(StoreDamaged& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(StoreScrubbed& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(peer::DamageReport& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(peer::SourceChecked& message, const Address& from, TimePoint now, Effects& out);
   template <class Other>
   bool handle(Other& message, const Address& from, TimePoint now, Effects& out);
 
-  /// Null until the first topology arrives.
+  /// Null until the first topology arrives, and without a store.
   Actor* role() const;
   /// Requires a role.
   ShardCopy& copy() const { return primary_ ? primary_->copy() : replica_->copy(); }
@@ -89,11 +97,18 @@ class MemberActor final : public Actor {
   bool is_stepping_down() const { return primary_ && !is_leading(); }
   /// R10: a candidate ignores the primary that it is replacing.
   bool ignores_primary() const { return proposer_.is_taking_over() && view_.rules.silence; }
-  std::optional<Error> refusal_of(const rpc::Request& request) const;
+  /// The copy is damaged, and its log or its store does not work at all.
+  bool is_unreadable() const;
+  /// This is the registered primary, and a replica without known damage can replace it.
+  bool has_successor(TimePoint now) const;
+  std::optional<Error> refusal_of(const rpc::Request& request, TimePoint now) const;
+  /// Nothing if the request is for the role.
+  std::optional<Result<std::string>> maintain(const rpc::Maintenance& request, TimePoint now, Effects& out);
 
   void learn(const TopologyPtr& newer, TimePoint now, Effects& out);
   void become_primary(const Election::Mandate& mandate, TimePoint now, Effects& out);
   void tick_primary(TimePoint now, Effects& out);
+  void tick_repair(TimePoint now, Effects& out);
   void propose_migration_step(TimePoint now, Effects& out);
   void step_down(Effects& out);
   void become_replica(TimePoint now, Effects& out);
@@ -109,7 +124,9 @@ class MemberActor final : public Actor {
   Election election_;
   Term term_{view_};
   Handover handover_{view_, proposer_, stop_};
-  CompactionRequests compactions_{view_.self, *store_};
+  CompactionRequests compactions_{view_.self};
+  Repair repair_{view_};
+  SourceCheck sources_{view_};
 
   std::unique_ptr<ReplicaActor> replica_;
   std::unique_ptr<PrimaryActor> primary_;

@@ -21,6 +21,12 @@ struct MemberRules {
   SafetyRule vouched_first{};    // R22: a restarted member leads only after others have told what they have
   SafetyRule contains_all{};     // R22: a copy that the register does not name has all that the others have
   SafetyRule live_heir{};        // a stopping primary hands over only to a replica that has answered since
+  SafetyRule sound_heir{};       // D1: no handover to a replica that reports damage
+  SafetyRule scrub_first{};      // D2: a copy is rebuilt only from a primary that has just passed a scrub
+  SafetyRule leave_first{};      // D3: a copy is rebuilt only after it has left the in-sync set
+  SafetyRule keep_after_force{};  // D5: damaged files are kept if the shard may have lost writes
+  SafetyRule trusted_only{};      // D6: an unreadable copy lets only a trusted one lead
+  SafetyRule sound_confirms{};    // C1: a damaged copy does not confirm the removal of another
 };
 
 }  // namespace dkv

@@ -3,12 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "actors/member/lease_timing.hpp"
 #include "actors/member/rules.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/store/copy_health.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -19,6 +21,7 @@ struct ShardView {
   std::uint64_t incarnation = 0;  // of this member's folder
   LeaseTiming timing;
   MemberRules rules;
+  std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
 
   TimePoint started_at{};
   bool isolated = true;         // from a majority of the keepers

@@ -23,6 +23,16 @@ void SurveyResponder::answer_as_primary(const Query& query, Effects& out) const 
   out.send(query.from, answer_to(query, peer::CopyPart::leads));
 }
 
+/// D6: silence could keep an in-sync replica from leading for ever. To any other member this copy stays
+/// silent, because it may hold acknowledged writes that the other lacks.
+void SurveyResponder::answer_as_unreadable(const Query& query, Effects& out) const {
+  const NodeId asker = query.from.node;
+  const bool is_trusted =
+      folder_of(*view_.shard, asker) != nullptr && (asker == view_.shard->primary || view_.is_in_sync(asker));
+  if (is_trusted || !view_.rules.trusted_only)
+    out.send(query.from, answer_to(query, peer::CopyPart::partial));
+}
+
 void SurveyResponder::answer_as_replica(const Query& query, const ReplicaActor& replica, TimePoint now,
                                         Effects& out) {
   if (replica.is_foreign()) {  // it has discarded its history

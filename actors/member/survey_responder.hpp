@@ -21,6 +21,8 @@ class SurveyResponder {
   explicit SurveyResponder(const ShardView& view) : view_(view) {}
 
   void answer_as_primary(const Query& query, Effects& out) const;
+  /// For a copy whose log or store cannot be read.
+  void answer_as_unreadable(const Query& query, Effects& out) const;
   /// Answers at once, or reads the log's epochs first, with a token above kSurveyToken.
   void answer_as_replica(const Query& query, const ReplicaActor& replica, TimePoint now, Effects& out);
   /// Answers the query that waits for this read. `commit` is the replica's.

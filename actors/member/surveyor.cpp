@@ -37,6 +37,9 @@ void Surveyor::ask(TimePoint now, Effects& out) {
 }
 
 void Surveyor::on_answer(NodeId node, peer::CopyState state) {
+  // D6: the sender's topology may be out of date.
+  const bool is_unreadable = state.part == peer::CopyPart::partial && state.epochs.empty();
+  if (survey_ && is_unreadable && !view_.is_eligible() && view_.rules.trusted_only) return;
   if (survey_ && state.process == view_.process) survey_->take(node, std::move(state));
 }
 

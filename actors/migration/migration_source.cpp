@@ -18,6 +18,8 @@ constexpr std::size_t kEventBytes = 32;
 constexpr Duration kLogPinLifetime = 10s;
 // How long clients wait for a destination before the source tries to resume.
 constexpr Duration kMaxHold = 500ms;
+// A chunk that cannot be read is not tried again sooner.
+constexpr Duration kChunkPauseAfterError = 1s;
 // The memory of a held request, apart from keys and values.
 constexpr std::size_t kHeldRequestBytes = 256;
 // The version of a forwarded delete. It hides the event from watches, and predates every topology.
@@ -51,6 +53,8 @@ void MigrationSource::on_request(NodeId node, peer::SlotsRequest request, bool m
   if (placement == 0 || request.placement != placement || destination == state_.self.shard ||
       count_slots_for(destination) == 0)
     return refuse(node, request, out);
+  if (request.wanted == peer::SlotsWanted::records && now < retries_at_[destination])
+    return refuse(node, request, out);
   if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold)
     hold_ = Hold{destination, placement, state_.shard->change, state_.head, now + kMaxHold};
   log_pins_[destination] = {request.from == Position{} ? state_.head.seq : request.from.seq, now};
@@ -74,7 +78,7 @@ void MigrationSource::tick(Position committed, TimePoint now, std::uint64_t& nex
     if (fetch.request.wanted != peer::SlotsWanted::records) {
       start_log_read(fetch, committed, next_token, out);
     } else if (fetch.can_read_chunk() && !std::exchange(has_read, true)) {
-      fetch.chunk = read_chunk(fetch.request, fetch.disk);
+      fetch.chunk = read_chunk(fetch.request, fetch.disk, now, out);
     }
     if (fetch.chunk && fetch.chunk->at.seq <= committed.seq) {
       fetch.chunk->time_ms = state_.copy.wall_ms(now);
@@ -94,7 +98,10 @@ Seq MigrationSource::log_needed_after() const {
 
 void MigrationSource::on_topology(const Topology& before, Effects& out) {
   // M13: a reply would now cover other slots than the destination asked for.
-  if (before.placement != state_.topology->placement && rules_.same_placement) refuse_fetches(out);
+  if (before.placement == state_.topology->placement) return;
+  if (rules_.same_placement) refuse_fetches(out);
+  errors_.clear();
+  retries_at_.clear();
 }
 
 void MigrationSource::abandon(const std::string& reason, Effects& out) {
@@ -129,8 +136,8 @@ bool MigrationSource::has_chunk_to_read() const {
                      [](const auto& fetch) { return fetch.second.can_read_chunk(); });
 }
 
-std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsRequest& request,
-                                                            DiskWait& disk) const {
+std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsRequest& request, DiskWait& disk,
+                                                            TimePoint now, Effects& out) {
   peer::SlotsReply reply = slots_reply(request, peer::PullOutcome::ok);
   reply.at = state_.head;
   FramePacker packer;
@@ -156,7 +163,12 @@ std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsReq
       request.from_key, ShardCopy::Direction::up, add_record, count_key,
       [&](std::string_view key) { return is_moving(key, request.taker); }, &disk);
   if (disk.is_pending()) return std::nullopt;
-  if (!scanned) return slots_reply(request, peer::PullOutcome::refused);
+  errors_.note(state_, "migration from this shard is stalled, because its records cannot be read", scanned,
+               out);
+  if (!scanned) {
+    retries_at_[request.taker] = now + kChunkPauseAfterError;
+    return slots_reply(request, peer::PullOutcome::refused);
+  }
   reply.records = estimate_records(request.taker);
   reply.events = finish_events(packer, reply);
   return reply;

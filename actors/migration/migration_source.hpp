@@ -14,6 +14,7 @@
 #include <string>
 
 #include "actors/execution/primary_state.hpp"
+#include "actors/execution/read_errors.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/reply.hpp"
 
@@ -38,6 +39,8 @@ class MigrationSource {
   bool on_log_read_failed(const LogReadFailed& failure, Effects& out);
   /// The log must keep the events after this one for recently active destinations.
   Seq log_needed_after() const;
+  /// Empty, or why a destination gets no records.
+  const std::string& problem() const { return errors_.problem(); }
   /// Call after the state's topology has replaced `before`.
   void on_topology(const Topology& before, Effects& out);
   /// Refuses all requests, from destinations and from clients, and ends the hold.
@@ -98,7 +101,8 @@ class MigrationSource {
   const Hold* hold_for(ShardId destination) const;
   Position sendable(Position committed) const { return rules_.committed_only ? committed : state_.head; }
   /// Nothing if it leaves `disk` pending.
-  std::optional<peer::SlotsReply> read_chunk(const peer::SlotsRequest& request, DiskWait& disk) const;
+  std::optional<peer::SlotsReply> read_chunk(const peer::SlotsRequest& request, DiskWait& disk, TimePoint now,
+                                             Effects& out);
   std::uint64_t estimate_records(ShardId destination) const;
   void start_log_read(Fetch& fetch, Position committed, std::uint64_t& next_token, Effects& out) const;
   void pack_changes(const FrameView& frame, const peer::SlotsRequest& request, FramePacker& packer) const;
@@ -112,6 +116,8 @@ class MigrationSource {
   std::optional<Hold> hold_;
   std::deque<HeldRequest> held_;
   std::size_t held_bytes_ = 0;
+  ReadErrors errors_;
+  std::map<ShardId, TimePoint> retries_at_;  // by destination, after a read error
 };
 
 }  // namespace dkv

@@ -127,6 +127,7 @@ void Migrator::on_reply(const peer::SlotsReply& reply, TimePoint now, Effects& o
 }
 
 std::string Migrator::problem(TimePoint now) const {
+  if (!cleaner_.problem().empty()) return cleaner_.problem();
   if (next_source_ == ShardId{} || now < had_room_at_ + kReportPauseAfter) return {};
   const NodeId node = node_without_room_(needed_bytes_);
   if (node == NodeId{}) return {};

@@ -34,18 +34,15 @@ void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
   if (disk_.is_pending()) return;
   disk_ = {};
   next_step_at_ = now + (step ? kStepInterval : kPauseAfterReadError);
-  if (!step) {
-    return state_.log(LogLevel::error,
-                      "cannot scan for records left over from a migration; retrying: " + step.error().message,
-                      out);
-  }
+  errors_.note(state_, "migration is stalled, because leftover records cannot be read", step, out);
+  if (!step) return;
   if (!step->foreign_keys.empty() && state_.copy.moved_by() < state_.topology->version) {
     invalidate_note();
     write_note(false, out);
   }
   for (const std::string& key : step->foreign_keys) {
     const auto found = state_.copy.look_up(key, Store::Check::header);
-    if (found && found->version) journal_.append(state_.foreign_removal(key), out);
+    if (!found || found->version) journal_.append(state_.foreign_removal(key), out);
   }
   next_key_ = std::move(step->next_key);
   is_clean_ = next_key_.empty();
@@ -83,8 +80,9 @@ Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) {
 void SlotCleaner::write_note(bool has_only_own, Effects& out) {
   if (noted_ == has_only_own) return;
   noted_ = has_only_own;
-  const SlotsNote note = has_only_own ? SlotsNote{hash_of_own_slots(), state_.copy.moved_by()}
-                                      : SlotsNote{"", state_.topology->version};
+  const bool keeps_version = has_only_own && state_.copy.knows_moves();
+  const SlotsNote note{has_only_own ? hash_of_own_slots() : "",
+                       keeps_version ? state_.copy.moved_by() : state_.topology->version};
   const std::string text = note.text();
   const auto stored = state_.copy.get(kSlotsKey);
   if (text != (stored && *stored ? (*stored)->value : ""))

@@ -11,6 +11,7 @@
 
 #include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/execution/read_errors.hpp"
 #include "actors/safety_rule.hpp"
 
 namespace dkv {
@@ -34,6 +35,9 @@ class SlotCleaner {
   /// The shard's slots have changed, so the next write_note() must compare again.
   void invalidate_note() { noted_.reset(); }
 
+  /// Empty, or why it makes no progress.
+  const std::string& problem() const { return errors_.problem(); }
+
  private:
   struct Step {
     std::vector<std::string> foreign_keys;
@@ -51,6 +55,7 @@ class SlotCleaner {
   std::string next_key_;
   TimePoint next_step_at_{};
   DiskWait disk_;
+  ReadErrors errors_;
   std::optional<bool> noted_;  // the argument of the last write_note()
 };
 

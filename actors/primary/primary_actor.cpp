@@ -65,6 +65,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                 {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
                  options.stored_outcomes}),
       sweeper_(state_, commits_, options.moves.owner_expires),
+      snapshots_(options.sound_source),
       backups_(state_, options.cuts),
       migration_source_(state_, options.moves),
       migrator_(state_, commits_, options.slots_chunk_bytes, options.moves,
@@ -104,7 +105,9 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
   if (phase_ == Phase::failed) return;
   phase_ = Phase::failed;
   problem_ = problem;
-  state_.log(LogLevel::error, "the primary has stopped; fix the cause and restart the node: " + problem, out);
+  if (!state_.copy.health().is_damaged())  // otherwise the member reports it, and no restart is needed
+    state_.log(LogLevel::error, "the primary has stopped; fix the cause and restart the node: " + problem,
+               out);
   abandon_pending("the shard's primary has stopped: " + problem, out);
 }
 
@@ -239,6 +242,7 @@ bool PrimaryActor::try_to_run(WaitingRequests::Request& call, TimePoint now, Eff
   Asker& asker = call.asker;
   rpc::Request& request = call.request;
   const auto answer = [&](rpc::Reply reply) {
+    invite_retry(reply);
     send_reply(state_.self.node, std::move(asker), std::move(reply), out);
     return true;
   };
@@ -263,8 +267,23 @@ bool PrimaryActor::try_to_run(WaitingRequests::Request& call, TimePoint now, Eff
   Response response = request.maintenance ? verify_range(state_, request, call.disk)
                                           : executor_.execute(request, now, out, &call.disk);
   if (call.disk.is_pending()) return false;
+  if (!request.maintenance) invite_retry(response.reply);
   commits_.enqueue({std::move(asker), std::move(response)});
   return true;
+}
+
+/// An operation that met damage has had no effect, and the next primary can execute it.
+void PrimaryActor::invite_retry(rpc::Reply& reply) const {
+  if (!has_successor_ || !state_.copy.health().is_damaged()) return;
+  const auto amend = [](Errc& code, std::string& message) {
+    if (code != Errc::corrupt) return;
+    code = Errc::unavailable;
+    message = "the primary's copy is damaged, and a replica is taking over; retry";
+  };
+  if (auto* error = std::get_if<Error>(&reply.body)) amend(error->code, error->message);
+  if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
+    for (OperationResult& result : *results) amend(result.code, result.message);
+  }
 }
 
 /// R26: a connection's held requests are older than those that wait for the disk.
@@ -330,7 +349,10 @@ void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint n
 /// Neither recovery nor a counted replica needs events that are checkpointed and synced everywhere.
 void PrimaryActor::trim_log(bool disk_is_full, Effects& out, bool is_idle) {
   const Seq upto = std::min(state_.copy.store_applied().seq, synced_everywhere());
-  const Seq followed = std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
+  // D4: a damaged primary sends no snapshot, so a replica can catch up only from the log.
+  const bool keeps_all = state_.copy.health().is_damaged() && !state_.shard->replicas.empty();
+  const Seq followed =
+      keeps_all ? Seq{} : std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
   out.send(state_.log_address(), TrimLog{upto, disk_is_full, followed, is_idle});
 }
 
@@ -427,8 +449,9 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   }
   if (is_serving()) {
     report_availability(status);
-    if (const std::string paused = migrator_.problem(now); !paused.empty())
-      status.problem += (status.problem.empty() ? "" : "; ") + paused;
+    for (const std::string& paused : {migrator_.problem(now), migration_source_.problem()}) {
+      if (!paused.empty()) status.problem += (status.problem.empty() ? "" : "; ") + paused;
+    }
   }
   status.epoch = state_.epoch;
   status.head = state_.head.seq;
@@ -460,7 +483,8 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
   }
   auto refusal = commits_.backpressure();
   if (!refusal) refusal = state_.copy.no_room_to_add();
-  if (refusal && refusal->code == Errc::disk_full) return not_ready("read_only", refusal->message);
+  if (refusal && (refusal->code == Errc::disk_full || refusal->code == Errc::corrupt))
+    return not_ready("read_only", refusal->message);
   status.ready = true;
   if (!state_.lacks_copies()) return;
   compat::set_state(status, compat::State::too_few_copies);

@@ -51,6 +51,8 @@ class PrimaryActor : public Actor {
   void set_lease(TimePoint until) { lease_until_ = until; }
   /// During a handover it starts no writes of its own, so that it can become idle.
   void set_handing_over(bool is_handing_over) { handing_over_ = is_handing_over; }
+  /// A replica without known damage can take over. So a request that meets damage is worth a retry.
+  void set_has_successor(bool has_successor) { has_successor_ = has_successor; }
   /// M5: the shard has gained slots, and with them a new epoch. Pending requests are not affected.
   void enter(const ShardInfo& shard, Effects& out);
   /// Fails everything that is pending. After that it only finishes a running checkpoint.
@@ -121,6 +123,7 @@ class PrimaryActor : public Actor {
   void serve(WaitingRequests::Request&& call, Effects& out);
   /// False if the call must wait for the disk. Then it has had no effect.
   bool try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out);
+  void invite_retry(rpc::Reply& reply) const;
   void resume_waiting(TimePoint now, Effects& out);
   void release_hold(TimePoint now, Effects& out);
   /// Replies, held requests and snapshot chunks have reached their memory limit.
@@ -139,6 +142,7 @@ class PrimaryActor : public Actor {
   Phase phase_ = Phase::starting;
   TimePoint lease_until_{};
   bool handing_over_ = false;
+  bool has_successor_ = false;
   std::string problem_;
   std::string remark_;            // shown in the status while there is no problem
   std::uint64_t next_token_ = 1;  // of a log read

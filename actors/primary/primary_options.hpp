@@ -34,6 +34,7 @@ struct PrimaryOptions {
   SafetyRule enough_copies{};    // a write is acknowledged only if min_in_sync copies have it
   SafetyRule connection_order{};  // R26: no request overtakes one of its connection that waits for the disk
   SafetyRule stored_outcomes{};   // R19: after a restart, outcomes are looked up in the store
+  SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot
   MoveRules moves{};
   CutRules cuts{};
 };

@@ -55,8 +55,7 @@ TimePoint ReplicaActor::wake_at() const {
   TimePoint wake = copy_.wake_at();
   if (!parked_.empty()) wake = std::min(wake, parked_.front().until);
   if (backlog_) wake = std::min(wake, backlog_->due_at());
-  if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
-    wake = std::min(wake, snapshot_.wake_at());
+  if (may_fetch_chunks()) wake = std::min(wake, snapshot_.wake_at());
   if (state_ != State::following && state_ != State::diverged) return wake;
   if (may_pull()) wake = std::min(wake, pull_due_at_);
   return std::min(wake, acknowledges_at());
@@ -427,11 +426,22 @@ bool ReplicaActor::may_pull() const {
          primary_.node != self_.node;
 }
 
+/// A damaged copy is not overwritten. It is set aside, once its primary has been checked.
+bool ReplicaActor::may_fetch_chunks() const {
+  return (state_ == State::following || state_ == State::resetting) && !chunk_pause_ &&
+         !copy_.health().is_damaged();
+}
+
+bool ReplicaActor::accepts_primary() const {
+  if (is_opening() || is_contradicted()) return false;
+  return aligned_epoch_ == highest_epoch_ || has_failed() || snapshot_.active() || !has_room();
+}
+
 bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows = state_ == State::following || state_ == State::cutting || state_ == State::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
   if (follows && copy_.disk_is_tight() && !reached_head_ && !is_in_sync()) return false;
-  return follows && !snapshot_.active() && blocked_.empty() && !log_pause_ &&
+  return follows && !snapshot_.active() && blocked_.empty() && !log_pause_ && !copy_.is_full_for_good() &&
          now - log_moved_at_ < kLogPatience;
 }
 
@@ -443,8 +453,7 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
     report_room(now, out);
     if (acknowledge_wanted_ || now >= acknowledges_at()) acknowledge(now, out);
   }
-  if ((state_ == State::following || state_ == State::resetting) && !chunk_pause_)
-    snapshot_.end_turn(primary_, now, out);
+  if (may_fetch_chunks()) snapshot_.end_turn(primary_, now, out);
   if (waiting_.may_resume()) resume_waiting(now, out);
   if (!parked_.empty()) answer_parked(now, out);
   open_ranges_.expire(now);
@@ -480,7 +489,7 @@ void ReplicaActor::handle(peer::ChangesRequest message, const Address& from, Tim
 }
 
 void ReplicaActor::handle(peer::SnapshotReply message, const Address&, TimePoint now, Effects& out) {
-  if (state_ != State::following && state_ != State::resetting) return;
+  if ((state_ != State::following && state_ != State::resetting) || copy_.health().is_damaged()) return;
   if (message.outcome == peer::SnapshotOutcome::ok) {
     if (message.epoch < highest_epoch_) return;  // R4
     if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
@@ -578,6 +587,7 @@ void ReplicaActor::stop(const std::string& problem, Effects& out) {
   if (state_ == State::failed) return;
   state_ = State::failed;
   problem_ = problem;
+  if (copy_.health().is_damaged()) return;  // the member reports it, and no restart is needed
   const std::string shard =
       topology_ ? topology_->find_shard(self_.shard)->name : std::to_string(self_.shard.value);
   out.log(LogLevel::error,

@@ -75,6 +75,9 @@ class ReplicaActor : public Actor {
   Position copied_upto() const { return snapshot_.progress().until; }
   /// R23: it knows events to be committed that its primary lacks.
   bool is_contradicted() const { return state_ == State::diverged && !problem_.empty(); }
+  /// It has found no committed event that its primary lacks, or has no means to look.
+  bool accepts_primary() const;
+  bool has_failed() const { return state_ == State::failed; }
   MemberStatus status(TimePoint now) const;
   /// Gives up its copy, which the caller goes on with. Requires can_lead(); this is of no use any more then.
   Inheritance hand_over(Effects& out);
@@ -146,8 +149,7 @@ class ReplicaActor : public Actor {
   rpc::Reply answer(const rpc::Request& request, DiskWait& disk, TimePoint now);
   rpc::Reply send_to_primary(const rpc::Request& request) const;
   std::optional<Error> refusal_to_read() const;
-  Result<verify::Answer> maintain(const rpc::Maintenance& request, DiskWait& disk, TimePoint now,
-                                  Effects& out);
+  Result<verify::Answer> maintain(const rpc::Maintenance& request, DiskWait& disk, TimePoint now);
 
   void take_live(FrameBytes bytes, const FrameView& frame, Effects& out);
   void append(FrameBytes bytes, const FrameView& frame, Effects& out);
@@ -160,6 +162,7 @@ class ReplicaActor : public Actor {
   void want_pull() { pull_wanted_ = true; }
   void pull(TimePoint now, Effects& out);
   bool may_pull() const;
+  bool may_fetch_chunks() const;
   bool is_volatile() const;
   void diverge(TimePoint now, Effects& out);
   void ask_again_later(TimePoint now);

@@ -55,7 +55,7 @@ bool ReplicaActor::answer_or_park(WaitingRequests::Request& call, TimePoint now,
       request.session ? Seen{request.session->topology_version, request.session->of(self_.shard)} : Seen{};
   rpc::Reply reply{request.request_id, {}};
   if (request.maintenance) {
-    const auto done = maintain(*request.maintenance, disk, now, out);
+    const auto done = maintain(*request.maintenance, disk, now);
     done ? reply.body = rpc::MaintenanceReply{verify::encode(*done)} : reply.body = done.error();
   } else if (!answers_reads() || (!is_ahead(seen) && knows_slots())) {
     reply = answer(request, disk, now);
@@ -80,7 +80,7 @@ bool ReplicaActor::is_ahead(const Seen& seen) const {
 /// node's.
 bool ReplicaActor::knows_slots() const {
   if (!options_.rules.owner_check) return true;
-  return copy_.last().epoch >= topology_->find_shard(self_.shard)->gained &&
+  return copy_.knows_moves() && copy_.last().epoch >= topology_->find_shard(self_.shard)->gained &&
          copy_.moved_by() <= topology_->version;
 }
 
@@ -120,6 +120,7 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, DiskWait& disk, Tim
   }
   if (request.type == rpc::Type::scan) {
     auto page = scan_page(copy_, *request.scan, now, nullptr, records_of(*topology_, self_.shard), &disk);
+    if (!page && page.error().code == Errc::corrupt) return send_to_primary(request);
     page ? reply.body = std::move(*page) : reply.body = page.error();
     return reply;
   }
@@ -129,13 +130,14 @@ rpc::Reply ReplicaActor::answer(const rpc::Request& request, DiskWait& disk, Tim
   for (const Operation& operation : request.operations) {
     const bool is_here = !options_.rules.owner_check || topology_->owns(self_.shard, operation.key);
     results.push_back(is_here ? copy_.read(operation, room, now) : moved_result(*topology_, operation.key));
+    if (results.back().code == Errc::corrupt) results.back() = moved_result(*topology_, operation.key);
   }
   reply.body = std::move(results);
   return reply;
 }
 
-Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, DiskWait& disk, TimePoint now,
-                                              Effects& out) {
+Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, DiskWait& disk,
+                                              TimePoint now) {
   if (request.service != rpc::Service::verify)
     return Error{Errc::unavailable, "this node is not the shard's primary"};
   auto query = verify::decode_query(request.query);
@@ -147,13 +149,7 @@ Result<verify::Answer> ReplicaActor::maintain(const rpc::Maintenance& request, D
       return open_ranges_.open(copy_, std::move(*query), now, &disk);
     case verify::Step::finish:
       return open_ranges_.finish(*query, now);
-    case verify::Step::rebuild:
-      // The command has checked the data of that epoch's primary, and of no other.
-      if (query->at.epoch != highest_epoch_)
-        return Error{Errc::unavailable, "the shard has entered a new epoch; run the command again"};
-      pull_request_ = 0;
-      take_snapshot("an operator asked for a repair", now, out);
-      return verify::Answer{};
+    case verify::Step::rebuild:  // the member answers it
     case verify::Step::read:
       break;
   }

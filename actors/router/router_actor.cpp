@@ -12,12 +12,18 @@
 
 namespace dkv {
 
-RouterActor::RouterActor(Address self, std::size_t max_value_bytes)
-    : self_(self), max_value_bytes_(max_value_bytes) {}
+RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health)
+    : self_(self), max_value_bytes_(max_value_bytes), disk_health_(std::move(disk_health)) {}
 
 void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (std::holds_alternative<MemberStarted>(envelope.message)) {
     members_.insert(envelope.from.shard);
+    if (topology_) learn_places();
+    return;
+  }
+  // That member is about to be replaced, and what is sent to it meanwhile would be lost.
+  if (std::holds_alternative<Stopping>(envelope.message) && envelope.from.role == Role::member) {
+    members_.erase(envelope.from.shard);
     if (topology_) learn_places();
     return;
   }
@@ -244,7 +250,7 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
   if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
-  if (message.request.with_disk) gathering.status.disk.emplace();
+  if (message.request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)

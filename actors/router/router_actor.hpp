@@ -4,6 +4,7 @@
 // results are put together here, in the order they were asked for.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,7 +22,8 @@ class RouterActor : public Actor {
   /// Of an operator's requests, those that wait for their outcome; past this they are refused as overloaded.
   static constexpr std::size_t kMaxControls = 64;
 
-  RouterActor(Address self, std::size_t max_value_bytes);
+  /// `disk_health` must not wait.
+  RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health = {});
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
 
@@ -86,6 +88,7 @@ class RouterActor : public Actor {
   Address self_;
   std::string name_;  // of this node; the topology no longer has it once the node is removed
   std::size_t max_value_bytes_;
+  std::function<DiskHealth()> disk_health_;
   TopologyPtr topology_;
   std::string encoded_topology_;
   std::map<ShardId, Place> places_;

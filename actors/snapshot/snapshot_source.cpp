@@ -1,5 +1,7 @@
 #include "actors/snapshot/snapshot_source.hpp"
 
+#include <utility>
+
 #include "actors/snapshot/chunk.hpp"
 
 namespace dkv {
@@ -35,8 +37,14 @@ void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest reque
 
 void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out) {
   Request& next = requests_.front();
+  const std::string& from_key = next.request.from_key;
+  // D4: the first chunk erases the replica, which may be the only one that has the damaged records.
+  if (copy.health().is_damaged() && ((from_key.empty() && sound_source_) || from_key == unreadable_from_)) {
+    refuse(next.from, next.request, out);
+    return requests_.pop_front();
+  }
   copy.expose_outcomes();
-  auto scanned = read_record_chunk(copy, next.request.from_key, next.request.max_bytes, next.disk);
+  auto scanned = read_record_chunk(copy, from_key, next.request.max_bytes, next.disk);
   if (next.disk.is_pending()) return;
   const Request oldest = std::move(requests_.front());
   requests_.pop_front();
@@ -44,8 +52,10 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
   chunk.reply.epoch = epoch;
   chunk.reply.at = head;
   if (!scanned) {
-    out.log(LogLevel::error,
-            "cannot read a snapshot chunk for a replica; check this node's disk: " + scanned.error().message);
+    if (std::exchange(unreadable_from_, oldest.request.from_key) != oldest.request.from_key) {
+      out.log(LogLevel::error, "cannot read a snapshot chunk for a replica; check this node's disk: " +
+                                   scanned.error().message);
+    }
     return refuse(oldest.from, oldest.request, out);
   }
   chunk.reply.next_key = std::move(scanned->next_key);

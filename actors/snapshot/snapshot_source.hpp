@@ -4,6 +4,8 @@
 #pragma once
 
 #include <deque>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
@@ -13,6 +15,9 @@ namespace dkv {
 
 class SnapshotSource {
  public:
+  /// `sound_source` is rule D4: a damaged copy starts no snapshot.
+  explicit SnapshotSource(SafetyRule sound_source = {}) : sound_source_(sound_source) {}
+
   /// Ignores a repeat, and lets any other request replace the sender's unread one. Refuses requests beyond
   /// the limit.
   void on_request(const Address& from, peer::SnapshotRequest request, Effects& out);
@@ -39,6 +44,8 @@ class SnapshotSource {
     peer::SnapshotReply reply;
   };
 
+  SafetyRule sound_source_;
+  std::optional<std::string> unreadable_from_;  // the key of the last chunk that could not be read
   std::deque<Request> requests_;
   std::vector<Chunk> chunks_;
   std::size_t bytes_ = 0;

@@ -221,7 +221,7 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
       Errc::unavailable,
       "the copy of shard " + removal->next.name + " on " + command.wanted.node +
           " is kept until a serving primary and its in-sync replicas confirm theirs; no confirmation from " +
-          node_names(*topology_, command.copies->unconfirmed())};
+          node_names(*topology_, command.copies->unconfirmed()) + " (a damaged copy gives none)"};
 }
 
 /// Whether every node must first show that it can read a topology with users.

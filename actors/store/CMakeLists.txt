@@ -1,5 +1,5 @@
 dkv_library(dkv_store
-  SOURCES shard_copy.cpp reserved_summary.cpp scan_page.cpp memtable.cpp checkpoint_actor.cpp memory_store.cpp lmdb_store.cpp lmdb_environment.cpp lmdb_map.cpp
+  SOURCES copy_health.cpp shard_copy.cpp reserved_summary.cpp scan_page.cpp memtable.cpp checkpoint_actor.cpp memory_store.cpp lmdb_store.cpp lmdb_environment.cpp lmdb_map.cpp
           lmdb_pages.cpp lmdb_prefetch.cpp store_format.cpp store_check.cpp usage_estimate.cpp
           shard_copy_expiry.cpp page_cache.cpp uncached.cpp scan_window.cpp lmdb_scan_guard.cpp lmdb_write_loader.cpp disk_reads.cpp
           reader_actor.cpp read_set.cpp waiting_requests.cpp shard_copy_memory.cpp

@@ -46,8 +46,9 @@ void ReservedSummary::look_for_outcomes(Store& store) {
 }
 
 void ReservedSummary::load_note(Store& store) {
-  if (const auto note = store.get(kSlotsKey); note && *note)
-    raise_moved_by(SlotsNote::of((*note)->value).moved_by);
+  const auto note = store.get(kSlotsKey);
+  note_error_ = note ? std::nullopt : std::optional(note.error());
+  if (note && *note) raise_moved_by(SlotsNote::of((*note)->value).moved_by);
 }
 
 void ReservedSummary::observe_reserved_put(const Event& event) {

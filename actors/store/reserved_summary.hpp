@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "actors/store/highest_numbers.hpp"
 #include "actors/store/store.hpp"
@@ -35,6 +36,8 @@ class ReservedSummary {
 
   /// See SlotsNote::moved_by.
   std::uint64_t moved_by() const { return moved_by_; }
+  /// Why the store's note could not be read the last time.
+  const std::optional<Error>& note_error() const { return note_error_; }
   /// False only if no record has a content type.
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
@@ -48,6 +51,7 @@ class ReservedSummary {
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
+  std::optional<Error> note_error_;
   std::shared_ptr<bool> has_types_;
   HighestNumbers highest_numbers_;
 };

@@ -12,6 +12,8 @@ namespace dkv {
 
 namespace {
 constexpr Duration kCheckpointRetry = 1s;
+// Damage rarely goes away, and each attempt may write much before it fails.
+constexpr Duration kDamagedCheckpointRetry = 1h;
 // How soon it is seen that others have taken or made room on the disk, or that the log has.
 constexpr Duration kLookInterval = 100ms;
 // Of the room that is left, what may be taken before it is looked at again.
@@ -46,7 +48,13 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       store_reached_(store_->reached()),
       last_(store_applied_),
       reserved_(*store_, options.has_types) {
+  if (const auto& error = reserved_.note_error()) noted(*error);
   grow();
+}
+
+const Error& ShardCopy::noted(const Error& error) const {
+  if (error.code == Errc::corrupt) health().note_damage(error.message);
+  return error;
 }
 
 /// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So a memtable grows until it is
@@ -59,6 +67,7 @@ void ShardCopy::grow() {
 
 void ShardCopy::read_note() {
   reserved_.load(*store_);
+  if (const auto& error = reserved_.note_error()) noted(*error);
   grow();
 }
 
@@ -95,7 +104,11 @@ Result<std::optional<StoredRecord>> ShardCopy::get(std::string_view key, std::si
   const Record* record = find_or_recall(hashed);
   if (record == nullptr) {
     auto stored = store_->get(key, most_bytes);
-    if (stored && *stored) remember(hashed, **stored);
+    if (!stored) {
+      noted(stored.error());
+    } else if (*stored) {
+      remember(hashed, **stored);
+    }
     return stored;
   }
   if (record->removed) return std::optional<StoredRecord>{};
@@ -118,7 +131,7 @@ Result<ShardCopy::Presence> ShardCopy::look_up(std::string_view key, Store::Chec
                     record->expires_ms};
   }
   const auto stored = store_->head_of(key, check);
-  if (!stored) return stored.error();
+  if (!stored) return noted(stored.error());
   if (!*stored) return Presence{};
   return Presence{(*stored)->version, {}, (*stored)->expires_ms};
 }
@@ -277,7 +290,8 @@ Result<void> ShardCopy::scan(std::string_view from, Direction direction, const V
   Uncached missing;
   const auto scanned =
       store_->scan_cached(from, is_up, choose, visit_stored, disk_reads_.may_wait(wait) ? &missing : nullptr);
-  if (!scanned || (wait != nullptr && await(std::move(missing), *wait))) return scanned;
+  if (!scanned) return noted(scanned.error());
+  if (wait != nullptr && await(std::move(missing), *wait)) return {};
   while (wanted && !above.at_end()) visit_above();
   return {};
 }
@@ -392,6 +406,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     looks_at_ = now;
   }
   measures().memory_bytes.set(unwritten_bytes());
+  if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) read_note();
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   tend_memory(now, out);
@@ -429,7 +444,7 @@ void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   writing_ = false;
   problem_.clear();
   failures_ = 0;
-  disk_is_full_ = false;
+  disk_is_full_ = is_unwritable_ = false;
   store_applied_ = message.applied;
   // A snapshot from before the checkpoint must not answer for what only the frozen memtable had.
   store_->end_batch();
@@ -451,9 +466,12 @@ void ShardCopy::handle(const CheckpointFailed& message, TimePoint now) {
   writing_ = false;
   problem_ = message.error.message;
   disk_is_full_ = message.error.code == Errc::disk_full;
-  failures_ = disk_is_full_ ? 0 : message.error.code == Errc::unavailable ? kMostFailures : failures_ + 1;
+  is_unwritable_ = noted(message.error).code == Errc::corrupt;
+  failures_ = disk_is_full_ || is_unwritable_           ? 0
+              : message.error.code == Errc::unavailable ? kMostFailures
+                                                        : failures_ + 1;
   frozen_at_ = kNever;
-  retry_at_ = now + kCheckpointRetry;
+  retry_at_ = now + (is_unwritable_ ? kDamagedCheckpointRetry : kCheckpointRetry);
 }
 
 }  // namespace dkv

@@ -16,6 +16,7 @@
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
+#include "actors/store/copy_health.hpp"
 #include "actors/store/disk_reads.hpp"
 #include "actors/store/held_outcomes.hpp"
 #include "actors/store/idle_timer.hpp"
@@ -46,6 +47,8 @@ struct CopyOptions {
   /// By which records expire.
   std::shared_ptr<ShardClock> clock = std::make_shared<ShardClock>();
   std::shared_ptr<ShardMeasures> measures = std::make_shared<ShardMeasures>();
+  /// Told of every Errc::corrupt that the store returns.
+  std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
   /// The node has reader actors. Without them, reads wait for the disk on the member's thread.
   bool has_readers = false;
   /// See ReservedSummary.
@@ -167,6 +170,8 @@ class ShardCopy {
   Position last() const { return last_; }
   /// As SlotsNote has it.
   std::uint64_t moved_by() const { return reserved_.moved_by(); }
+  /// False if the note could not be read. Then moved_by() may be too low.
+  bool knows_moves() const { return !reserved_.note_error(); }
   /// The store is a state of the shard, opened or copied: reads its note, its size, and whether it has types.
   void read_note();
   /// Why nothing but removals may be added: with more, the checkpoint that makes room of them would find
@@ -183,6 +188,9 @@ class ShardCopy {
   const std::string& problem() const { return problem_; }
   /// Checkpoints fail again and again, not for want of room, or the store cannot even be read any more.
   bool store_has_failed() const { return failures_ >= kMostFailures; }
+  /// Checkpoints fail because of damage, and memory is full. Reads still work.
+  bool is_full_for_good() const { return is_unwritable_ && full(); }
+  CopyHealth& health() const { return *options_.health; }
 
   /// Forgets what is in memory: the store is being emptied. Until restart() nothing is written to it.
   void drop(Effects& out);
@@ -235,6 +243,8 @@ class ShardCopy {
   void put_outcome(const Event& event, Position version);
   void remove_reserved(const Event& event, Position position);
 
+  /// Returns `error`, after noting it if it is damage.
+  const Error& noted(const Error& error) const;
   void prefetch_writes(std::span<const HashedKey> keys);
   void add_unless_in_memory(std::span<const HashedKey> keys);
   bool await(Uncached&& missing, DiskWait& wait);
@@ -298,6 +308,7 @@ class ShardCopy {
   std::string problem_;
   int failures_ = 0;  // of checkpoints, in a row
   bool disk_is_full_ = false;
+  bool is_unwritable_ = false;  // the last checkpoint met damage
   bool found_no_room_ = false;
   std::uint64_t room_ = UINT64_MAX;  // as the store said last
   TimePoint log_is_trimmed_at_{};    // after a checkpoint: by then

@@ -32,6 +32,7 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
   if (left == 0 || stored_due_ > wall) return left > 0;
   stored_due_ = UINT64_MAX;
   std::vector<std::string> over;
+  std::vector<std::uint64_t> over_at_ms;
   const Expiry before = swept_;
   std::size_t passed = 0;
   const auto collect = [&](std::uint64_t at_ms, std::string_view key) {
@@ -48,22 +49,30 @@ Result<bool> ShardCopy::take_expired(TimePoint now, std::size_t most, const Take
     }
     --left;
     // What a memtable has is newer, and in its queue if it expires.
-    if (find(HashedKey(key)) == nullptr) over.emplace_back(key);
+    if (find(HashedKey(key)) != nullptr) return true;
+    over.emplace_back(key);
+    over_at_ms.push_back(at_ms);
     return true;
   };
   Uncached missing;
   const auto scanned =
       store_->scan_cached_expiries(before, collect, disk_reads_.may_wait(&wait) ? &missing : nullptr);
-  if (!scanned || await(std::move(missing), wait) ||
-      !prepare(std::vector<HashedKey>(over.begin(), over.end()), {}, wait)) {
+  const auto repeat_later = [&](Result<bool> result) {
     swept_ = before;
     stored_due_ = 0;
-    return scanned ? Result<bool>(false) : scanned.error();
-  }
-  for (const std::string& key : over) {
-    // Nothing is removed by an index, or by a record, that is damaged.
-    const auto head = look_up(key, Store::Check::record);
-    if (head && is_over(head->expires_ms, now)) take(key);
+    return result;
+  };
+  if (!scanned) return repeat_later(noted(scanned.error()));
+  if (await(std::move(missing), wait) || !prepare(std::vector<HashedKey>(over.begin(), over.end()), {}, wait))
+    return repeat_later(false);
+  for (std::size_t i = 0; i < over.size(); ++i) {
+    // Nothing is removed by an index, or by a record, that is damaged. The other records still expire.
+    const auto head = look_up(over[i], Store::Check::record);
+    if (!head && head.error().code != Errc::corrupt) return repeat_later(head.error());
+    if (!head) continue;
+    if (!head->version || head->expires_ms != over_at_ms[i])
+      noted({Errc::corrupt, "store: the expiry index does not match the records"});
+    if (head->version && is_over(head->expires_ms, now)) take(over[i]);
   }
   return left > 0;
 }
@@ -94,6 +103,7 @@ bool ShardCopy::stores_expired_outcome(TimePoint now, DiskWait& wait) {
   Uncached missing;
   const auto scanned =
       store_->scan_cached_expiries(from, look, disk_reads_.may_wait(&wait) ? &missing : nullptr);
+  if (!scanned) noted(scanned.error());
   if (!scanned || await(std::move(missing), wait)) return false;
   if (!found && passed < kMaxPassedEntries) first_outcome_ = {UINT64_MAX, {}};
   return found && is_over(first_outcome_.at_ms, now);

@@ -43,7 +43,11 @@ bool Layout::save(const Topology& topology) {
 
 bool Layout::follow(TimePoint now) {
   const TopologyPtr topology = newest();
-  if (topology == nullptr || !topology->is_changed()) return true;
+  if (topology == nullptr) return true;
+  if (!topology->is_changed()) {
+    start_copies(*topology);
+    return true;
+  }
   const bool is_saved = save(*topology);
   if (topology->find_node(self_) == nullptr) return false;
   // Also on a full disk, where this makes room.
@@ -51,6 +55,11 @@ bool Layout::follow(TimePoint now) {
   if (may_have_unused_folders_) delete_unused_folders(*topology);
   if (is_saved) start_copies(*topology);  // no copy begins that the next process would not know of
   return true;
+}
+
+void Layout::suspend(ShardId id) {
+  if (const auto copy = copies_.extract(id)) actions_.end(id, copy.mapped().shard);
+  may_have_unused_folders_ = true;  // the copy may be removed before it starts again
 }
 
 /// Those of copies that were removed while the node was down, or could not be deleted before.

@@ -34,6 +34,8 @@ class Layout {
   bool save(const Topology& topology);
   /// Every second or so: waits for disks. False: the cluster has removed this node.
   bool follow(TimePoint now);
+  /// Ends a running copy, and leaves its folder. The next follow() starts it again.
+  void suspend(ShardId id);
 
  private:
   void start_copies(const Topology& topology);

@@ -24,6 +24,7 @@
 #include "gateway/node/machine_memory.hpp"
 #include "gateway/node/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
+#include "gateway/node/repairs.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "messages/compat.hpp"
@@ -94,6 +95,9 @@ class Node::Impl {
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
+        repairs_(
+            data_,
+            {.suspend = [this](ShardId id) { layout_.suspend(id); }, .log = setup.log, .wake = setup.wake}),
         world_({.self = self_.id,
                 .topology = setup.topology,
                 .log = setup.log,
@@ -162,6 +166,7 @@ class Node::Impl {
     world_.stop();
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
+    repairs_.write_markers();
     http_.reset();
     foreign_.reset();
   }
@@ -178,6 +183,7 @@ class Node::Impl {
     }
     clocks_.keep();
     memory_.tend();
+    repairs_.tend(std::chrono::system_clock::now());
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
     if (!status) return State::serves;
@@ -221,6 +227,7 @@ class Node::Impl {
 
   /// The router knows only the copies that run. A node is ready once it has read the register and runs all.
   void amend(NodeStatus& status) {
+    status.disk = disk_health();
     const TopologyPtr topology = layout_.newest();
     if (topology == nullptr || topology->find_node(self_.id) == nullptr) {
       status.ready = false;
@@ -237,6 +244,12 @@ class Node::Impl {
       compat::set_state(missing, compat::State::starting);
       status.ready = false;
     }
+  }
+
+  DiskHealth disk_health() const {
+    DiskHealth health = repairs_.disk_health();
+    health.scrub_interval_ms = in_ms(setup_.limits.scrub.interval);
+    return health;
   }
 
   bool have_members_stopped() {
@@ -324,8 +337,11 @@ class Node::Impl {
 
   Result<void> start_copy(const ShardInfo& shard) {
     memory_.add_copy(shard.id);
+    // A rebuilt copy must not inherit the acknowledgements of the one that it replaces.
+    NodeOptions options = options_;
+    options.process = random_number();
     auto actors =
-        assemble_copy(shard, self_.id, options_, [this](const ShardInfo& one) { return open_storage(one); });
+        assemble_copy(shard, self_.id, options, [this](const ShardInfo& one) { return open_storage(one); });
     if (!actors) {
       memory_.remove_copy(shard.id);
       return actors.error();
@@ -341,6 +357,7 @@ class Node::Impl {
     for (const Role role : {Role::member, Role::log, Role::checkpoint, Role::clock})
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
+    repairs_.forget(id);
     memory_.remove_copy(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     options_.measures->forget(name);
@@ -385,6 +402,8 @@ class Node::Impl {
     options.machine = machine_time();
     options.copy.has_readers = true;
     options.user_policy = setup_.security.user_policy();
+    options.track_health = [this](const ShardInfo& shard) { return repairs_.track(shard); };
+    options.disk_health = [this] { return disk_health(); };
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
       setup_.log(LogLevel::warning, std::to_string(data_.crashes()) +
@@ -421,6 +440,7 @@ class Node::Impl {
   DataFolder data_;
   ClockFiles clocks_;
   Layout layout_;
+  Repairs repairs_;
   std::mutex introduced_mutex_;
   TopologyPtr introduced_;  // the newest introduction; under the mutex
   TopologyPtr discovered_;

@@ -60,7 +60,10 @@ Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo
                                          const std::function<void(LogLevel, std::string_view)>& say,
                                          const LmdbOptions& options) {
   auto storage = open(data, shard, say, options);
-  if (storage || storage.error().code != Errc::in_use || shard.since == 0) return storage;
+  if (storage || storage.error().code != Errc::in_use) return storage;
+  // The log's headers have checksums. If they name this shard, so should the store.
+  if (logged_shard(data, shard.name) == shard.id) return Error{Errc::corrupt, storage.error().message};
+  if (shard.since == 0) return storage;
   // Another shard had this one's name, and was removed while this node was away.
   if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
   return open(data, shard, say, options);

@@ -109,7 +109,9 @@ class DamagedShard : public Shard {
 };
 
 TEST_F(DamagedShard, ReplacesARecordThatItCannotRead) { EXPECT_EQ(code_of(put("k", "v")), Errc::ok); }
-TEST_F(DamagedShard, RemovesARecordThatItCannotRead) { EXPECT_EQ(code_of(remove("k")), Errc::ok); }
+TEST_F(DamagedShard, DoesNotGuessWhetherADeletedRecordHadExpired) {
+  EXPECT_EQ(code_of(remove("k")), Errc::corrupt);
+}
 TEST_F(DamagedShard, DecidesNoConditionByARecordThatItCannotRead) {
   Operation operation{OpCode::put, "k", "v"};
   operation.condition = {Condition::Kind::version, {Epoch{1}, Seq{1}}};

@@ -81,6 +81,18 @@ TEST_F(ShardStorage, AShardThatWasAddedHasNothingOfAnEarlierOneOfItsName) {
   EXPECT_EQ(open().store->applied(), Position{});
 }
 
+TEST_F(ShardStorage, AForeignStoreBesideItsOwnLogIsDamageAndDeletesNothing) {
+  shard_.since = 9;
+  fill({});
+  std::filesystem::remove_all(folder() + "/store");
+  std::filesystem::create_directory(folder() + "/store");
+  ASSERT_TRUE(LmdbStore::open(folder() + "/store", ShardId{5}));
+  const auto storage = open_shard_storage(*data_, shard_, [](LogLevel, std::string_view) {});
+  ASSERT_FALSE(storage);
+  EXPECT_EQ(storage.error().code, Errc::corrupt);
+  EXPECT_EQ(logged_shard(*data_, shard_.name), shard_.id);
+}
+
 TEST_F(ShardStorage, BeginsAnewWithoutItsLog) {
   const std::uint64_t incarnation = fill({});
   lose_log();

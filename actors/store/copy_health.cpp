@@ -1,0 +1,77 @@
+#include "actors/store/copy_health.hpp"
+
+#include <utility>
+
+namespace dkv {
+
+namespace {
+constexpr std::size_t kMaxDamageTextBytes = 400;
+
+/// The text may quote damaged bytes, or come from a damaged marker file.
+std::string printable_damage(std::string_view text) {
+  std::string line(text.substr(0, std::min(text.find('\n'), kMaxDamageTextBytes)));
+  for (char& letter : line) {
+    if (letter < ' ' || letter > '~') letter = '?';
+  }
+  return line.empty() ? "the cause is unknown" : line;
+}
+}  // namespace
+
+template <class Change>
+void CopyHealth::change_and_wake(Change change) {
+  {
+    const std::lock_guard lock(mutex_);
+    change();
+  }
+  if (wake_) wake_();
+}
+
+void CopyHealth::note_damage(std::string_view what, bool needs_marker) {
+  if (is_damaged_) return;
+  change_and_wake([&] {
+    state_.damage = printable_damage(what);
+    state_.needs_marker = needs_marker;
+    is_damaged_ = true;
+  });
+}
+
+std::string CopyHealth::damage() const {
+  const std::lock_guard lock(mutex_);
+  return state_.damage;
+}
+
+void CopyHealth::set_wants_rebuild(bool wants) {
+  change_and_wake([&] {
+    state_.wants_rebuild = wants;
+    obstacle_.reset();
+  });
+}
+
+std::optional<std::string> CopyHealth::obstacle() const {
+  const std::lock_guard lock(mutex_);
+  return obstacle_;
+}
+
+void CopyHealth::release() {
+  change_and_wake([&] { state_.is_released = true; });
+}
+
+void CopyHealth::set_standing(bool is_in_sync, bool is_history_cut) {
+  const std::lock_guard lock(mutex_);
+  state_.is_in_sync = is_in_sync;
+  state_.is_history_cut = state_.is_history_cut || is_history_cut;
+}
+
+CopyHealth::State CopyHealth::poll() {
+  const std::lock_guard lock(mutex_);
+  State state = state_;
+  state_.is_history_cut = false;
+  return state;
+}
+
+void CopyHealth::set_obstacle(std::string obstacle) {
+  const std::lock_guard lock(mutex_);
+  obstacle_ = std::move(obstacle);
+}
+
+}  // namespace dkv

@@ -1,0 +1,58 @@
+// What is known about damage to one copy of a shard, and how far its repair has come. The member and its node
+// share it, from any thread. It outlives changes of role, and a rebuilt copy gets a new one.
+// actors/member/README.md describes the protocol.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace dkv {
+
+class CopyHealth {
+ public:
+  struct State {
+    std::string damage{};         // the first that was found, as one printable line; empty: none
+    bool needs_marker = false;    // a restart might not find the damage again
+    bool wants_rebuild = false;   // because of damage, or because an operator has asked
+    bool is_released = false;     // the member has given the copy up for good, so the node must rebuild it
+    bool is_in_sync = false;      // the register trusts this folder
+    bool is_history_cut = false;  // the shard may have lost writes that the node's earlier folders hold
+  };
+
+  /// `wake` is called when the node has something to do. It must not wait.
+  explicit CopyHealth(std::function<void()> wake = {}) : wake_(std::move(wake)) {}
+
+  // For the member.
+
+  /// Only the first damage is kept.
+  void note_damage(std::string_view what, bool needs_marker = true);
+  bool is_damaged() const { return is_damaged_; }
+  std::string damage() const;
+  void set_wants_rebuild(bool wants);
+  /// Why the node cannot rebuild the copy now. Empty if it can, and nothing until it has looked.
+  std::optional<std::string> obstacle() const;
+  void release();
+  void set_standing(bool is_in_sync, bool is_history_cut);
+
+  // For the node.
+
+  /// Clears is_history_cut, which otherwise stays set.
+  State poll();
+  void set_obstacle(std::string obstacle);
+
+ private:
+  template <class Change>
+  void change_and_wake(Change change);
+
+  std::function<void()> wake_;
+  std::atomic<bool> is_damaged_ = false;  // read on every turn, so without the mutex
+  mutable std::mutex mutex_;
+  State state_;
+  std::optional<std::string> obstacle_;
+};
+
+}  // namespace dkv
