@@ -110,7 +110,6 @@ class Verify(SystemTest):
         def edit(store: bytearray) -> None:
             rewrite(store, key(7), value=b"VALUE")
             rewrite(store, key(4500), "key-4500b")
-            rewrite(store, key(4999), damages=True)
 
         cluster = self.filled({"s": ["a", "b"]}, secure=True)
         self.assertEqual(self.verify(cluster, 0)["shards"][0]["keys"], KEYS)
@@ -118,13 +117,16 @@ class Verify(SystemTest):
         self.keep_writing(cluster)
         shard = self.verify_against(cluster, "a")
         self.assertEqual(self.findings(shard), {
-            "a": {}, "b": {key(7): "changed", key(4500): "missing", "key-4500b": "extra", key(4999): "damaged"}})
+            "a": {}, "b": {key(7): "changed", key(4500): "missing", "key-4500b": "extra"}})
         text = cluster.cli("verify", "s").stdout
-        self.assertRegex(text, r"replica b: 3 keys differ and 1 record is damaged\n +changed +key-0007a\n")
+        self.assertRegex(text, r"replica b: 3 keys differ\n +changed +key-0007a\n")
         self.assertIn(shard["repair"][0], text)
         self.assertNotIn("sent: verify", cluster.log("a") + cluster.log("b"))
         self.assertIn("All is well: 1 replica compared", self.run_as_printed(shard["repair"][0]))
         self.assertRegex(cluster.log("b"), r'audit: user admin at \S+ sent: verify --repair "s"')
+        self.assertIn("scrubbing the store, so that b can be rebuilt", cluster.log("a"))
+        self.assertFalse((cluster.data("b") / "repairs").exists(), "it counts towards a failing disk")
+        eventually(lambda: not list(cluster.data("b").glob("damaged-*")), "the old files are deleted")
         self.lead(cluster, "b")
         self.assertEqual(self.succeeds(cluster.cli("get", key(7))).strip(), VALUE.decode())
 
@@ -133,27 +135,30 @@ class Verify(SystemTest):
         denied = cluster.cli("verify", credentials=monitor)
         self.assertEqual((denied.returncode, "forbidden" in denied.stderr), (2, True), denied.stderr)
 
-    def test_a_bad_primary_is_replaced_and_never_copied(self) -> None:
+    def test_an_outvoted_primary_is_replaced(self) -> None:
+        cluster = self.filled({"s": ["a", "b", "c"]})
+        self.edit_store(cluster, "b", lambda store: rewrite(store, key(1), value=b"VALUE"))
+        shard = self.verify_against(cluster, "b")
+        self.assertRegex(shard["repair"][0], "failover s --to [ac] .* --repair b ")
+        self.run_as_printed(shard["repair"][0])
+        self.assertEqual(self.succeeds(cluster.cli("get", key(1))).strip(), VALUE.decode())
+
+    def test_damaged_records_are_named_and_never_copied(self) -> None:
         damaged = [key(i) for i in range(100, 170)]  # more than one range may have
 
         def damage(store: bytearray) -> None:
             for name in damaged:
                 rewrite(store, name, damages=True)
 
-        cluster = self.filled({"s": ["a", "b", "c"]})
+        cluster = self.filled({"s": ["a", "b"]})
+        self.edit_store(cluster, "b", lambda store: rewrite(store, key(2000), damages=True))
         self.edit_store(cluster, "a", damage)
-        self.edit_store(cluster, "b", lambda store: rewrite(store, key(1), value=b"VALUE"))
-        shard = self.verify_against(cluster, "a")
-        self.assertEqual(self.findings(shard), {"a": dict.fromkeys(damaged, "damaged"), "b": {key(1): "changed"}, "c": {}})
-        self.assertIn("has damaged records", self.verify(cluster, 2, "s", "--repair", "b")["error"]["message"])
-        self.assertIn("failover s --to c", shard["repair"][0])
-        with self.assertRaisesRegex(AssertionError, "replica a: equal"):  # b still differs
-            self.run_as_printed(shard["repair"][0])
-
-        shard = self.verify_against(cluster, "b")
-        self.assertRegex(shard["repair"][0], "failover s --to [ac] .* --repair b ")
-        self.run_as_printed(shard["repair"][0])
-        self.assertEqual(self.succeeds(cluster.cli("get", key(1))).strip(), VALUE.decode())
+        [shard] = self.verify(cluster, 1)["shards"]
+        self.assertEqual(self.findings(shard), {"a": dict.fromkeys(damaged, "damaged"), "b": {key(2000): "damaged"}})
+        self.assertEqual(shard["repair"], [])
+        self.assertIn("distrikv salvage", cluster.cli("verify").stdout)
+        replica = shard["copies"][1]["node"]
+        self.assertIn("is damaged", self.verify(cluster, 2, "s", "--repair", replica)["error"]["message"])
 
     def test_no_alarm_under_writes_failovers_moves_and_lag(self) -> None:
         cluster = self.filled({"s": ["a", "b", "c"]})

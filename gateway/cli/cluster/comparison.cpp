@@ -67,7 +67,9 @@ Result<ShardFindings> Comparison::compare(ShardId shard) {
     const Replies range = compare_range();
     if (range.failures.empty()) {
       take(range);
-      if (!from_) return findings_;
+      if (from_) continue;
+      add_known_damage();
+      return findings_;
     } else if (auto recovered = recover(range.failures); !recovered) {
       return recovered.error();
     } else if (!findings_.copies.front().problem.empty()) {
@@ -197,6 +199,19 @@ void Comparison::take(const Replies& range) {
   progressed_at_ = std::chrono::steady_clock::now();
 }
 
+/// Such as in the log or the expiry index. A copy may have been repaired since the view was taken.
+void Comparison::add_known_damage() {
+  const auto damage_of = [&](const CopyFindings& copy) {
+    const MemberStatus* status = view_.member(copy.id, findings_.id);
+    return status == nullptr ? std::string() : status->damage;
+  };
+  if (std::ranges::all_of(findings_.copies, &std::string::empty, damage_of)) return;
+  if (auto view = look_at_cluster(client_)) view_ = std::move(*view);
+  for (CopyFindings& copy : findings_.copies) {
+    if (copy.damage.empty()) copy.damage = damage_of(copy);
+  }
+}
+
 /// Refreshes the topology, and gives up the copies that have failed for good or for too long.
 Result<void> Comparison::recover(const std::vector<Failure>& failures) {
   const bool has_waited_enough = is_stalled();
@@ -215,6 +230,7 @@ Result<void> Comparison::recover(const std::vector<Failure>& failures) {
     const bool is_silent = !view_.answers_at(copy.id);
     if (!is_lasting && !has_waited_enough && !(is_silent && silent_.contains(copy.id))) continue;
     if (is_silent) silent_.insert(copy.id);
+    if (error.code == Errc::corrupt) copy.damage = error.message;
     copy.problem = is_old      ? "its release does not support verify; upgrade the node"
                    : is_silent ? "the node is unreachable"
                                : error.message;

@@ -31,9 +31,12 @@ struct CopyFindings {
   std::uint64_t difference_count = 0;
   std::vector<KeyDifference> differences{};  // the first kMaxNamedKeys
   std::set<std::string> damaged{};
+  std::string damage{};    // that its node reports, which need not be in a record
   std::uint64_t hash = 0;  // equal for copies that agree
 
-  bool is_bad() const { return difference_count > 0 || !damaged.empty(); }
+  bool is_damaged() const { return !damaged.empty() || !damage.empty(); }
+  bool is_bad() const { return difference_count > 0 || is_damaged(); }
+  /// All its records were read, and are the primary's. Only a scrub checks the rest of its store.
   bool is_sound() const { return !is_bad() && problem.empty(); }
 };
 
@@ -63,7 +66,8 @@ class Comparison {
   std::uint64_t estimate_keys(const std::vector<ShardId>& shards);
   /// Errors: forbidden, unauthenticated. Any other failure becomes the problem of a copy.
   Result<ShardFindings> compare(ShardId shard);
-  /// Makes a replica fetch a snapshot from the primary that `findings` describes. Does not wait.
+  /// Has a replica rebuilt from the primary that `findings` describes, once that has passed a scrub. Does not
+  /// wait.
   Result<void> rebuild(const ShardFindings& findings, NodeId replica);
 
  private:
@@ -82,6 +86,7 @@ class Comparison {
   Replies compare_range();
   Replies await_replicas(const verify::Query& query);
   void take(const Replies& range);
+  void add_known_damage();
   Result<void> recover(const std::vector<Failure>& failures);
   std::vector<std::size_t> active_replicas() const;
   Replies ask(const std::vector<std::size_t>& copies, const verify::Query& query);

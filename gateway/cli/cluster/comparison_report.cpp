@@ -56,7 +56,7 @@ struct RepairAdvice {
 /// Two or more replicas all differ from the primary, and agree with each other.
 bool outvote_primary(std::span<const CopyFindings> replicas) {
   return replicas.size() > 1 && std::ranges::all_of(replicas, [&](const CopyFindings& replica) {
-           return replica.difference_count > 0 && replica.damaged.empty() && replica.problem.empty() &&
+           return replica.difference_count > 0 && replica.problem.empty() &&
                   replica.hash == replicas.front().hash;
          });
 }
@@ -68,23 +68,20 @@ RepairAdvice advise_repair(const ShardFindings& shard, const GlobalOptions& opti
   const auto repair = [&](const CopyFindings& copy) {
     return cluster_command("verify " + shard.name + " --repair " + copy.node, options);
   };
-  const auto replace_primary = [&](const CopyFindings& successor) -> std::vector<std::string> {
-    return {cluster_command("failover " + shard.name + " --to " + successor.node, options) + " && " +
-            repair(primary)};
-  };
-  if (!primary.damaged.empty()) {
-    const auto sound = std::ranges::find_if(replicas, &CopyFindings::is_sound);
-    if (sound != replicas.end())
-      return {"To replace the primary's data with that of " + sound->node + ", run:",
-              replace_primary(*sound)};
+  if (std::ranges::all_of(shard.copies, &CopyFindings::is_damaged)) {
+    return {"Every copy is damaged. Stop " + primary.node +
+            " and run: distrikv salvage DATA_FOLDER --shard " + shard.name};
+  }
+  if (std::ranges::any_of(shard.copies, &CopyFindings::is_damaged)) {
     return {
-        "No copy is known to be sound. Write or delete the primary's damaged keys, using a replica's value "
-        "or a backup, and verify again."};
+        "A damaged copy is rebuilt automatically once another has passed a scrub; nodes of older releases "
+        "must be upgraded first. Follow the repair with distrikv status, then verify again."};
   }
   if (!primary.problem.empty()) return {"Verify again when the primary can be read."};
   if (outvote_primary(replicas)) {
     return {"The replicas agree with each other. To replace the primary's data with theirs, run:",
-            replace_primary(replicas.front())};
+            {cluster_command("failover " + shard.name + " --to " + replicas.front().node, options) + " && " +
+             repair(primary)}};
   }
   RepairAdvice advice{"If the primary's data is correct, repair with:"};
   for (const CopyFindings& replica : replicas) {
@@ -113,9 +110,11 @@ void print_copy_findings(const CopyFindings& copy, bool is_primary) {
     facts.push_back(with_noun(copy.difference_count, "key differs", "keys differ"));
   if (!copy.damaged.empty())
     facts.push_back(with_noun(copy.damaged.size(), "record is damaged", "records are damaged"));
+  if (copy.damaged.empty() && !copy.damage.empty() && copy.damage != copy.problem)
+    facts.push_back("damaged: " + copy.damage);
   if (!copy.problem.empty())
     facts.push_back((copy.is_bad() ? "the rest is not compared: " : "not compared: ") + copy.problem);
-  if (facts.empty()) facts.emplace_back(is_primary ? "no damage" : "equal");
+  if (facts.empty()) facts.emplace_back(is_primary ? "all records are readable" : "equal");
   std::printf("  %s %s: %s\n", is_primary ? "primary" : "replica", copy.node.c_str(), list(facts).c_str());
   for (std::size_t i = 0; i < std::min(copy.differences.size(), kMaxPrintedFindings); ++i)
     print_found_key(difference_name(copy.differences[i].kind), copy.differences[i].key);
@@ -137,12 +136,13 @@ Json found_key_json(const char* what, const std::string& key) {
 }
 
 Json copy_findings_json(const CopyFindings& copy, bool is_primary) {
-  const char* result = !copy.damaged.empty()       ? "damaged"
+  const char* result = copy.is_damaged()           ? "damaged"
                        : copy.difference_count > 0 ? "different"
                        : !copy.problem.empty()     ? "not_compared"
                                                    : "ok";
   Json json{{"node", copy.node}, {"role", is_primary ? "primary" : "replica"}, {"result", result}};
   if (!copy.problem.empty()) json["problem"] = copy.problem;
+  if (!copy.damage.empty()) json["damage"] = copy.damage;
   json["different_keys"] = copy.difference_count;
   json["damaged_keys"] = copy.damaged.size();
   Json keys = Json::array();

@@ -10,6 +10,7 @@
 #include "gateway/cli/cluster/comparison_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "messages/repair.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -125,7 +126,7 @@ class VerifyReplicasCommand final : public Command {
     return limited == 0 ? verify::kMaxRangeBytes : std::min(limited, verify::kMaxRangeBytes);
   }
 
-  /// The snapshot begins by erasing the replica. So the primary must be able to send all of its records.
+  /// The nodes make sure that the primary passes a scrub first, and keep the replica's files until the end.
   Result<void> repair(Observer& client, Comparison& comparison, const ShardFindings& shard,
                       const CopyFindings& copy) {
     const CopyFindings& primary = shard.copies.front();
@@ -140,10 +141,9 @@ class VerifyReplicasCommand final : public Command {
       warn("no difference or damage was found on " + copy.node + ", so it was not rebuilt");
       return {};
     }
-    if (!primary.damaged.empty()) {
-      return refusal(Errc::bad_request, "the primary " + primary.node +
-                                            " has damaged records: run distrikv verify " + shard.name +
-                                            " for advice");
+    if (primary.is_damaged()) {
+      return refusal(Errc::bad_request, "the primary " + primary.node + " is damaged: run distrikv verify " +
+                                            shard.name + " for advice");
     }
     if (!primary.problem.empty())
       return refusal(Errc::unavailable,
@@ -153,10 +153,17 @@ class VerifyReplicasCommand final : public Command {
     // The primary would wait for the replica, which only the keepers can drop from the in-sync set.
     if (!view->has_register_majority())
       return refusal(Errc::unavailable, "a majority of the keepers is unreachable: start them first");
+    for (const Answer& answer : view->answers) {
+      const bool takes_part = answer.node->id == primary.id || answer.node->id == copy.id;
+      if (takes_part && answer.status && !answer.status->disk) {
+        return refusal(Errc::bad_request, "the release on " + answer.node->name +
+                                              " cannot check the source of a repair: upgrade the node");
+      }
+    }
     if (auto begun = comparison.rebuild(shard, copy.id); !begun) return begun;
     has_rebuilt_ = true;
-    std::fprintf(stderr, "Rebuilding the replica of shard %s on %s from %s.\n", shard.name.c_str(),
-                 copy.node.c_str(), primary.node.c_str());
+    std::fprintf(stderr, "Rebuilding the replica of shard %s on %s from %s, which is scrubbed first.\n",
+                 shard.name.c_str(), copy.node.c_str(), primary.node.c_str());
     await_rebuild(client, shard, copy.id);
     return {};
   }
@@ -171,7 +178,13 @@ class VerifyReplicasCommand final : public Command {
       const auto view = look_at_cluster(client);
       const MemberStatus* copy = view ? view->member(node, shard.id) : nullptr;
       if (copy == nullptr) continue;
-      if (copy->ready) return;
+      if (copy->ready) {
+        if (!copy->problem.empty()) warn(copy->problem);
+        return;
+      }
+      // The scrub of a large store takes long. The replica gives up by itself if it fails.
+      if (copy->state == kAwaitingRepair && copy->damage.empty() && view->answers_at(shard.copies.front().id))
+        progressed_at = std::chrono::steady_clock::now();
       if (copy->copied_records == 0 || copy->copied_records == meter.done()) continue;
       meter.set_done(copy->copied_records);
       progressed_at = std::chrono::steady_clock::now();
