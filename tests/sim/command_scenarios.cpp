@@ -136,11 +136,11 @@ void raised_epochs_lose_nothing(FailoverCluster& cluster) {
   }
 }
 
-/// `verify --repair` erases an in-sync replica. Its primary crashes before, during or after the refill.
+/// `verify --repair` replaces an in-sync replica. Its primary crashes before, during or after each step.
 void primary_crashes_during_a_repair(FailoverCluster& cluster) {
   settle(cluster);
   SimWorld& world = cluster.world();
-  for (const Duration delay : {0ms, 1ms, 2ms, 4ms, 8ms, 16ms, 32ms, 64ms, 1500ms}) {
+  for (const Duration delay : {0ms, 20ms, 100ms, 240ms, 260ms, 280ms, 320ms, 450ms, 600ms, 1500ms}) {
     ask_both(cluster, 200ms);
     const ShardInfo shard = cluster.newest_of(kShard);
     rpc::Request request;
@@ -160,7 +160,18 @@ void primary_crashes_during_a_repair(FailoverCluster& cluster) {
       return cluster.leader(kShard) != NodeId{} && !cluster.newest_of(kShard).in_sync.empty();
     });
   }
-  if (cluster.result().copies < 4) cluster.violated("too few repairs began");
+  if (cluster.result().rebuilds < 4) cluster.violated("too few repairs began");
+}
+
+void damaged_copy_confirms_no_removal(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kB);
+  cluster.run_until("the replica is dropped", 5s, [&] { return !in_sync(cluster, kB); });
+  cluster.damage(kA, kShard, {"cold", "cole"});
+  cluster.get(kA, "cold");
+  cluster.run_for(100ms);
+  expect_outcome(cluster, kKeeper3, {rpc::ControlAction::remove_copy, "shard-1", "node-2", {}, 1},
+                 Errc::unavailable);
 }
 
 // ---- min_in_sync
@@ -242,6 +253,7 @@ const std::vector<Scenario>& command_scenarios() {
       {"raised-epochs-lose-nothing", raised_epochs_lose_nothing},
       {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
       {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
+      {"damaged-copy-confirms-no-removal", damaged_copy_confirms_no_removal},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
       {"writes-stop-without-enough-copies", writes_stop_without_enough_copies},
       {"lone-successor-only-reads", lone_successor_only_reads},

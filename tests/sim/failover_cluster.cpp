@@ -59,6 +59,7 @@ bool is_expected(const std::string& alarm) {
       "discarding its history",            // after either
       "keepers have lost their",           // all of them, or most
       "another replica has a longer log",  // its last one was not level when the others were lost
+      "repair was cancelled",              // a failover during verify --repair
       "ignored a damaged message"          // corruption
   };
   return std::any_of(std::begin(kExpected), std::end(kExpected),
@@ -73,6 +74,10 @@ FailoverCluster::FailoverCluster(std::uint64_t seed, TopologyPtr topology, const
       began_(world_.now()) {
   for (const ShardInfo& shard : world_.topology().shards) guess_[shard.id] = shard.primary;
   world_.observe([this](const Envelope& envelope) { watch(envelope); });
+  world_.on_rebuild([this](NodeId node, ShardId shard) {
+    ++result_.rebuilds;
+    if (auto problem = repairs_.on_rebuild(node, shard); !problem.empty()) violated(std::move(problem));
+  });
   check_leases();
   check_prefixes();
 }
@@ -89,6 +94,7 @@ void FailoverCluster::run_until(const std::string& what, Duration most, const st
 }
 
 void FailoverCluster::watch(const Envelope& envelope) {
+  if (auto problem = repairs_.observe(envelope); !problem.empty()) violated(std::move(problem));
   if (const auto* append = std::get_if<AppendFrame>(&envelope.message)) {
     if (auto problem = prefixes_.appended(envelope.to.shard, append->bytes); !problem.empty())
       violated(std::move(problem));
@@ -123,6 +129,11 @@ void FailoverCluster::learn(const TopologyPtr& topology) {
 void FailoverCluster::crash(NodeId node) {
   kept_.look_at(node);
   world_.crash(node);
+}
+
+void FailoverCluster::damage(NodeId node, ShardId shard, const StoreDamage& damage) {
+  ++result_.damaged;
+  world_.store_of(node, shard)->set_damage(damage);
 }
 
 /// As distrikvd judges itself.
@@ -658,6 +669,7 @@ void FailoverCluster::check_prefixes() {
     for (const NodeInfo& node : world_.topology().nodes) {
       const MemberActor* one = member(node.id, shard.id);
       if (one == nullptr || one->replica() == nullptr || !one->replica()->answers_reads()) continue;
+      if (world_.is_damaged(node.id, shard.id)) continue;  // the check would find the damage for it
       const std::string name = shard.name + "'s replica on " + node.name;
       if (auto problem = prefixes_.problem_of(name, shard.id, one->replica()->copy()); !problem.empty())
         violated(std::move(problem));
@@ -763,6 +775,8 @@ void FailoverCluster::check_final_state() {
         violated(std::move(problem));
     }
     for (const NodeInfo& other : world_.topology().nodes) {
+      if (world_.is_damaged(other.id, shard.id) || world_.old_folders(other.id, shard.id).waiting > 0)
+        violated("in the end " + shard.name + "'s copy on " + other.name + " is not repaired");
       const MemberActor* one = member(other.id, shard.id);
       if (one == nullptr || one->primary() != nullptr || !is_member(shard, other.id)) continue;
       if (one->replica() == nullptr) {
@@ -829,6 +843,7 @@ std::string FailoverCluster::say_status(NodeId node, Actor& member) {
 
 void FailoverCluster::check_alarms() {
   for (const std::string& alarm : world_.alarms()) {
+    if (result_.damaged > 0 && alarm.find("damaged") != std::string::npos) continue;
     if (!is_expected(alarm) && (lossy_.empty() || !is_of_contest(alarm))) violated("alarm: " + alarm);
   }
 }

@@ -15,6 +15,7 @@
 #include "tests/linearizability/history.hpp"
 #include "tests/sim/kept_copies.hpp"
 #include "tests/sim/prefix_check.hpp"
+#include "tests/sim/repair_check.hpp"
 #include "tests/sim/repeaters.hpp"
 #include "tests/sim/replica_reads.hpp"
 #include "tests/sim/scanners.hpp"
@@ -64,6 +65,9 @@ struct FailoverResult {
   std::uint64_t restore_points = 0;
   std::uint64_t chains_restarted = 0;  // by backups
   std::uint64_t page_loads = 0;
+  std::uint64_t damaged = 0;        // stores
+  std::uint64_t rebuilds = 0;       // copies that were set aside
+  std::uint64_t damage_undone = 0;  // by an operator, because no sound copy was in sync
   std::vector<std::string> violations;
 };
 
@@ -100,6 +104,7 @@ class FailoverCluster {
   void crash(NodeId node);
   /// From now on a node of whose members each has failed ends, and is started again.
   void supervise();
+  void damage(NodeId node, ShardId shard, const StoreDamage& damage);
   KeptCopies& kept() { return kept_; }
 
   // Clients: each asks one thing after the other until `until`.
@@ -192,6 +197,7 @@ class FailoverCluster {
   ReplicaReads weak_reads_;
   PrefixCheck prefixes_;
   KeptCopies kept_;
+  RepairCheck repairs_{world_};
   std::unique_ptr<Watchers> watchers_;
   std::unique_ptr<Repeaters> repeaters_;
   std::unique_ptr<Scanners> scanners_;

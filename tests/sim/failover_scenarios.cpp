@@ -553,8 +553,9 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-                          &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios()}) {
+  for (const auto* all :
+       {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
+        &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }

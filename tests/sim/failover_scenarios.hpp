@@ -31,6 +31,7 @@ const std::vector<Scenario>& command_scenarios();
 const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
+const std::vector<Scenario>& damage_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 

@@ -49,6 +49,7 @@ void KeptCopies::look_at(NodeId node, ShardId shard) {
     committed_[shard] = std::max(committed_[shard], prefixes_.event_at(shard, last, status.commit));
     return;
   }
+  if (member->replica() == nullptr) return;  // its store cannot be opened
   ReplicaActor& replica = *member->replica();
   if (replica.can_lead()) {
     copy.last = prefixes_.event_at(shard, replica.head(), status_of(replica, world_.now_at(node)).durable);

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdio>
 
+#include "tests/sim/damage_run.hpp"
 #include "tests/sim/failover_run.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/folder_run.hpp"
@@ -28,6 +29,7 @@ struct Options {
   bool backups = false;
   bool folders = false;
   bool layout = false;
+  bool damage = false;
   bool mixed = false;
   bool min_in_sync = false;
 };
@@ -54,9 +56,11 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
-  const FailoverResult result = folders  ? run_folders(options)
-                                : layout ? run_layout(options)
-                                : asked.min_in_sync ? run_min_in_sync(options) : run_failover(options);
+  const FailoverResult result = asked.damage        ? run_damage(options)
+                                : folders           ? run_folders(options)
+                                : layout            ? run_layout(options)
+                                : asked.min_in_sync ? run_min_in_sync(options)
+                                                    : run_failover(options);
   if (asked.only_failures && result.violations.empty()) return true;
   std::printf(
       "seed %llu: trace %016llx, %llu writes, %llu reads, %llu replica reads, %llu pages, %llu replica "
@@ -130,6 +134,7 @@ int main(int argc, char** argv) {
       "other lives: clusters of any shape, in which data folders are lost or replaced by older copies");
   app.add_flag("--layout", options.layout,
                "other lives: nodes, copies, keepers' seats and shards are added and removed by command");
+  app.add_flag("--damage", options.damage, "stores are damaged, and must be repaired");
   app.add_flag("--min-in-sync", options.min_in_sync, "every write needs two copies, and no folder is lost");
   app.add_flag("--mixed", options.mixed, "every third seed is of the first kind, every fifth of the second");
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
@@ -152,8 +157,9 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-                            &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios()}) {
+    for (const auto* all :
+         {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
+          &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

@@ -15,8 +15,8 @@ bool is_final(const rpc::Reply& reply) {
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results == nullptr) return false;
   // A refusal, or an outcome that is not known: of that attempt.
-  constexpr Errc kOpen[] = {Errc::moved, Errc::unavailable, Errc::overloaded, Errc::disk_full,
-                            Errc::unknown_outcome};
+  constexpr Errc kOpen[] = {Errc::moved,     Errc::unavailable,     Errc::overloaded,
+                            Errc::disk_full, Errc::unknown_outcome, Errc::corrupt};
   return std::none_of(results->begin(), results->end(), [&](const OperationResult& result) {
     return std::find(std::begin(kOpen), std::end(kOpen), result.code) != std::end(kOpen);
   });

@@ -61,6 +61,8 @@ void SimWorld::start(NodeId id) {
   options.process = random_.next();
   options.machine = machine_time(node);
   options.crash_loop = node.crashes >= kCrashLoop;
+  options.scrub.next_step_at = std::make_shared<std::atomic<TimePoint>>();
+  options.track_health = [this, id](const ShardInfo& shard) { return track_health(id, shard.id); };
   node.started_at = now_;
   node.options = options;
   const auto open_keeper = [&]() -> Result<std::unique_ptr<Disk>> {
@@ -139,8 +141,11 @@ void SimWorld::start_copy(NodeId id, const ShardInfo& shard) {
 }
 
 void SimWorld::end_copy(NodeId id, ShardId shard) {
+  if (!has_copy(*nodes_.at(id).told, id, shard)) retire_copy(id, shard);  // unless it has one again
+}
+
+void SimWorld::retire_copy(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
-  if (has_copy(*node.told, id, shard)) return;  // it has one again
   const auto is_its = [&](const Address& address) {
     return address.shard == shard && address.role != Role::client;
   };
@@ -155,6 +160,7 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
     return entry.first.first.node == id && entry.first.first.shard == shard;
   });
   node.folders.erase(shard);
+  node.healths.erase(shard);
   node.clocks.erase(shard);
   node.kept_times.erase(shard);
 }
@@ -175,6 +181,7 @@ void SimWorld::crash(NodeId id) {
   node.thread_of.clear();
   node.threads.clear();
   node.waiting.clear();
+  node.healths.clear();
   for (auto& [shard, folder] : node.folders) folder.platter.lose_power(now_, random_);
   std::erase_if(subscriptions_, [&](const auto& entry) { return entry.first.first.node == id; });
   mix(id.value);
@@ -187,6 +194,10 @@ void SimWorld::freeze(NodeId id, TimePoint until) { nodes_.at(id).frozen_until =
 OpenStorage SimWorld::storage_of(NodeId id) {
   return [this, id](const ShardInfo& shard) -> Result<MemberStorage> {
     Node& node = nodes_.at(id);
+    if (is_damaged(id, shard.id) && store_of(id, shard.id)->damage()->is_unopenable) {
+      node.clocks.erase(shard.id);
+      return SimStore::damage_error();
+    }
     auto& clock = node.clocks[shard.id];
     clock = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
     MemberStorage storage = open_folder(node.folders[shard.id]);
@@ -334,6 +345,7 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
       if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;
     }
   }
+  tend_repairs(id);
   at(now_ + 1s, [this, id, generation] { keep_times(id, generation); });
 }
 

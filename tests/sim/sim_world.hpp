@@ -39,6 +39,13 @@ struct Folder {
   Platter platter;                  // the log's, or the keeper's
   std::shared_ptr<SimStore> store;  // of shards
   std::uint64_t incarnation = 0;    // 0: it was never used
+  std::string marker{};             // the damage that the node has recorded
+};
+/// How many folders of a shard a node has set aside.
+struct OldFolders {
+  std::uint64_t waiting = 0;  // for the new copy
+  std::uint64_t deleted = 0;
+  std::uint64_t kept = 0;  // for an operator
 };
 /// By shard; the keeper's is that of shard 0.
 using Folders = std::map<ShardId, Folder>;
@@ -98,7 +105,19 @@ class SimWorld {
   /// From now on the stores are not cached, and a load takes about this long. Zero ends that.
   void slow_reads(Duration usual) { read_costs_.usual = usual; }
   const ReadCosts& read_costs() const { return read_costs_; }
-  /// Ends all faults, and starts every node that is down.
+  /// Null if the node has none.
+  std::shared_ptr<SimStore> store_of(NodeId node, ShardId shard) const;
+  bool is_damaged(NodeId node, ShardId shard) const;
+  /// A stopped node's store is as it was before its damage, and the marker is gone.
+  void undo_damage(NodeId node, ShardId shard);
+  /// Why the node rebuilds no copy. Empty: it does.
+  void set_repair_obstacle(NodeId node, std::string obstacle) {
+    nodes_.at(node).obstacle = std::move(obstacle);
+  }
+  OldFolders old_folders(NodeId node, ShardId shard) { return nodes_.at(node).old_folders[shard]; }
+  /// Calls back just before a copy is set aside.
+  void on_rebuild(std::function<void(NodeId, ShardId)> callback) { on_rebuild_ = std::move(callback); }
+  /// Ends all faults but damage, and starts every node that is down.
   void heal();
 
   bool is_up(NodeId node) const { return nodes_.at(node).up; }
@@ -181,6 +200,9 @@ class SimWorld {
     std::map<std::string, Done> waiting;  // by connection
     TopologyPtr told;                     // the newest that it was told, which its disk remembers
     NodeOptions options;                  // of this process
+    std::map<ShardId, std::shared_ptr<CopyHealth>> healths;  // of the copies that run
+    std::map<ShardId, OldFolders> old_folders;
+    std::string obstacle;
   };
   /// A member's subscription to a publisher: effective once connected, anew after the publisher restarts.
   struct Subscription {
@@ -213,6 +235,12 @@ class SimWorld {
   void follow(NodeId node, const TopologyPtr& topology);
   void start_copy(NodeId node, const ShardInfo& shard);
   void end_copy(NodeId node, ShardId shard);
+  /// Its actors end, and its folder goes.
+  void retire_copy(NodeId node, ShardId shard);
+  // In sim_repairs.cpp.
+  std::shared_ptr<CopyHealth> track_health(NodeId node, ShardId shard);
+  void tend_repairs(NodeId node);
+  void rebuild(NodeId node, ShardId shard);
   /// Whether a node takes what the other one sends.
   bool is_known(NodeId to, NodeId from) const;
   MachineTime machine_time(const Node& node) const;
@@ -258,6 +286,7 @@ class SimWorld {
   Observer observer_;
   Watcher on_news_;
   Acknowledged on_acknowledged_;
+  std::function<void(NodeId, ShardId)> on_rebuild_;
 };
 
 }  // namespace dkv::sim

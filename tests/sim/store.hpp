@@ -1,9 +1,11 @@
 // A store whose checkpoints take as long as the world says, and are now and then cut short, with some of
 // their records written, as a full disk or a crash between two transactions cuts them short. What it holds
-// outlives the process. Its reads can be slow too.
+// outlives the process. Its reads can be slow too, and a range of its keys can be damaged.
 #pragma once
 
 #include <algorithm>
+#include <optional>
+#include <string>
 
 #include "actors/store/memory_store.hpp"
 #include "messages/reserved/keys.hpp"
@@ -12,6 +14,15 @@
 #include "tests/sim/random.hpp"
 
 namespace dkv::sim {
+
+/// The keys from `from` to before `to` can be neither read nor written.
+struct StoreDamage {
+  std::string from;
+  std::string to;
+  bool is_unopenable = false;
+
+  bool covers(std::string_view key) const { return key >= from && key < to; }
+};
 
 class SimStore : public MemoryStore {
  public:
@@ -23,14 +34,45 @@ class SimStore : public MemoryStore {
         cache_(std::make_shared<SimPageCache>(random, watch, read_costs)) {}
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override {
+    if (damage_ && damage_->covers(key)) return damage_error();
     if (key != kSlotsKey) cache_->touch(key);  // that one is read only when a role or the slots change
     return MemoryStore::get(key, most_bytes);
   }
 
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override {
+    if (damage_ && damage_->covers(key)) return damage_error();
     cache_->touch(key);
     return MemoryStore::head_of(key, check);
   }
+
+  using MemoryStore::scan;
+  Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override {
+    if (!damage_ || from >= damage_->to) return MemoryStore::scan(from, choose, visit);
+    return scan_to_damage(from, true, choose, visit);
+  }
+
+  Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) override {
+    if (!damage_ || (!before.empty() && before <= damage_->from))
+      return MemoryStore::scan_down(before, choose, visit);
+    return scan_to_damage(before, false, choose, visit);
+  }
+
+  /// It takes three steps, so that other things happen meanwhile.
+  Result<ScrubStep> scrub(std::string_view resume_at, ScrubReads) override {
+    watch_.spent += 10ms;
+    if (resume_at.size() < 2) return ScrubStep{std::string(resume_at) + '+'};
+    if (damage_) return damage_error();
+    return ScrubStep{};
+  }
+
+  const std::optional<StoreDamage>& damage() const { return damage_; }
+  void set_damage(std::optional<StoreDamage> damage) {
+    damages_ += damage.has_value();
+    damage_ = std::move(damage);
+  }
+  /// It is damaged, and was never damaged before.
+  bool has_first_damage() const { return damage_ && damages_ == 1; }
+  static Error damage_error() { return {Errc::corrupt, "store: a page is damaged"}; }
 
   std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing) override {
     for (const std::string_view key : keys) {
@@ -58,7 +100,12 @@ class SimStore : public MemoryStore {
 
   Result<void> write(const Memtable& memtable, Position applied) override {
     watch_.spent += record_cost_ * static_cast<std::int64_t>(memtable.size());
-    if (!random_.chance(200'000)) return MemoryStore::write(memtable, applied);
+    if (damage_) {
+      const auto at = memtable.seek(damage_->from);
+      if (!at.at_end() && damage_->covers(at.key())) return damage_error();
+    }
+    // A full disk would make a damaged primary trim the log that its replicas need.
+    if (damage_ || !random_.chance(200'000)) return MemoryStore::write(memtable, applied);
     Memtable part;
     std::uint64_t left = random_.below(memtable.size() + 1);
     for (auto at = memtable.seek(); left > 0 && !at.at_end(); at.next(), --left)
@@ -71,6 +118,7 @@ class SimStore : public MemoryStore {
   }
 
   Result<void> begin_import(Position at) override {
+    if (damage_) return damage_error();
     reached_ = at;
     return MemoryStore::begin_import(at);
   }
@@ -96,6 +144,25 @@ class SimStore : public MemoryStore {
   }
 
  private:
+  /// Succeeds only if the caller stops before the damaged range.
+  Result<void> scan_to_damage(std::string_view from, bool is_up, const Chooser& choose,
+                              const Visitor& visit) {
+    bool is_stopped = false;
+    const auto guarded_choose = [&](std::string_view key) {
+      if (is_up ? key >= damage_->from : key < damage_->to) return Step::stop;
+      const Step step = choose(key);
+      is_stopped = step == Step::stop;
+      return step;
+    };
+    const auto guarded_visit = [&](const RecordView& record) {
+      is_stopped = !visit(record);
+      return !is_stopped;
+    };
+    auto scanned = is_up ? MemoryStore::scan(from, guarded_choose, guarded_visit)
+                         : MemoryStore::scan_down(from, guarded_choose, guarded_visit);
+    return is_stopped ? scanned : damage_error();
+  }
+
   bool is_cached(std::string_view key, Uncached* missing) {
     if (missing == nullptr) cache_->touch(key);
     if (missing == nullptr || cache_->has(key)) return true;
@@ -110,6 +177,8 @@ class SimStore : public MemoryStore {
   ReadCosts& read_costs_;
   std::shared_ptr<SimPageCache> cache_;
   Position reached_;
+  std::optional<StoreDamage> damage_;
+  int damages_ = 0;
 };
 
 }  // namespace dkv::sim
