@@ -30,13 +30,15 @@ def drop_from_cache(files: Iterable[Path]) -> None:
 
 
 class LargeNode(Ours):
-    def __init__(self, folder: Path, programs: Path, keys: int):
+    def __init__(self, folder: Path, programs: Path, keys: int, value_bytes: int = VALUE_BYTES):
         super().__init__(folder, programs)
-        self.keys = keys
+        self.keys, self.value_bytes = keys, value_bytes
+        self.server_programs: Path | None = None  # if distrikvd is of another build than the load program
         self.options: tuple[str, ...] = ()
 
     def command(self) -> list[str]:
-        return [*super().command(), *self.options]
+        program, *arguments = super().command()
+        return [str(self.server_programs / "distrikvd") if self.server_programs else program, *arguments, *self.options]
 
     def restart(self, *options: str, cold: bool = False) -> None:
         self.stop()
@@ -46,7 +48,7 @@ class LargeNode(Ours):
         self.start()
 
     def bench(self, command: str, *options: object) -> list[str]:
-        return super().bench(command, "--value-bytes", VALUE_BYTES, *options)
+        return super().bench(command, "--value-bytes", self.value_bytes, *options)
 
     def tool(self, *arguments: str) -> list[str]:
         return [str(self.programs / "distrikv"), *arguments, "--node", self.endpoint, "--timeout", "120"]
@@ -54,13 +56,16 @@ class LargeNode(Ours):
     def fill_store(self) -> Figures:
         """Writes all keys in random order. Then empties the memtable, which would serve reads without the disk."""
         found = json.loads(run(self.bench("fill", "--keys", self.keys, "--shuffled")))
+        self.flush_memtable()
+        return {RATE: found["ops"] / found["seconds"], "store_bytes": self.store_file().stat().st_size}
+
+    def flush_memtable(self) -> None:
         self.restart("--memtable", str(FLUSH_BYTES))
         end = time.monotonic() + FLUSH_SECONDS
         while self.memtable_bytes() > FLUSH_BYTES:
             if time.monotonic() > end:
                 raise Failed(f"the node wrote no checkpoint in {FLUSH_SECONDS} s")
             time.sleep(0.1)
-        return {RATE: found["ops"] / found["seconds"], "store_bytes": self.store_file().stat().st_size}
 
     def require_keys(self, expected: int) -> None:
         if (counted := int(run(self.tool("count")))) != expected:

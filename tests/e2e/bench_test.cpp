@@ -278,6 +278,14 @@ TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
   EXPECT_GT(rows["delete"]["after"]["memory_bytes"], 100'000);
 }
 
+TEST_F(Bench, ChecksComparesHitsMissesAndWritesWithABaseline) {
+  const Finished done = quick({"bench", "checks", "--baseline", DKV_PROGRAMS});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 7U);
+  for (const Json& row : rows) expect_ratio(row["this build"]["ratio"], row["this build"], row["baseline"]);
+}
+
 TEST_F(Bench, RebalanceAddsAShardUnderLoad) {
   const Finished done = quick({"bench", "rebalance", "--keys", "5000"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;

@@ -20,7 +20,9 @@ namespace dkv::bench {
 enum class Mix : std::uint8_t {
   puts,
   gets,
-  both,  ///< as many of each, of Zipfian keys
+  both,     ///< as many of each, of Zipfian keys
+  misses,   ///< gets of missing keys, each just after a key of the space
+  inserts,  ///< puts of such keys, which are nearly always new
 };
 
 /// Numbers of which few come often: the n-th most frequent with 1 / n^0.99, as YCSB has it. By J. Gray et
@@ -57,7 +59,7 @@ class Feed {
  public:
   Feed(const KeySpace& space, Mix mix, std::size_t batch, std::uint64_t seed)
       : space_(space), mix_(mix), random_(seed), values_(~seed, space.value_bytes) {
-    keys_.resize(batch * kKeyBytes);
+    keys_.resize(batch * (kKeyBytes + 1));
     operations_.resize(batch);
     if (mix == Mix::both) zipfian_.emplace(space.keys);
   }
@@ -85,11 +87,15 @@ class Feed {
 
  private:
   void set(std::size_t place, std::uint64_t number) {
-    char* const key = keys_.data() + place * kKeyBytes;
+    char* const key = keys_.data() + place * (kKeyBytes + 1);
     write_key(key, number);
-    const bool gets = mix_ == Mix::gets || (mix_ == Mix::both && (random_.next() & 1) != 0);
-    operations_[place] = {
-        gets ? OpCode::get : OpCode::put, {key, kKeyBytes}, gets ? std::string_view{} : values_.next()};
+    const bool is_between = mix_ == Mix::misses || mix_ == Mix::inserts;
+    if (is_between) key[kKeyBytes] = static_cast<char>(random_.next());
+    const bool gets =
+        mix_ == Mix::gets || mix_ == Mix::misses || (mix_ == Mix::both && (random_.next() & 1) != 0);
+    operations_[place] = {gets ? OpCode::get : OpCode::put,
+                          {key, kKeyBytes + (is_between ? 1 : 0)},
+                          gets ? std::string_view{} : values_.next()};
   }
 
   KeySpace space_;
@@ -105,7 +111,8 @@ class Feed {
 
 /// Whether a result's value has the length that one of such a load may have.
 inline bool has_length(std::size_t bytes, Mix mix, std::size_t value_bytes) {
-  return bytes == (mix == Mix::puts ? 0 : value_bytes) || (mix == Mix::both && bytes == 0);
+  return bytes == (mix == Mix::gets || mix == Mix::both ? value_bytes : 0) ||
+         (mix == Mix::both && bytes == 0);
 }
 
 }  // namespace dkv::bench

@@ -34,6 +34,7 @@ ClientOptions options_for(const std::string& endpoint, AckMode ack = AckMode::co
 
 Result<void> check_results(const std::vector<OperationResult>& results, Mix mix, std::size_t value_bytes) {
   for (const OperationResult& result : results) {
+    if (mix == Mix::misses && result.code == Errc::not_found) continue;
     if (result.code != Errc::ok) return Error{result.code, result.message};
     if (!has_length(result.value.size(), mix, value_bytes))
       return Error{Errc::corrupt, "a value has the wrong length"};
@@ -199,7 +200,7 @@ std::uint64_t wait_for_end(const Load& load, const std::atomic<bool>& ended) {
       std::this_thread::sleep_for(kPoll);
       continue;
     }
-    if (load.mix != Mix::gets) seen = watch.count();
+    if (load.mix != Mix::gets && load.mix != Mix::misses) seen = watch.count();
     if (passed(load.seconds) && (seen >= load.checkpoints || passed(load.seconds * kMostTimes))) break;
     std::this_thread::sleep_for(kPoll);
   }

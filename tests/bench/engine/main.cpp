@@ -47,6 +47,7 @@ struct Arguments {
   RedisLoad redis;
   bool fills = false;
   bool shuffled = false;
+  bool between = false;
   std::string folder;
   int code = 0;
 };
@@ -85,7 +86,9 @@ CLI::Option* add_mix(CLI::App& command, Mix& mix) {
 void add_cluster_commands(CLI::App& app, Arguments& given) {
   Load& load = given.load;
   CLI::App& loads = add_command(app, "load", "Run random operations on a cluster", load.endpoint, load.space);
-  add_mix(loads, load.mix);
+  CLI::Option* mixed = add_mix(loads, load.mix);
+  loads.add_flag("--between", given.between, "Use keys between the stored ones: misses or inserts")
+      ->excludes(mixed);
   loads.add_flag("--exactly-once", load.exactly_once, "Make writes idempotent");
   loads.add_option("--ack", load.ack, "Acknowledgement mode: committed or local")
       ->transform(CLI::CheckedTransformer(
@@ -101,7 +104,10 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
       ->excludes(separate);
   loads.add_option("--checkpoints", load.checkpoints,
                    "Run up to four times as long, until this many checkpoints have finished");
-  loads.callback([&] { given.code = report(run_load(load)); });
+  loads.callback([&] {
+    if (given.between) load.mix = load.mix == Mix::gets ? Mix::misses : Mix::inserts;
+    given.code = report(run_load(load));
+  });
 
   CLI::App& fills = add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space);
   fills.add_flag("--shuffled", given.shuffled, "In random order instead");
