@@ -5,6 +5,7 @@ dkv_library(dkv_store
           reader_actor.cpp read_set.cpp waiting_requests.cpp shard_copy_memory.cpp
           compactor.cpp lmdb_trees.cpp lmdb_live_bytes.cpp lmdb_rewrite.cpp lmdb_space.cpp lmdb_outcomes.cpp
           held_outcomes.cpp shard_copy_outcomes.cpp shard_copy_prefetch.cpp scrubber.cpp
-          lmdb_layout.cpp
+          lmdb_layout.cpp lmdb_tree_checker.cpp lmdb_tree_path.cpp lmdb_lookup_guard.cpp lmdb_write_guard.cpp
+          lmdb_write_transaction.cpp lmdb_commit_view.cpp lmdb_data_file.cpp lmdb_scrub.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash)

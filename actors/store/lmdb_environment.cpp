@@ -4,14 +4,21 @@
 #include <bit>
 #include <chrono>
 #include <cstring>
+#include <fcntl.h>
 #include <filesystem>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/auxv.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 
+#include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb_handles.hpp"
 #include "actors/store/lmdb_layout.hpp"
+#include "actors/store/store_check.hpp"
 
 namespace dkv::lmdb {
 
@@ -64,16 +71,32 @@ std::size_t first_map_bytes(const std::string& folder, std::size_t least) {
 
 /// Creates the file durably, or rewrites and syncs its meta pages. A failed or interrupted commit may have
 /// left its meta page only in the page cache, marked clean. LMDB would trust it, and the log would be trimmed
-/// to it.
-Result<void> settle_file(const std::string& folder) {
+/// to it. A damaged file stays untouched.
+Result<void> settle_file(const std::string& folder, const lmdb_layout::Library& library) {
   const auto file = PosixDisk(folder).open("data.mdb", true);
   if (!file) return file.error();
+  if ((*file)->size() > 0 && lmdb_layout::is_known(library)) {
+    if (auto sound = StoreOutline(**file).result(); !sound) return sound;
+  }
   const auto head = (*file)->read(0, lmdb_layout::kFormatBytes);
   if (!head) return head.error();
   const auto metas = (*file)->read(0, lmdb_layout::meta_pages_bytes(*head));
   if (!metas) return metas.error();
   if (auto written = (*file)->write(0, {*metas}); !written) return written;
   return (*file)->sync();
+}
+
+/// LMDB writes its lock file through a map. On btrfs each write needs new space, so a full disk would raise
+/// SIGBUS. Only an empty file can opt out of that; LMDB fills it again.
+void keep_lock_file_in_place(const std::string& folder) {
+  struct statfs about {};
+  if (::statfs(folder.c_str(), &about) != 0 || static_cast<unsigned>(about.f_type) != BTRFS_SUPER_MAGIC)
+    return;
+  const Descriptor file(::open((folder + "/lock.mdb").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640));
+  int flags = 0;
+  if (::ioctl(file.get(), FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0) return;
+  flags |= FS_NOCOW_FL;
+  if (::ftruncate(file.get(), 0) == 0) ::ioctl(file.get(), FS_IOC_SETFLAGS, &flags);
 }
 
 /// The length of an entry of the free list, which is an array of words that starts with its length. 0 if the
@@ -87,8 +110,10 @@ std::size_t free_list_length(const MDB_val& list) {
 
 }  // namespace
 
-Environment::Environment(std::string folder, std::size_t min_map_bytes, OnOpen on_open)
+Environment::Environment(std::string folder, const lmdb_layout::Library& library, std::size_t min_map_bytes,
+                         OnOpen on_open)
     : path_(std::move(folder)),
+      library_(library),
       on_open_(std::move(on_open)),
       map_bytes_(first_map_bytes(path_, min_map_bytes != 0 ? min_map_bytes : default_map_bytes())) {}
 
@@ -99,7 +124,8 @@ Result<void> Environment::open() {
 }
 
 Result<void> Environment::open_files() {
-  if (auto settled = settle_file(path_); !settled) return settled;
+  if (auto settled = settle_file(path_, library_); !settled) return settled;
+  keep_lock_file_in_place(path_);
   int code = mdb_env_create(&env_);
   if (code == 0) code = mdb_env_set_mapsize(env_, map_bytes_);
   if (code == 0) code = mdb_env_set_maxdbs(env_, kNamedDatabases);
@@ -111,24 +137,56 @@ Result<void> Environment::open_files() {
   page_bytes_ = about.ms_psize;
   // Frees the slots of readers that died with an earlier process.
   mdb_reader_check(env_, nullptr);
-  return on_open_();
+  if (auto opened = open_trees(); !opened) return opened;
+  auto view = CommitView::of(env_, trees_);
+  if (!view) return view.error();
+  latest_ = std::move(*view);
+  return {};
+}
+
+Result<void> Environment::open_trees() {
+  Transaction txn(env_, 0);
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+  if (const int code = trees_.open_trees(txn.get()); code != 0)
+    return failure("cannot open the databases", code);
+  if (auto prepared = on_open_(txn.get()); !prepared) return prepared;
+  if (const int code = txn.commit(); code != 0) return write_failure("cannot commit", code);
+  trees_.locate_map(env_, library_);
+  if (lmdb_layout::is_known(library_) && trees_.map.bytes().empty())
+    return failure("cannot map data.mdb", EIO);
+  reader_cache_ = trees_.map.page_cache();
+  return {};
 }
 
 void Environment::close() {
-  if (reader_ != nullptr) mdb_txn_abort(std::exchange(reader_, nullptr));
+  latest_.reset();
+  trees_.map = {};
   if (env_ != nullptr) mdb_env_close(std::exchange(env_, nullptr));
+}
+
+Result<void> Environment::refresh() {
+  auto view = CommitView::of(env_, trees_);
+  if (!view) return view.error();
+  const std::lock_guard lock(mutex_);
+  latest_.swap(*view);
+  return {};
 }
 
 /// A process must not open the file twice, so this waits for the end of the reader's batch.
 Result<void> Environment::reopen() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return !reader_live_; });
+  holds_reader_ = true;
+  changed_.wait(lock, [&] { return !reading_; });
   close();
   auto opened = open_files();
   if (!opened) close();
+  holds_reader_ = false;
   changed_.notify_all();
   if (opened) return {};
-  return Error{Errc::unavailable, "store: cannot reopen after an error: " + opened.error().message};
+  closed_by_ = opened.error();
+  if (closed_by_.code == Errc::corrupt) return closed_by_;
+  closed_by_ = {Errc::unavailable, "store: cannot reopen after an error: " + closed_by_.message};
+  return closed_by_;
 }
 
 /// Doubles the map, or adds less if address space is short. Reopens the environment, because a failed
@@ -137,7 +195,7 @@ bool Environment::grow_map() {
   std::unique_lock lock(mutex_);
   const std::size_t before = map_bytes_;
   holds_reader_ = true;
-  if (changed_.wait_for(lock, kGrowthPatience, [&] { return !reader_live_; })) {
+  if (changed_.wait_for(lock, kGrowthPatience, [&] { return !reading_; })) {
     close();
     for (const std::size_t more : {before, std::bit_floor(before / 8), std::size_t{0}}) {
       map_bytes_ = before + more;
@@ -150,31 +208,28 @@ bool Environment::grow_map() {
   return map_bytes_ > before;
 }
 
-Result<bool> Environment::exchange(Environment& other) {
+bool Environment::exchange(Environment& other) {
   std::unique_lock lock(mutex_);
   holds_reader_ = true;
-  const auto swap_files = [&] {
+  const bool is_between_batches = changed_.wait_for(lock, kGrowthPatience, [&] { return !reading_; });
+  if (is_between_batches) {
     std::swap(env_, other.env_);
+    std::swap(trees_, other.trees_);
+    std::swap(reader_cache_, other.reader_cache_);
+    std::swap(latest_, other.latest_);
     std::swap(map_bytes_, other.map_bytes_);
     std::swap(page_bytes_, other.page_bytes_);
-    return on_open_();
-  };
-  const bool is_between_batches = changed_.wait_for(lock, kGrowthPatience, [&] { return !reader_live_; });
-  if (is_between_batches && reader_ != nullptr) mdb_txn_abort(std::exchange(reader_, nullptr));
-  const Result<void> opened = is_between_batches ? swap_files() : Result<void>{};
-  if (!opened && !swap_files()) close();
+    free_bytes_ = other.free_bytes_.exchange(free_bytes_);
+  }
   holds_reader_ = false;
   changed_.notify_all();
-  lock.unlock();
-  if (!opened) return opened.error();
-  count_free_pages();
   return is_between_batches;
 }
 
 Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
-  if (env_ == nullptr) {
-    if (auto opened = reopen(); !opened) return opened;
-  }
+  // The free list may have been on the disk since the last commit.
+  if (auto checked = env_ == nullptr ? reopen() : refresh(); !checked) return checked;
+  map_is_full_ = false;
   Result<void> written = write();
   while (std::exchange(map_is_full_, false) && grow_map()) written = write();
   if (written) count_free_pages();
@@ -220,26 +275,18 @@ std::uint64_t Environment::transaction_room() const {
   return std::max(disk_room(path_).free / kTransactionShare, kLeastTransactionPages * page_bytes_);
 }
 
-Result<MDB_txn*> Environment::begin_reading() {
+Result<const CommitView*> Environment::begin_reading() {
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return !holds_reader_; });
-  const auto begin = [&] {
-    if (env_ == nullptr) return EIO;
-    return reader_ == nullptr ? mdb_txn_begin(env_, nullptr, MDB_RDONLY, &reader_) : mdb_txn_renew(reader_);
-  };
-  int code = begin();
-  // The writer is about to reopen.
-  for (; code == MDB_PANIC; code = begin()) changed_.wait(lock);
-  if (code != 0) return failure("cannot start a read transaction", code);
-  reader_live_ = true;
-  return reader_;
+  if (!latest_) return closed_by_;
+  reading_ = latest_;
+  return reading_.get();
 }
 
 void Environment::end_reading() {
-  if (!reader_live_) return;
-  mdb_txn_reset(reader_);
+  if (!reading_) return;
   const std::lock_guard lock(mutex_);
-  reader_live_ = false;
+  reading_.reset();
   changed_.notify_all();
 }
 

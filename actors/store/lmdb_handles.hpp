@@ -16,10 +16,11 @@ inline std::string_view to_view(const MDB_val& val) {
   return {static_cast<const char*>(val.mv_data), val.mv_size};
 }
 
-/// The Error for LMDB's result `code`: disk_full or io_error.
+/// The Error for LMDB's result `code`: disk_full, corrupt or io_error.
 inline Error failure(const std::string& what, int code) {
-  const Errc errc =
-      code == ENOSPC || code == EDQUOT || code == MDB_MAP_FULL ? Errc::disk_full : Errc::io_error;
+  const bool is_full = code == ENOSPC || code == EDQUOT || code == MDB_MAP_FULL;
+  const bool is_damaged = code == MDB_CORRUPTED || code == MDB_PAGE_NOTFOUND || code == MDB_CURSOR_FULL;
+  const Errc errc = is_full ? Errc::disk_full : is_damaged ? Errc::corrupt : Errc::io_error;
   return {errc, "store: " + what + ": " + mdb_strerror(code)};
 }
 

@@ -9,7 +9,7 @@ constexpr const char* kOutOfOrder = "a key is out of order";
 bool is_before(std::string_view a, std::string_view b, KeyOrder order) {
   constexpr std::size_t kNumberBytes = sizeof(std::uint64_t);
   if (order == KeyOrder::bytes || a.size() != kNumberBytes || b.size() != kNumberBytes) return a < b;
-  return get_little_endian<std::uint64_t>(a) < get_little_endian<std::uint64_t>(b);
+  return u64(a, 0) < u64(b, 0);
 }
 
 /// The first key of a branch stands for all that are lower, whatever it is.
@@ -39,7 +39,7 @@ std::optional<Place> search(std::string_view page, std::string_view key) {
 }
 
 std::optional<PageFault> check_header(std::string_view page, std::uint64_t number, bool is_leaf) {
-  if (get_little_endian<std::uint64_t>(page) != number) {
+  if (u64(page, 0) != number) {
     const bool is_blank = page.find_first_not_of('\0') == std::string_view::npos;
     return PageFault{0, is_blank ? "it is all zeros" : "its header identifies it as another page"};
   }

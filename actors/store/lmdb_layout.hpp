@@ -7,8 +7,6 @@
 #include <optional>
 #include <string_view>
 
-#include "messages/codec/little_endian.hpp"
-
 namespace dkv::lmdb_layout {
 
 inline constexpr std::uint32_t kMagic = 0xBEEFC0DE;
@@ -17,6 +15,8 @@ inline constexpr std::uint32_t kDataVersion = 1;
 inline constexpr std::uint16_t kMaxDepth = 32;  // LMDB's
 inline constexpr std::uint64_t kMinPageBytes = 512;
 inline constexpr std::uint64_t kMaxPageBytes = 32768;
+
+inline constexpr std::uint64_t kNoPage = UINT64_MAX;  // the root of an empty tree
 
 inline constexpr std::uint16_t kBranchPage = 1;
 inline constexpr std::uint16_t kLeafPage = 2;
@@ -49,6 +49,14 @@ inline std::uint16_t u16(std::string_view bytes, std::size_t at) {
                                     static_cast<unsigned char>(bytes[at + 1]) << 8);
 }
 
+inline std::uint32_t u32(std::string_view bytes, std::size_t at) {
+  return u16(bytes, at) | std::uint32_t{u16(bytes, at + 2)} << 16;
+}
+
+inline std::uint64_t u64(std::string_view bytes, std::size_t at) {
+  return u32(bytes, at) | std::uint64_t{u32(bytes, at + 4)} << 32;
+}
+
 /// Of a branch or a leaf. 0 for any other page.
 inline std::size_t node_count(std::string_view page) {
   const std::uint16_t flags = u16(page, kFlagsAt);
@@ -69,16 +77,14 @@ inline std::string_view key_of(std::string_view node) {
 }
 
 /// The page below a branch's node, which must not be empty.
-inline std::uint32_t child_of(std::string_view node) {
-  return u16(node, 0) | std::uint32_t{u16(node, 2)} << 16;
-}
+inline std::uint32_t child_of(std::string_view node) { return u32(node, 0); }
 
 /// The length of a node with its key and what follows that in the page. `node` must not be empty.
 inline std::size_t node_bytes(std::string_view node, bool is_leaf) {
   const std::size_t head = kNodeHeaderBytes + u16(node, kKeySizeAt);
   if (!is_leaf) return head;
   const bool is_large = u16(node, kNodeFlagsAt) == kOnOverflowPages;
-  return head + (is_large ? sizeof(std::uint64_t) : get_little_endian<std::uint32_t>(node, 0));
+  return head + (is_large ? sizeof(std::uint64_t) : u32(node, 0));
 }
 
 /// Where a search ends in one page: at the first key that is not less, or behind the last one.
@@ -135,11 +141,10 @@ constexpr bool is_page_size(std::uint64_t bytes) {
 /// The page size of the file that starts with `head`, or nothing unless this header describes the file. With
 /// another word size or byte order, the magic number is elsewhere or reversed.
 inline std::optional<std::uint64_t> known_page_bytes(std::string_view head) {
-  const auto u32 = [&](std::size_t at) { return get_little_endian<std::uint32_t>(head, at); };
-  if (head.size() < kFormatBytes || u32(kMagicAt) != kMagic || u32(kVersionAt) != kDataVersion ||
-      !is_page_size(u32(kPageBytesAt)))
+  if (head.size() < kFormatBytes || u32(head, kMagicAt) != kMagic || u32(head, kVersionAt) != kDataVersion ||
+      !is_page_size(u32(head, kPageBytesAt)))
     return std::nullopt;
-  return u32(kPageBytesAt);
+  return u32(head, kPageBytesAt);
 }
 
 /// How many bytes at the start of the file cover both meta pages. An unknown format gets room for pages of

@@ -5,9 +5,6 @@
 #include <optional>
 #include <string>
 #include <unistd.h>
-#include <utility>
-
-#include "actors/store/lmdb_handles.hpp"
 
 namespace dkv::lmdb {
 
@@ -66,21 +63,18 @@ double packed_share(int file, const MappedTree& tree) {
 
 }  // namespace
 
-std::uint64_t estimate_live_bytes(MDB_env* env, const Trees& trees) {
-  const Transaction txn(env, MDB_RDONLY);
+std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view) {
   mdb_filehandle_t file = -1;
-  if (txn.code() != 0 || mdb_env_get_fd(env, &file) != 0) return UINT64_MAX;
+  if (mdb_env_get_fd(env, &file) != 0) return UINT64_MAX;
   std::uint64_t pages = kOverheadPages;
-  MDB_stat about{};
-  for (const auto& [name, database] :
-       {std::pair("records", trees.records), std::pair("expiry", trees.expiry)}) {
-    if (mdb_stat(txn.get(), database, &about) != 0) return UINT64_MAX;
-    const auto tree = about.ms_entries > 0 ? trees.tree_in(txn.get(), name) : std::nullopt;
-    const double share = tree ? packed_share(file, *tree) : 1;
+  for (const Tree tree : {Tree::records, Tree::expiry}) {
+    const MDB_stat& about = view.sizes(tree);
+    const MappedTree* mapped = view.mapped(tree);
+    const double share = mapped != nullptr && mapped->depth > 0 ? packed_share(file, *mapped) : 1;
     const auto unpacked = static_cast<double>(about.ms_branch_pages + about.ms_leaf_pages);
     pages += static_cast<std::uint64_t>(std::ceil(share * unpacked)) + about.ms_overflow_pages;
   }
-  return pages * about.ms_psize;
+  return pages * view.sizes(Tree::records).ms_psize;
 }
 
 }  // namespace dkv::lmdb

@@ -7,11 +7,11 @@
 #include <cstdint>
 #include <lmdb.h>
 
-#include "actors/store/lmdb_trees.hpp"
+#include "actors/store/lmdb_commit_view.hpp"
 
 namespace dkv::lmdb {
 
 /// UINT64_MAX if the environment cannot be read.
-std::uint64_t estimate_live_bytes(MDB_env* env, const Trees& trees);
+std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view);
 
 }  // namespace dkv::lmdb

@@ -24,29 +24,20 @@ void Map::locate(std::string_view first, std::string_view second) {
   MDB_envinfo info{};
   if (env_ == nullptr || mdb_env_info(env_, &info) != 0) return;
   const auto start_by = [&](std::string_view value) -> char* {
-    const std::uint64_t offset = *offset_of(value);
+    // Every page starts with its number.
+    const std::size_t in_page = reinterpret_cast<std::uintptr_t>(value.data()) % page_bytes_;
+    const auto page = get_little_endian<std::uint64_t>({value.data() - in_page, sizeof(std::uint64_t)});
+    const std::uint64_t offset = page * page_bytes_ + in_page;
     return offset < info.me_mapsize ? const_cast<char*>(value.data()) - offset : nullptr;
   };
   char* const start = start_by(first);
   if (start != nullptr && start == start_by(second)) bytes_ = {start, info.me_mapsize};
 }
 
-/// Every page starts with its number, and a value starts in a page that has a header.
-std::optional<std::uint64_t> Map::offset_of(std::string_view value) const {
-  if (env_ == nullptr) return std::nullopt;
-  const std::size_t in_page = reinterpret_cast<std::uintptr_t>(value.data()) % page_bytes_;
-  const auto page = get_little_endian<std::uint64_t>({value.data() - in_page, sizeof(std::uint64_t)});
-  return page * page_bytes_ + in_page;
-}
-
-std::optional<MappedTree> Map::tree(std::string_view entry) const {
-  MDB_envinfo info{};
-  if (bytes_.empty() || entry.size() != lmdb_layout::kTreeBytes || mdb_env_info(env_, &info) != 0)
-    return std::nullopt;
-  return MappedTree{{bytes_.data(), (info.me_last_pgno + 1) * page_bytes_},
-                    page_bytes_,
-                    get_little_endian<std::uint32_t>(entry, lmdb_layout::kRootAt),
-                    lmdb_layout::u16(entry, lmdb_layout::kDepthAt)};
+Error Map::locate_error(std::string_view value, const Error& error) const {
+  const std::string place =
+      bytes_.empty() ? "" : " at offset " + std::to_string(value.data() - bytes_.data());
+  return {error.code, "store: data.mdb" + place + ": " + error.message};
 }
 
 PageCache Map::page_cache() const {

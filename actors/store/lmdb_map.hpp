@@ -1,15 +1,15 @@
-// Direct access to LMDB's memory map, for prefetching, readahead and file offsets in error messages. It
-// relies on LMDB's private page format, so it turns itself off for any other format. No result depends on it.
+// Direct access to LMDB's memory map, for checks, prefetching and readahead. It relies on LMDB's private page
+// format, so it turns itself off for any other format.
 #pragma once
 
 #include <cstdint>
 #include <lmdb.h>
-#include <optional>
 #include <span>
 #include <string_view>
 
 #include "actors/store/lmdb_layout.hpp"
-#include "actors/store/lmdb_prefetch.hpp"
+#include "actors/store/page_cache.hpp"
+#include "messages/result.hpp"
 
 namespace dkv::lmdb {
 
@@ -27,10 +27,8 @@ class Map {
 
   /// The whole map. Empty if turned off or not located.
   std::span<char> bytes() const { return bytes_; }
-  /// The file offset of a value. Nothing if turned off.
-  std::optional<std::uint64_t> offset_of(std::string_view value) const;
-  /// The tree of a named database, given its entry in the main database. Nothing if bytes() is empty.
-  std::optional<MappedTree> tree(std::string_view entry) const;
+  /// `error` with the file's name, and with the offset of `value` if that is known.
+  Error locate_error(std::string_view value, const Error& error) const;
   /// A new view of which pages are cached, for one thread.
   PageCache page_cache() const;
 

@@ -58,23 +58,15 @@ int in_filling_order(std::span<const Item> items, Insert insert) {
   return 0;
 }
 
-int erase_at(MDB_cursor* cursor, std::string_view bytes) {
-  MDB_val key = to_val(bytes);
-  const int code = mdb_cursor_get(cursor, &key, nullptr, MDB_SET);
-  return code == 0 ? mdb_cursor_del(cursor, 0) : code;
-}
-
-int put_outcome(MDB_cursor* records, MDB_cursor* index, const RecordView& outcome) {
+int put_outcome(WriteCursor& records, WriteCursor& index, const RecordView& outcome) {
   const std::size_t size = kRecordHeaderBytes + outcome.value.size();
-  MDB_val key = to_val(outcome.key);
   MDB_val value{size, nullptr};
-  int code = mdb_cursor_put(records, &key, &value, MDB_RESERVE | MDB_NOOVERWRITE);
+  int code = records.put(outcome.key, value, MDB_RESERVE | MDB_NOOVERWRITE);
   if (code == MDB_KEYEXIST) {
-    code = erase_at(index, OutcomeEntry(head_in(to_view(value)).expires_ms, outcome.key).bytes());
+    code = index.erase(OutcomeEntry(head_in(to_view(value)).expires_ms, outcome.key).bytes());
     if (code != 0 && code != MDB_NOTFOUND) return code;
-    key = to_val(outcome.key);
     value = {size, nullptr};
-    code = mdb_cursor_put(records, &key, &value, MDB_RESERVE);
+    code = records.put(outcome.key, value, MDB_RESERVE);
   }
   if (code == 0) fill_record(static_cast<char*>(value.mv_data), outcome);
   return code;
@@ -82,20 +74,21 @@ int put_outcome(MDB_cursor* records, MDB_cursor* index, const RecordView& outcom
 
 /// A cursor of the index that stands on an outcome. The greatest head has the smallest key.
 struct OutcomeHead {
-  MDB_cursor* cursor = nullptr;
+  WriteCursor* cursor = nullptr;
+  std::string_view entry{};
   std::uint64_t at_ms = 0;
   std::string_view key{};
   bool operator<(const OutcomeHead& other) const { return key > other.key; }
 
-  /// Moves by `step`, and on to the next outcome. MDB_NOTFOUND: none expires up to `until_ms`.
-  int move(MDB_val entry, MDB_cursor_op step, std::uint64_t until_ms) {
-    int code = mdb_cursor_get(cursor, &entry, nullptr, step);
-    for (; code == 0; code = mdb_cursor_get(cursor, &entry, nullptr, MDB_NEXT)) {
-      const auto time = expiry_in(to_view(entry));
+  /// After a move with the result `code`: goes on to the first outcome. MDB_NOTFOUND: none expires up to
+  /// `until_ms`.
+  int settle(int code, std::uint64_t until_ms) {
+    for (; code == 0; code = cursor->next(entry)) {
+      const auto time = expiry_in(entry);
       if (!time) continue;
       if (*time > until_ms) return MDB_NOTFOUND;
       at_ms = *time;
-      key = to_view(entry).substr(kExpiryBytes);
+      key = entry.substr(kExpiryBytes);
       if (is_outcome_key(key)) break;
     }
     return code;
@@ -104,16 +97,16 @@ struct OutcomeHead {
 
 /// Lists outcomes of the earliest expiry times in key order, and reduces `bytes` by their cost. In the order
 /// of the index, each time would rewrite a page of every slot.
-int list_expired(const OutcomeTables& tables, OutcomePurge& purge, std::size_t& bytes,
+int list_expired(WriteTransaction& txn, OutcomePurge& purge, std::size_t& bytes,
                  std::vector<OutcomeEntry>& found) {
-  std::deque<Cursor> cursors;
+  std::deque<WriteCursor> cursors;
   std::priority_queue<OutcomeHead> heads;
   for (std::uint64_t from_ms = purge.from_ms; heads.size() < kMaxMergedTimes;) {
-    const Cursor& cursor = cursors.emplace_back(tables.txn, tables.expiry);
+    WriteCursor& cursor = cursors.emplace_back(txn, Tree::expiry);
     if (cursor.code() != 0) return cursor.code();
-    OutcomeHead head{cursor.get()};
-    const int code =
-        head.move(to_val(encode_expiry(from_ms, kReservedPrefix)), MDB_SET_RANGE, purge.horizon_ms);
+    const std::string first = encode_expiry(from_ms, kReservedPrefix);
+    OutcomeHead head{&cursor, first};
+    const int code = head.settle(cursor.seek(head.entry), purge.horizon_ms);
     if (code == MDB_NOTFOUND) break;
     if (code != 0) return code;
     if (heads.empty()) purge.from_ms = head.at_ms;
@@ -124,9 +117,9 @@ int list_expired(const OutcomeTables& tables, OutcomePurge& purge, std::size_t& 
     OutcomeHead head = heads.top();
     heads.pop();
     found.emplace_back(head.at_ms, head.key);
-    bytes -= std::min(bytes, outcome_cost(previous, head.key, tables.page_bytes));
+    bytes -= std::min(bytes, outcome_cost(previous, head.key, txn.page_bytes()));
     previous = head.key;
-    const int code = head.move({}, MDB_NEXT, head.at_ms);
+    const int code = head.settle(head.cursor->next(head.entry), head.at_ms);
     if (code == 0) heads.push(head);
     if (code != 0 && code != MDB_NOTFOUND) return code;
   }
@@ -134,33 +127,32 @@ int list_expired(const OutcomeTables& tables, OutcomePurge& purge, std::size_t& 
 }
 
 /// The record must agree with the index, so that damage to one of them deletes no live outcome.
-int erase_outcome(MDB_cursor* records, const OutcomeEntry& entry) {
-  MDB_val key = to_val(entry.key());
+int erase_outcome(WriteCursor& records, const OutcomeEntry& entry) {
   MDB_val value;
-  const int code = mdb_cursor_get(records, &key, &value, MDB_SET_KEY);
+  const int code = records.get(entry.key(), value);
   if (code != 0) return code == MDB_NOTFOUND ? 0 : code;
-  return head_in(to_view(value)).expires_ms == entry.at_ms() ? mdb_cursor_del(records, 0) : 0;
+  return head_in(to_view(value)).expires_ms == entry.at_ms() ? records.erase(entry.key()) : 0;
 }
 
-void load_outcomes(const PurgeReads& reads, std::span<const OutcomeEntry> next) {
-  if (!reads.records) return;
-  reads.loader.load(*reads.records, [&](std::vector<std::string_view>& keys) {
+void load_outcomes(const MappedTree* records, WriteLoader& loader, std::span<const OutcomeEntry> next) {
+  if (records == nullptr) return;
+  loader.load(*records, [&](std::vector<std::string_view>& keys) {
     for (const OutcomeEntry& entry : next.first(std::min(next.size(), WriteLoader::kRecordsPerLoad)))
       keys.push_back(entry.key());
   });
 }
 
-int erase_outcomes(const OutcomeTables& tables, const PurgeReads& reads, std::vector<OutcomeEntry>& entries) {
-  const Cursor records(tables.txn, tables.records);
-  const Cursor index(tables.txn, tables.expiry);
+int erase_outcomes(WriteTransaction& txn, const PurgeReads& reads, std::vector<OutcomeEntry>& entries) {
+  WriteCursor records(txn, Tree::records);
+  WriteCursor index(txn, Tree::expiry);
   int code = records.code() != 0 ? records.code() : index.code();
   for (std::size_t i = 0; code == 0 && i < entries.size(); ++i) {
-    if (i % WriteLoader::kRecordsPerLoad == 0) load_outcomes(reads, std::span(entries).subspan(i));
-    code = erase_outcome(records.get(), entries[i]);
+    if (i % WriteLoader::kRecordsPerLoad == 0)
+      load_outcomes(txn.committed().mapped(Tree::records), reads.loader, std::span(entries).subspan(i));
+    code = erase_outcome(records, entries[i]);
   }
   sort_by_expiry(entries);
-  for (auto at = entries.begin(); code == 0 && at != entries.end(); ++at)
-    code = erase_at(index.get(), at->bytes());
+  for (auto at = entries.begin(); code == 0 && at != entries.end(); ++at) code = index.erase(at->bytes());
   return code;
 }
 
@@ -173,12 +165,12 @@ std::size_t outcome_cost(std::string_view previous, std::string_view key, std::s
   return page_bytes / 4 + (is_neighbour ? 0 : page_bytes);
 }
 
-int put_outcomes(const OutcomeTables& tables, std::span<const RecordView> outcomes) {
-  const Cursor records(tables.txn, tables.records);
-  const Cursor index(tables.txn, tables.expiry);
+int put_outcomes(WriteTransaction& txn, std::span<const RecordView> outcomes) {
+  WriteCursor records(txn, Tree::records);
+  WriteCursor index(txn, Tree::expiry);
   if (records.code() != 0 || index.code() != 0) return records.code() != 0 ? records.code() : index.code();
   const int code = in_filling_order(
-      outcomes, [&](const RecordView& outcome) { return put_outcome(records.get(), index.get(), outcome); });
+      outcomes, [&](const RecordView& outcome) { return put_outcome(records, index, outcome); });
   if (code != 0) return code;
   std::vector<OutcomeEntry> entries;
   entries.reserve(outcomes.size());
@@ -187,23 +179,21 @@ int put_outcomes(const OutcomeTables& tables, std::span<const RecordView> outcom
   }
   sort_by_expiry(entries);
   return in_filling_order(std::span<const OutcomeEntry>(entries), [&](const OutcomeEntry& entry) {
-    MDB_val name = to_val(entry.bytes());
     MDB_val nothing{};
-    return mdb_cursor_put(index.get(), &name, &nothing, 0);
+    return index.put(entry.bytes(), nothing, 0);
   });
 }
 
-int purge_outcomes(const OutcomeTables& tables, const PurgeReads& reads, OutcomePurge& purge,
-                   std::size_t bytes) {
+int purge_outcomes(WriteTransaction& txn, const PurgeReads& reads, OutcomePurge& purge, std::size_t bytes) {
   std::vector<OutcomeEntry> expired;
   while (purge.left > 0 && bytes > 0) {
     expired.clear();
     {
       const ReadAhead ahead(purge.is_large ? reads.map : std::span<char>());
-      if (const int code = list_expired(tables, purge, bytes, expired); code != 0) return code;
+      if (const int code = list_expired(txn, purge, bytes, expired); code != 0) return code;
     }
     purge.is_large = bytes == 0;
-    const int code = erase_outcomes(tables, reads, expired);
+    const int code = erase_outcomes(txn, reads, expired);
     if (code != 0 && code != MDB_NOTFOUND) return code;
     // An index that does not find its own entry is damaged, and would list that entry again.
     purge.left = expired.empty() || code == MDB_NOTFOUND ? 0 : purge.left - expired.size();

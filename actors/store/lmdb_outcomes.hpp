@@ -5,29 +5,20 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <lmdb.h>
-#include <optional>
 #include <span>
 #include <string_view>
 
 #include "actors/store/lmdb_write_loader.hpp"
+#include "actors/store/lmdb_write_transaction.hpp"
 #include "messages/peer/records.hpp"
 
 namespace dkv::lmdb {
-
-/// The two databases that hold outcomes, in a write transaction.
-struct OutcomeTables {
-  MDB_txn* txn = nullptr;
-  MDB_dbi records = 0;
-  MDB_dbi expiry = 0;
-  std::size_t page_bytes = 0;
-};
 
 /// The share of a transaction's size that an outcome takes, if it follows the outcome `previous` (or none).
 std::size_t outcome_cost(std::string_view previous, std::string_view key, std::size_t page_bytes);
 
 /// Requires outcomes in key order. Returns LMDB's result.
-int put_outcomes(const OutcomeTables& tables, std::span<const RecordView> outcomes);
+int put_outcomes(WriteTransaction& txn, std::span<const RecordView> outcomes);
 
 /// The progress of deleting the outcomes that expire up to `horizon_ms`.
 struct OutcomePurge {
@@ -40,12 +31,10 @@ struct OutcomePurge {
 /// Expired outcomes are the oldest pages, and so the first to leave the page cache.
 struct PurgeReads {
   WriteLoader& loader;
-  std::optional<MappedTree> records;  // as last committed
-  std::span<char> map;                // for readahead in the index; may be empty
+  std::span<char> map;  // for readahead in the index; may be empty
 };
 
 /// Continues the purge until its cost reaches `bytes`. Returns LMDB's result.
-int purge_outcomes(const OutcomeTables& tables, const PurgeReads& reads, OutcomePurge& purge,
-                   std::size_t bytes);
+int purge_outcomes(WriteTransaction& txn, const PurgeReads& reads, OutcomePurge& purge, std::size_t bytes);
 
 }  // namespace dkv::lmdb

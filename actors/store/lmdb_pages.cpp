@@ -11,8 +11,6 @@ namespace {
 
 using namespace lmdb_layout;
 
-constexpr std::uint64_t kNoPage = UINT64_MAX;
-
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
 // In a meta page.
@@ -21,10 +19,6 @@ constexpr std::size_t kNamesAt = 88;
 constexpr std::size_t kLastPageAt = 136;
 constexpr std::size_t kTransactionAt = 144;
 constexpr std::size_t kMetaEnd = 152;
-
-std::uint64_t u64(std::string_view bytes, std::size_t at) {
-  return get_little_endian<std::uint64_t>(bytes, at);
-}
 
 LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
   LmdbPages::Tree tree;

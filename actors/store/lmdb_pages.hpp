@@ -43,7 +43,7 @@ class LmdbPages {
     std::uint64_t leaf_pages = 0;
     std::uint64_t overflow_pages = 0;
     std::uint64_t entries = 0;
-    std::uint64_t root = 0;
+    std::uint64_t root = lmdb_layout::kNoPage;
   };
   struct Value {
     std::string_view bytes;
@@ -60,6 +60,10 @@ class LmdbPages {
   bool open();
   /// The number of the last commit.
   std::uint64_t transaction() const { return transaction_; }
+  std::uint64_t page_bytes() const { return page_bytes_; }
+  /// The file may end before it, if the rest is free.
+  std::uint64_t last_page() const { return last_page_; }
+  std::uint64_t bytes_read() const { return bytes_read_; }
   /// For each page of the file: whether it is free, or a walk has come to it.
   const std::vector<bool>& claimed() const { return claimed_; }
   /// Calls `visit` with each entry of the tree of named trees, as far as that can be read.

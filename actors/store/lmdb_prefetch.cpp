@@ -20,12 +20,6 @@ constexpr std::size_t kSearchesAtOnce = 64;
 constexpr std::size_t kMostFetchedBytes = 16 * kLineBytes;
 constexpr int kStepsAhead = 3;
 
-void fetch(std::string_view bytes) {
-  bytes = bytes.substr(0, kMostFetchedBytes);
-  for (std::size_t at = 0; at < bytes.size(); at += kLineBytes) __builtin_prefetch(&bytes[at]);
-  if (!bytes.empty()) __builtin_prefetch(&bytes.back());
-}
-
 bool is_cached(const ByteRange& range, const CacheCheck& check) {
   if (check.cache.has(range)) return true;
   check.missing.needed.push_back(range);
@@ -64,6 +58,8 @@ class KeySearch {
   std::string_view page() const { return page_; }
   /// The key's node and the rest of its page; empty if it was not found.
   std::string_view found() const { return found_; }
+  /// Once the search is over.
+  Landing landing() const { return {leaf_, found_.empty() ? low_ : end_, !found_.empty()}; }
 
   /// Ends the search if its page fails the check.
   void check_page(const MappedTree& tree, const CacheCheck& check) {
@@ -73,10 +69,10 @@ class KeySearch {
   void open_page() {
     if (page_.empty()) return;
     end_ = node_count(page_);
-    if (end_ == 0) return end();
-    fetch(page_.substr(0, kPageHeaderBytes + 2 * end_));
     is_leaf_ = u16(page_, kFlagsAt) == kLeafPage;
     low_ = is_leaf_ ? 0 : 1;  // a branch's first node has no key
+    if (low_ >= end_) return end();
+    fetch_bytes(page_.substr(0, kPageHeaderBytes + 2 * end_));
   }
 
   /// False when nothing is left to do on this page.
@@ -100,7 +96,8 @@ class KeySearch {
 
   /// False when the search is over.
   bool descend(const MappedTree& tree, const CacheCheck* check) {
-    const bool goes_on = !page_.empty() && !is_leaf_ && go_to_node(low_ - 1);
+    if (is_leaf_ && !page_.empty()) leaf_ = page_;
+    const bool goes_on = !page_.empty() && !is_leaf_ && go_to_node(low_ - 1) && u16(node_, kNodeFlagsAt) == 0;
     page_ = goes_on ? page_in(tree, child_of(node_)) : std::string_view{};
     if (check != nullptr && !page_.empty()) check->cache.prefetch(offset_in(tree));
     node_ = {};
@@ -109,7 +106,8 @@ class KeySearch {
 
  private:
   void compare() {
-    const std::string_view key = node_.substr(kNodeHeaderBytes, u16(node_, kKeySizeAt));
+    const std::string_view key(node_.data() + kNodeHeaderBytes, u16(node_, kKeySizeAt));
+    if (kNodeHeaderBytes + key.size() > node_.size()) return end();
     const int order = key_.compare(key);
     // No branches: the processor would guess half of them wrong.
     const std::size_t at = middle();
@@ -117,7 +115,7 @@ class KeySearch {
     end_ -= (end_ - at) * static_cast<std::size_t>(order <= 0);
     if (order != 0 || !is_leaf_) return;
     found_ = node_;
-    fetch(node_.substr(kNodeHeaderBytes + key.size(), u16(node_, 0)));
+    fetch_bytes(node_.substr(kNodeHeaderBytes + key.size(), u16(node_, 0)));
   }
 
   template <int Steps>
@@ -151,6 +149,7 @@ class KeySearch {
   std::size_t low_ = 0;    // the nodes that are left
   std::size_t end_ = 0;
   bool is_leaf_ = false;
+  std::string_view leaf_;
   std::string_view found_;
 };
 
@@ -176,7 +175,7 @@ bool search_level(const MappedTree& tree, std::span<KeySearch> searches, const C
 /// `Count` is the size of the array of searches. Clearing a large one would double the cost of a single key.
 template <std::size_t Count>
 [[gnu::flatten]] std::size_t search_all(const MappedTree& tree, std::span<const std::string_view> keys,
-                                        const CacheCheck* check) {
+                                        const CacheCheck* check, std::span<Landing> landings) {
   std::array<KeySearch, Count> all;
   const std::string_view root = page_in(tree, tree.root);
   std::size_t found = 0;
@@ -187,6 +186,7 @@ template <std::size_t Count>
     for (int depth = 0; depth < kMaxDepth && search_level(tree, searches, check);) ++depth;
     for (std::size_t i = 0; i < searches.size(); ++i) {
       found += searches[i].found().empty() ? 0U : 1U;
+      if (!landings.empty()) landings[first + i] = searches[i].landing();
       const ByteRange value = check != nullptr ? tree.large_value_of(searches[i].found()) : ByteRange{};
       if (value.size != 0)
         check_large_value(tree, value, first + i < check->whole_records, value_room, *check);
@@ -197,20 +197,26 @@ template <std::size_t Count>
 
 }  // namespace
 
+void fetch_bytes(std::string_view bytes) {
+  bytes = bytes.substr(0, kMostFetchedBytes);
+  for (std::size_t at = 0; at < bytes.size(); at += kLineBytes) __builtin_prefetch(&bytes[at]);
+  if (!bytes.empty()) __builtin_prefetch(&bytes.back());
+}
+
 ByteRange MappedTree::large_value_of(std::string_view node) const {
   if (node.empty() || (u16(node, kNodeFlagsAt) & kOnOverflowPages) == 0) return {};
   const std::size_t number_at = kNodeHeaderBytes + key_of(node).size();
   if (number_at + sizeof(std::uint64_t) > node.size()) return {};
-  const ByteRange first = range_of(get_little_endian<std::uint32_t>(node, number_at));
-  const ByteRange value{first.offset + kPageHeaderBytes, get_little_endian<std::uint32_t>(node, 0)};
+  const ByteRange first = range_of(u32(node, number_at));
+  const ByteRange value{first.offset + kPageHeaderBytes, u32(node, 0)};
   return first.size != 0 && value.offset + value.size <= file.size() ? value : ByteRange{};
 }
 
 std::size_t prefetch_records(const MappedTree& tree, std::span<const std::string_view> keys,
-                             const CacheCheck* check) {
+                             const CacheCheck* check, std::span<Landing> landings) {
   if (check != nullptr) check->cache.begin_batch();
-  const std::size_t found =
-      keys.size() == 1 ? search_all<1>(tree, keys, check) : search_all<kSearchesAtOnce>(tree, keys, check);
+  const std::size_t found = keys.size() == 1 ? search_all<1>(tree, keys, check, landings)
+                                             : search_all<kSearchesAtOnce>(tree, keys, check, landings);
   if (check != nullptr && !check->missing.empty()) check->missing.file = check->cache.file();
   return found;
 }

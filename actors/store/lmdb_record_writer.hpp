@@ -1,10 +1,9 @@
 // Puts and deletes records in a write transaction. Private to the LMDB store.
 #pragma once
 
-#include <string>
 #include <string_view>
 
-#include "actors/store/lmdb_handles.hpp"
+#include "actors/store/lmdb_write_transaction.hpp"
 #include "actors/store/store_format.hpp"
 
 namespace dkv::lmdb {
@@ -13,57 +12,46 @@ namespace dkv::lmdb {
 /// committed.
 class RecordWriter {
  public:
-  RecordWriter(MDB_txn* txn, MDB_dbi records, MDB_dbi expiry)
-      : txn_(txn), expiry_(expiry), records_(txn, records), code_(records_.code()) {
-    MDB_stat about{};
-    if (code_ == 0) code_ = mdb_stat(txn, expiry_, &about);
-    any_expire_ = about.ms_entries > 0;
-  }
-  int code() const { return code_; }
+  explicit RecordWriter(WriteTransaction& txn)
+      : records_(txn, Tree::records),
+        expiry_(txn, Tree::expiry),
+        any_expire_(txn.committed().sizes(Tree::expiry).ms_depth > 0) {}
+  int code() const { return records_.code() != 0 ? records_.code() : expiry_.code(); }
 
   int put(const RecordView& record) {
     if (const int code = forget_expiry(record.key); code != 0) return code;
-    MDB_val key = to_val(record.key);
     MDB_val value{kRecordHeaderBytes + record.value.size(), nullptr};
-    if (const int code = mdb_cursor_put(records_.get(), &key, &value, MDB_RESERVE); code != 0) return code;
+    if (const int code = records_.put(record.key, value, MDB_RESERVE); code != 0) return code;
     fill_record(static_cast<char*>(value.mv_data), record);
     if (record.expires_ms == 0) return 0;
     any_expire_ = true;
-    const std::string expiry = encode_expiry(record.expires_ms, record.key);
-    MDB_val name = to_val(expiry);
     MDB_val nothing{};
-    return mdb_put(txn_, expiry_, &name, &nothing, 0);
+    return expiry_.put(encode_expiry(record.expires_ms, record.key), nothing, 0);
   }
 
-  int remove(std::string_view key_bytes) {
-    if (const int code = forget_expiry(key_bytes); code != 0) return code;
-    MDB_val key = to_val(key_bytes);
-    const int code = mdb_cursor_get(records_.get(), &key, nullptr, MDB_SET);
-    if (code != 0) return code == MDB_NOTFOUND ? 0 : code;
-    return mdb_cursor_del(records_.get(), 0);
+  int remove(std::string_view key) {
+    if (const int code = forget_expiry(key); code != 0) return code;
+    const int code = records_.erase(key);
+    return code == MDB_NOTFOUND ? 0 : code;
   }
 
  private:
   /// Of the key's present record. Where none expires nothing is looked up.
-  int forget_expiry(std::string_view key_bytes) {
+  int forget_expiry(std::string_view key) {
     if (!any_expire_) return 0;
-    MDB_val key = to_val(key_bytes);
     MDB_val value;
-    const int found = mdb_cursor_get(records_.get(), &key, &value, MDB_SET_KEY);
+    const int found = records_.get(key, value);
     if (found != 0) return found == MDB_NOTFOUND ? 0 : found;
     const std::uint64_t expires_ms = head_in(to_view(value)).expires_ms;
     if (expires_ms == 0) return 0;
-    const std::string expiry = encode_expiry(expires_ms, key_bytes);
-    MDB_val name = to_val(expiry);
-    const int code = mdb_del(txn_, expiry_, &name, nullptr);
+    // A compaction may not have copied the entry yet. Otherwise the scrub reports that it is missing.
+    const int code = expiry_.erase(encode_expiry(expires_ms, key));
     return code == MDB_NOTFOUND ? 0 : code;
   }
 
-  MDB_txn* txn_;
-  MDB_dbi expiry_;
-  Cursor records_;
-  int code_;
-  bool any_expire_ = false;
+  WriteCursor records_;
+  WriteCursor expiry_;
+  bool any_expire_;
 };
 
 }  // namespace dkv::lmdb

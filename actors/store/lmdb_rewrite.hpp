@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "actors/store/lmdb_environment.hpp"
-#include "actors/store/lmdb_trees.hpp"
+#include "actors/store/lmdb_write_transaction.hpp"
 #include "actors/store/memtable.hpp"
 #include "actors/store/scan_window.hpp"
 
@@ -23,16 +23,14 @@ struct RewriteOptions {
 
 class Rewrite {
  public:
-  /// `folder` must exist and be empty. The source and its trees must outlive this.
-  Rewrite(const Environment& source, const Trees& source_trees, std::string folder,
-          const RewriteOptions& options);
+  /// `folder` must exist and be empty. The source must outlive this.
+  Rewrite(Environment& source, std::string folder, const RewriteOptions& options);
 
   /// Call once. Errors: io_error, disk_full.
   Result<void> open() { return env_.open(); }
-  /// True when the new environment durably equals the source. A record with a wrong checksum is copied as it
-  /// is. Errors: io_error, disk_full; corrupt if the source's pages are damaged.
+  /// True when the new environment durably equals the source. Errors: io_error, disk_full, corrupt.
   Result<bool> step();
-  /// Call after the source has taken all of `memtable`. Errors: io_error, disk_full.
+  /// Call after the source has taken all of `memtable`. Errors as step().
   Result<void> follow(const Memtable& memtable);
 
   Environment& environment() { return env_; }
@@ -40,25 +38,22 @@ class Rewrite {
  private:
   /// How far a named database has been copied.
   struct Progress {
-    std::string_view name;
-    MDB_dbi Trees::*database;
-    std::string last_key{};  // keys are never empty
+    Tree tree;
+    std::string next_key{};  // the least key after those that are copied
     bool is_complete = false;
   };
 
-  Result<void> create_trees();
-  Result<void> copy_some(MDB_txn* from, MDB_txn* to, Progress& progress);
-  Result<void> finish(MDB_txn* from, MDB_txn* to);
-  Result<void> follow_some(MDB_txn* txn, Memtable::Cursor& at);
+  Result<void> write_format(MDB_txn* txn);
+  Result<void> copy_some(WriteTransaction& to, Progress& progress);
+  Result<void> finish(WriteTransaction& to);
+  Result<void> follow_some(WriteTransaction& txn, Memtable::Cursor& at);
   bool is_copied(const Memtable::Cursor& at) const;
 
-  const Environment& source_;
-  const Trees& source_trees_;
+  Environment& source_;
   const RewriteOptions options_;
-  Trees trees_;
   Environment env_;
-  Progress records_{"records", &Trees::records};
-  Progress expiry_{"expiry", &Trees::expiry};
+  Progress records_{Tree::records};
+  Progress expiry_{Tree::expiry};
   ScanStreams streams_;
 };
 

@@ -1,5 +1,9 @@
 #include "actors/store/lmdb_scan_guard.hpp"
 
+#include <algorithm>
+
+#include "actors/store/store_format.hpp"
+
 namespace dkv::lmdb {
 
 namespace {
@@ -9,161 +13,108 @@ constexpr int kParentsAhead = 64;
 constexpr int kMaxListedNodes = 8192;
 }  // namespace
 
-ScanGuard::ScanGuard(const MappedTree& tree, bool is_up, PageCache& cache, ScanStreams& streams,
-                     Uncached& missing)
-    : tree_(tree),
-      is_up_(is_up),
-      cache_(cache),
-      streams_(streams),
-      missing_(missing),
-      is_off_(tree.depth == 0 || tree.depth > lmdb_layout::kMaxDepth) {
-  cache_.begin_batch();
+ScanGuard::ScanGuard(const MappedTree& tree, CheckMemo& memo, bool is_up,
+                     const std::optional<ScanCache>& cache)
+    : is_up_(is_up), cache_(cache), checker_(tree, memo, cache ? &cache->pages : nullptr) {
+  if (cache_) cache_->pages.begin_batch();
 }
 
 // ---- moving
 
-/// Empty if the file has no such page.
-ByteRange ScanGuard::page_below(const Path& path) const {
-  if (path.size == 0) return tree_.range_of(tree_.root);
-  const std::string_view node = lmdb_layout::node_at(path.last().page, path.last().index);
-  return node.empty() ? ByteRange{} : tree_.range_of(lmdb_layout::child_of(node));
-}
-
-/// Goes one level down, to the page's first node in that direction.
-ScanGuard::Reach ScanGuard::enter(Path& path, bool is_up) const {
-  const ByteRange range = page_below(path);
-  if (range.size == 0) return Reach::end;
-  if (!cache_.has(range)) return Reach::uncached;
-  const std::string_view page = tree_.file.substr(range.offset, range.size);
-  const std::size_t count = lmdb_layout::node_count(page);
-  if (count == 0) return Reach::end;
-  path.levels[path.size++] = {page, is_up ? 0 : count - 1, count};
-  return Reach::found;
-}
-
-ScanGuard::Reach ScanGuard::descend(Path& path, std::size_t depth, bool is_up) const {
-  Reach reach = Reach::found;
-  while (reach == Reach::found && path.size < depth) reach = enter(path, is_up);
-  return reach;
-}
-
-/// To the next node at `depth`. If there is none, the path stays as it is.
-ScanGuard::Reach ScanGuard::move(Path& path, std::size_t depth, bool is_up) const {
-  for (std::size_t size = depth; size > 0; --size) {
-    Level& level = path.levels[size - 1];
-    if (level.index == (is_up ? level.count - 1 : 0)) continue;
-    is_up ? ++level.index : --level.index;
-    path.size = size;
-    return descend(path, depth, is_up);
-  }
-  return Reach::end;
-}
-
-/// As MDB_SET_RANGE: to the first key at or after `key`. If there is none, to the last key.
-ScanGuard::Reach ScanGuard::find(std::string_view key) {
-  while (true) {
-    if (const Reach reach = enter(path_, true); reach != Reach::found) return reach;
-    Level& level = path_.last();
-    const bool is_leaf = path_.size == tree_.depth;
-    std::size_t low = is_leaf ? 0 : 1;  // a branch's first node has no key
-    for (std::size_t end = level.count; low < end;) {
-      const std::size_t middle = (low + end) / 2;
-      const int order = lmdb_layout::key_of(lmdb_layout::node_at(level.page, middle)).compare(key);
-      if (order < 0 || (order == 0 && !is_leaf)) {
-        low = middle + 1;
-      } else {
-        end = middle;
-      }
-    }
-    const bool is_here = is_leaf && low < level.count;
-    level.index = is_here ? low : low - 1;
-    if (is_leaf) return is_here ? Reach::found : move(path_, tree_.depth, true);
-  }
-}
-
 bool ScanGuard::seek(std::string_view from) {
-  if (is_off_) return true;
   if (!position(from)) return false;
-  if (is_off_ || path_.size < 2) return true;
-  Path parent = path_;
-  --parent.size;
-  if (ScanWindow::is_due(streams_, place_of(parent), is_up_))
+  if (!cache_ || is_at_end_ || path_.size() < 2) return true;
+  const TreePath parent = path_.parent();
+  if (ScanWindow::is_due(cache_->streams, parent.progress(is_up_), is_up_))
     list_leaves(parent, ScanWindow::Cause::next_leaves);
   return true;
 }
 
 bool ScanGuard::position(std::string_view from) {
-  if (from.empty()) return arrive(descend(path_, tree_.depth, is_up_));
-  const Reach reach = find(from);
-  if (is_up_ || reach == Reach::uncached || path_.size < tree_.depth) return arrive(reach);
-  return reach == Reach::end || step();
+  if (from.empty()) return arrive(path_.descend(checker_.tree().depth, is_up_));
+  if (!arrive(path_.find(from))) return false;
+  if (is_at_end_) return true;
+  if (!accept(path_.check_neighbors())) return false;
+  const bool is_before_from = path_.order() > 0;
+  return is_before_from != is_up_ || step();
 }
 
+/// After a move of the path.
 bool ScanGuard::arrive(Reach reach) {
-  is_off_ = reach == Reach::end;
-  if (reach != Reach::uncached) return true;
-  missing_.file = cache_.file();
-  if (path_.size > 0 && path_.size + 1 == tree_.depth) {
-    list_leaves(path_, ScanWindow::Cause::missing_leaf);
-  } else {
-    missing_.needed.push_back(page_below(path_));
-  }
+  is_at_end_ = reach == Reach::end;
+  if (reach != Reach::uncached || path_.size() == 0 || path_.size() + 1 != checker_.tree().depth)
+    return accept(reach);
+  list_leaves(path_, ScanWindow::Cause::missing_leaf);
+  return false;
+}
+
+bool ScanGuard::accept(Reach reach) {
+  is_damaged_ = reach == Reach::damaged;
+  if (reach != Reach::uncached) return !is_damaged_;
+  cache_->missing.file = cache_->pages.file();
+  cache_->missing.needed.push_back(checker_.missing());
   return false;
 }
 
 bool ScanGuard::read() {
-  if (is_off_) return true;
-  const ByteRange value = large_value_at(path_);
-  if (value.size == 0 || cache_.has(value)) return true;
-  missing_.file = cache_.file();
-  list_values();
-  return false;
+  if (is_at_end_) return true;
+  const std::string_view node = path_.node();
+  const ByteRange large = checker_.tree().large_value_of(node);
+  if (cache_ && large.size != 0 && !cache_->pages.has(large)) {
+    list_values(UINT64_MAX);
+    return false;
+  }
+  std::string_view value;
+  return accept(checker_.check_value(node, value));
 }
 
-ByteRange ScanGuard::large_value_at(const Path& path) const {
-  return tree_.large_value_of(lmdb_layout::node_at(path.last().page, path.last().index));
+bool ScanGuard::pass() {
+  if (is_at_end_) return true;
+  const std::string_view node = path_.node();
+  const ByteRange large = checker_.tree().large_value_of(node);
+  if (cache_ && large.size != 0 && !cache_->pages.has(large.offset)) {
+    list_values(kRecordHeaderBytes);
+    return false;
+  }
+  return accept(checker_.check_head(node));
 }
 
 // ---- reading ahead
 
-double ScanGuard::place_of(const Path& path) const {
-  double place = 0;
-  for (std::size_t i = path.size; i-- > 0;) {
-    const Level& level = path.levels[i];
-    const std::size_t passed = is_up_ ? level.index : level.count - 1 - level.index;
-    place = (place + static_cast<double>(passed)) / static_cast<double>(level.count);
-  }
-  return place;
-}
-
 /// Requires that the path ends at a parent of leaves.
-void ScanGuard::list_leaves(Path path, ScanWindow::Cause cause) {
-  missing_.file = cache_.file();
-  const std::size_t parents = path.size;
-  ScanWindow window(streams_, place_of(path), is_up_, cause, missing_);
+void ScanGuard::list_leaves(TreePath path, ScanWindow::Cause cause) {
+  Uncached& missing = cache_->missing;
+  missing.file = cache_->pages.file();
+  const std::size_t parents = path.size();
+  ScanWindow window(cache_->streams, path.progress(is_up_), is_up_, cause, missing);
   Reach reach = Reach::found;
-  for (; reach == Reach::found && !window.is_full(); reach = move(path, parents, is_up_)) {
-    const ByteRange leaf = page_below(path);
+  for (; reach == Reach::found && !window.is_full(); reach = path.move(parents, is_up_)) {
+    const ByteRange leaf = path.page_below();
     if (leaf.size == 0) return;
-    window.add(leaf, place_of(path));
+    window.add(leaf, path.progress(is_up_));
   }
-  if (reach == Reach::uncached) window.add(page_below(path), place_of(path));
-  if (reach == Reach::end || path.size + 1 < parents || !window.is_long()) return;
-  for (int i = 0; i < kParentsAhead && move(path, parents - 1, is_up_) == Reach::found; ++i) {
-    const ByteRange parent = page_below(path);
-    if (parent.size != 0 && !cache_.has(parent)) missing_.ahead.push_back(parent);
+  if (reach == Reach::uncached) window.add(path.page_below(), path.progress(is_up_));
+  if (reach == Reach::end || reach == Reach::damaged || path.size() + 1 < parents || !window.is_long())
+    return;
+  for (int i = 0; i < kParentsAhead && path.move(parents - 1, is_up_) == Reach::found; ++i) {
+    const ByteRange parent = path.page_below();
+    if (parent.size != 0 && !cache_->pages.has(parent)) missing.ahead.push_back(parent);
   }
 }
 
-void ScanGuard::list_values() {
-  Path path = path_;
-  ScanWindow window(streams_, place_of(path), is_up_, ScanWindow::Cause::missing_value, missing_);
+/// Lists up to `most_bytes` of each large value.
+void ScanGuard::list_values(std::uint64_t most_bytes) {
+  cache_->missing.file = cache_->pages.file();
+  TreePath path = path_;
+  ScanWindow window(cache_->streams, path.progress(is_up_), is_up_, ScanWindow::Cause::missing_value,
+                    cache_->missing);
   Reach reach = Reach::found;
   for (int i = 0; i < kMaxListedNodes && reach == Reach::found && !window.is_full(); ++i) {
-    if (const ByteRange value = large_value_at(path); value.size != 0) window.add(value, place_of(path));
-    reach = move(path, tree_.depth, is_up_);
+    if (const ByteRange value = checker_.tree().large_value_of(path.node()); value.size != 0)
+      window.add({value.offset, std::min(value.size, most_bytes)}, path.progress(is_up_));
+    reach = path.move(checker_.tree().depth, is_up_);
   }
-  if (reach == Reach::uncached) window.add(page_below(path), place_of(path));
+  if (reach == Reach::uncached) window.add(path.page_below(), path.progress(is_up_));
 }
 
 }  // namespace dkv::lmdb

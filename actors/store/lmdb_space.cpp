@@ -44,13 +44,8 @@ void unmap_pages(std::span<char> map, std::uint64_t file_bytes) {
 
 }  // namespace
 
-Space::Space(Environment& env, const Trees& trees, const std::optional<Import>& import,
-             const RewriteOptions& options)
-    : env_(env),
-      trees_(trees),
-      import_(import),
-      options_(options),
-      new_folder_(env.folder() + "/compacting") {
+Space::Space(Environment& env, const std::optional<Import>& import, const RewriteOptions& options)
+    : env_(env), import_(import), options_(options), new_folder_(env.folder() + "/compacting") {
   remove_new_file();
 }
 
@@ -62,8 +57,8 @@ void Space::remove_new_file() {
 
 StoreSizes Space::measure() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
-  live_bytes_ =
-      env_.get() == nullptr ? allocated : std::min(allocated, estimate_live_bytes(env_.get(), trees_));
+  live_bytes_ = env_.get() == nullptr ? allocated
+                                      : std::min(allocated, estimate_live_bytes(env_.get(), *env_.latest()));
   return {live_bytes_, allocated, import_.has_value()};
 }
 
@@ -80,11 +75,12 @@ Result<void> Space::check_room() const {
 Result<void> Space::begin_compaction() {
   cancel_compaction();
   if (import_) return import_under_way();
-  if (env_.get() == nullptr) return Error{Errc::io_error, "store: data.mdb is not open after an error"};
+  // This also reopens a store that the last compaction has left closed.
+  if (auto opened = env_.attempt([] { return Result<void>{}; }); !opened) return opened;
   measure();
   if (auto room = check_room(); !room) return room;
   if (::mkdir(new_folder_.c_str(), 0750) != 0) return system_error(errno, "cannot create", new_folder_);
-  auto opened = rewrite_.emplace(env_, trees_, new_folder_, options_).open();
+  auto opened = rewrite_.emplace(env_, new_folder_, options_).open();
   if (!opened) remove_new_file();
   return opened;
 }
@@ -137,29 +133,32 @@ Result<void> Space::rewrite_some() {
 Result<void> Space::replace_file() {
   const std::string path = env_.folder() + "/data.mdb";
   Descriptor old_file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
-  const std::span<char> old_map = trees_.map.bytes();
-  const auto exchanged = env_.exchange(rewrite_->environment());
-  if (!exchanged) return exchanged.error();
-  if (!*exchanged) return {};  // the next step tries again
+  const std::span<char> old_map = env_.trees().map.bytes();
+  if (!env_.exchange(rewrite_->environment())) return {};  // the next step tries again
   unmap_pages(old_map, data_file_bytes(env_.folder()));
   rewrite_.reset();
   most_dirty_bytes_ = 0;
   ::malloc_trim(0);
-  const auto move_up = [&](const std::string& name) -> Result<void> {
-    if (std::rename((new_folder_ + name).c_str(), (env_.folder() + name).c_str()) == 0) return {};
-    return system_error(errno, "cannot rename", new_folder_ + name);
-  };
-  Result<void> moved = move_up("/data.mdb");
-  if (moved) moved = move_up("/lock.mdb");
-  if (moved) moved = sync_folder(env_.folder());
-  if (moved) {
-    old_file_ = std::move(old_file);
-    remove_new_file();
-    return {};
+  for (const std::string name : {"/data.mdb", "/lock.mdb"}) {
+    if (std::rename((new_folder_ + name).c_str(), (env_.folder() + name).c_str()) == 0) continue;
+    const Error failed = system_error(errno, "cannot rename", new_folder_ + name);
+    // This opens whichever file has the name now, and makes that name durable before the next write.
+    const auto reopened = env_.reopen();
+    return reopened ? failed : reopened;
   }
-  // This opens whichever file has the name now, and makes that name durable before the next write.
-  const auto reopened = env_.reopen();
-  return reopened ? moved : reopened;
+  remove_new_file();
+  is_name_unsynced_ = true;
+  if (auto synced = sync_name(); !synced) return synced;
+  old_file_ = std::move(old_file);
+  return {};
+}
+
+/// Reads go on meanwhile, because both files hold the same records.
+Result<void> Space::sync_name() {
+  if (!is_name_unsynced_) return {};
+  auto synced = sync_folder(env_.folder());
+  is_name_unsynced_ = !synced;
+  return synced;
 }
 
 /// True when nothing is left. A file that still has a name, such as a hard link, stays as it is.
@@ -179,10 +178,11 @@ void Space::release_memory() {
     return;
   ::unlink((env_.folder() + "/lock.mdb").c_str());
   {
-    Environment other(env_.folder(), options_.min_map_bytes, [] { return Result<void>{}; });
+    Environment other(env_.folder(), options_.library, options_.min_map_bytes,
+                      [](MDB_txn*) { return Result<void>{}; });
     if (!other.open()) return;
-    const std::span<char> old_map = trees_.map.bytes();
-    if (const auto exchanged = env_.exchange(other); !exchanged || !*exchanged) return;
+    const std::span<char> old_map = env_.trees().map.bytes();
+    if (!env_.exchange(other)) return;
     unmap_pages(old_map, allocated);
   }
   most_dirty_bytes_ = 0;

@@ -18,10 +18,11 @@ namespace dkv::lmdb {
 
 class Space final : public StoreSpace {
  public:
-  /// The first three belong to the store, and must outlive this. Removes what a crash has left behind.
-  Space(Environment& env, const Trees& trees, const std::optional<Import>& import,
-        const RewriteOptions& options);
+  /// The first two belong to the store, and must outlive this. Removes what a crash has left behind.
+  Space(Environment& env, const std::optional<Import>& import, const RewriteOptions& options);
 
+  /// Call before each write. It fails until the new file of a compaction durably has its name.
+  Result<void> sync_name();
   /// Call after each checkpoint, with its outcome.
   void on_checkpoint(const Memtable& memtable, const Result<void>& written);
   bool is_compacting() const { return rewrite_.has_value(); }
@@ -45,13 +46,13 @@ class Space final : public StoreSpace {
   void remove_new_file();
 
   Environment& env_;
-  const Trees& trees_;
   const std::optional<Import>& import_;
   const RewriteOptions options_;
   const std::string new_folder_;
   std::optional<Rewrite> rewrite_;
   std::optional<Error> failure_;  // not reported yet
-  Descriptor old_file_;           // replaced, and not empty yet
+  bool is_name_unsynced_ = false;
+  Descriptor old_file_;  // replaced, and not empty yet
   std::uint64_t live_bytes_ = 0;
   std::size_t most_dirty_bytes_ = 0;  // at most, by one checkpoint since the environment was replaced
   std::atomic<std::uint64_t> compacted_bytes_{0};

@@ -5,10 +5,12 @@
 
 #include "actors/store/lmdb_environment.hpp"
 #include "actors/store/lmdb_handles.hpp"
+#include "actors/store/lmdb_lookup_guard.hpp"
 #include "actors/store/lmdb_map.hpp"
 #include "actors/store/lmdb_outcomes.hpp"
 #include "actors/store/lmdb_record_writer.hpp"
 #include "actors/store/lmdb_scan_guard.hpp"
+#include "actors/store/lmdb_scrub.hpp"
 #include "actors/store/lmdb_space.hpp"
 #include "actors/store/lmdb_write_loader.hpp"
 #include "actors/store/store_format.hpp"
@@ -19,6 +21,7 @@ namespace dkv {
 using lmdb::failure;
 using lmdb::to_val;
 using lmdb::to_view;
+using lmdb::Tree;
 
 namespace {
 
@@ -26,6 +29,8 @@ namespace {
 constexpr std::size_t kMostStepBytes = std::size_t{8} << 20;
 // A checkpoint drops this many outcomes more than it writes records, at most. Writers may be waiting for it.
 constexpr std::size_t kExtraPurgedOutcomes = 4'000'000;
+// 4 MiB, for 4 GiB of the file.
+constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
 
 lmdb_layout::Library loaded_library() {
   lmdb_layout::Library library;
@@ -33,15 +38,54 @@ lmdb_layout::Library loaded_library() {
   return library;
 }
 
+/// Writes records until so many bytes are dirty.
+Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
+                        lmdb::WriteLoader& loader, std::size_t bytes) {
+  lmdb::RecordWriter writer(txn);
+  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
+  const std::size_t page_bytes = txn.page_bytes();
+  const MappedTree* committed = txn.committed().mapped(Tree::records);
+  std::vector<RecordView> outcomes;
+  for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
+    if (committed != nullptr) loader.before_write(*committed, at);
+    const Record& record = at.record();
+    const RecordView view{at.key(), record.version, record.value, record.expires_ms};
+    const bool is_outcome = is_outcome_key(view.key);
+    const bool is_gone = record.removed || (is_outcome && expired.covers(view.expires_ms));
+    if (is_outcome && !is_gone) {
+      const std::string_view previous = outcomes.empty() ? std::string_view() : outcomes.back().key;
+      dirty += lmdb::outcome_cost(previous, view.key, page_bytes) + view.value.size();
+      outcomes.push_back(view);
+      continue;
+    }
+    if (const int code = is_gone ? writer.remove(view.key) : writer.put(view); code != 0)
+      return txn.failure("cannot write a record", code);
+    dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
+  }
+  if (const int code = lmdb::put_outcomes(txn, outcomes); code != 0)
+    return txn.failure("cannot write a record", code);
+  return {};
+}
+
+Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all) {
+  lmdb::RecordWriter writer(txn);
+  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
+  for (const RecordView& record : all) {
+    if (const int code = writer.put(record); code != 0) return txn.failure("cannot write a record", code);
+  }
+  return {};
+}
+
 }  // namespace
 
 /// The named databases, and what "meta" says.
-struct LmdbStore::Databases : lmdb::Trees {
+struct LmdbStore::Databases {
   const ShardId shard;
   const lmdb_layout::Library library;
   lmdb::Environment env;
-  PageCache cache = map.page_cache();  // the reader's
-  ScanStreams scan_streams;            // likewise
+  ScanStreams scan_streams;                   // the reader's
+  lmdb::CheckMemo memo{kPagesPerReaderMemo};  // likewise
+  lmdb::LookupGuard lookups{memo};            // likewise
   std::atomic<std::uint64_t> applied_epoch{0};
   std::atomic<std::uint64_t> applied_seq{0};
   std::optional<Import> import;  // the writer's
@@ -51,8 +95,8 @@ struct LmdbStore::Databases : lmdb::Trees {
   Databases(const std::string& path, ShardId of, const LmdbOptions& options)
       : shard(of),
         library(options.library.value_or(loaded_library())),
-        env(path, options.min_map_bytes, [this] { return open(); }),
-        space(env, *this, import,
+        env(path, library, options.min_map_bytes, [this](MDB_txn* txn) { return check_meta(txn); }),
+        space(env, import,
               {library, options.min_map_bytes, std::min(options.transaction_bytes, kMostStepBytes)}) {}
 
   Position applied() const { return {Epoch{applied_epoch}, Seq{applied_seq}}; }
@@ -61,53 +105,53 @@ struct LmdbStore::Databases : lmdb::Trees {
     applied_seq = position.seq.value;
     reach(position);
   }
-  /// Assigns only a new value, because the reader may look at it while a compaction opens the new file.
+  /// Assigns only a new value, because the reader may look at it while the environment is opened again.
   void reach(Position position) {
     if (reached < position) reached = position;
   }
 
-  Result<void> open();
   Result<void> check_meta(MDB_txn* txn);
-  Error misread(std::string_view stored, const Error& error) const;
-  std::optional<lmdb::ScanGuard> guard_for(MDB_txn* txn, std::string_view name, bool is_up,
-                                           Uncached* missing);
+
+  // The reader's thread.
+  /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
+  Result<std::string_view> find(std::string_view key);
+  Result<RecordView> decode(std::string_view key, std::string_view stored) const;
+  Result<RecordHead> head_of(std::string_view key, std::string_view stored, Check check);
+  void start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree, bool is_up,
+                   Uncached* missing);
+  MDB_stat sizes_of_records();
+
+  // The writer's thread.
+  Result<void> attempt(const std::function<Result<void>()>& write);
   lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
-  Result<void> write_some(MDB_txn* txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
-                          lmdb::WriteLoader& loader, std::size_t bytes);
   Result<void> purge_outcomes(const Memtable& memtable, std::size_t bytes);
-  Result<void> write_all(MDB_txn* txn, const std::vector<RecordView>& all);
   int put_position(MDB_txn* txn, std::string_view name, Position position) const;
-  Result<void> commit(lmdb::Transaction& txn, Position new_applied, std::optional<Import> new_import);
+  Result<void> commit(lmdb::WriteTransaction& txn, Position new_applied, std::optional<Import> new_import,
+                      Position new_reached = {});
   Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes);
   Result<void> begin_import(Position at);
   Result<void> add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key, Position at);
 };
 
-Error LmdbStore::Databases::misread(std::string_view stored, const Error& error) const {
-  const auto offset = map.offset_of(stored);
-  const std::string place = offset ? " at offset " + std::to_string(*offset) : "";
-  return {error.code, "store: data.mdb" + place + ": " + error.message};
-}
-
-/// Nothing if the scan may wait for the disk, or the page format is unknown.
-std::optional<lmdb::ScanGuard> LmdbStore::Databases::guard_for(MDB_txn* txn, std::string_view name,
-                                                               bool is_up, Uncached* missing) {
-  const auto tree = missing != nullptr ? tree_in(txn, name) : std::nullopt;
-  if (!tree) return std::nullopt;
-  return std::optional<lmdb::ScanGuard>(std::in_place, *tree, is_up, cache, scan_streams, *missing);
+/// There is no guard if the page format is unknown. Without `missing` the scan may wait for the disk.
+void LmdbStore::Databases::start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree,
+                                       bool is_up, Uncached* missing) {
+  if (tree == nullptr) return;
+  std::optional<lmdb::ScanCache> cache;
+  if (missing != nullptr) cache.emplace(lmdb::ScanCache{env.reader_cache(), scan_streams, *missing});
+  guard.emplace(*tree, memo, is_up, cache);
 }
 
 /// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
 /// cache. A smaller one has no use for their neighbours.
 lmdb::ReadAhead LmdbStore::Databases::read_ahead_for(const Memtable& memtable) const {
-  const lmdb::Transaction txn(env.get(), MDB_RDONLY);
-  MDB_stat about{};
-  const bool helps = txn.code() == 0 && mdb_stat(txn.get(), records, &about) == 0 &&
-                     memtable.size() >= about.ms_leaf_pages + about.ms_overflow_pages;
-  return lmdb::ReadAhead(helps ? map.bytes() : std::span<char>());
+  const MDB_stat& about = env.latest()->sizes(Tree::records);
+  const bool helps = memtable.size() >= about.ms_leaf_pages + about.ms_overflow_pages;
+  return lmdb::ReadAhead(helps ? env.trees().map.bytes() : std::span<char>());
 }
 
 Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
+  const MDB_dbi meta = env.trees().meta;
   const auto lookup = [&](std::string_view name, std::string_view& out) {
     MDB_val key = to_val(name);
     MDB_val value;
@@ -158,20 +202,6 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
   return {};
 }
 
-Result<void> LmdbStore::Databases::open() {
-  map = {};
-  lmdb::Transaction txn(env.get(), 0);
-  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  int code = open_trees(txn.get());
-  if (code != 0) return failure("cannot open the databases", code);
-  if (auto checked = check_meta(txn.get()); !checked) return checked;
-  code = txn.commit();
-  if (code != 0) return failure("cannot commit", code);
-  locate_map(env.get(), library);
-  cache = map.page_cache();
-  return {};
-}
-
 LmdbStore::LmdbStore(std::unique_ptr<Databases> databases, LmdbOptions options)
     : databases_(std::move(databases)), options_(options) {}
 LmdbStore::~LmdbStore() = default;
@@ -184,48 +214,74 @@ Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const std::string& path, Shar
 }
 
 Result<std::optional<StoredRecord>> LmdbStore::get(std::string_view key, std::size_t most_bytes) {
-  const auto stored = find(key);
+  const auto stored = databases_->find(key);
   if (!stored) return stored.error();
   if (stored->data() == nullptr) return std::optional<StoredRecord>{};
-  if (const std::size_t size = value_size(*stored); size > most_bytes)
-    return std::optional(StoredRecord{head_in(*stored).version, size, {}, head_in(*stored).expires_ms});
-  const auto record = decode_record(key, *stored);
-  if (!record) return databases_->misread(*stored, record.error());
+  if (const std::size_t size = value_size(*stored); size > most_bytes) {
+    const auto head = databases_->head_of(key, *stored, Check::header);
+    if (!head) return head.error();
+    return std::optional(StoredRecord{head->version, size, {}, head->expires_ms});
+  }
+  const auto record = databases_->decode(key, *stored);
+  if (!record) return record.error();
   return std::optional(StoredRecord::of(*record, most_bytes));
 }
 
 Result<std::optional<RecordHead>> LmdbStore::head_of(std::string_view key, Check check) {
-  const auto stored = find(key);
+  const auto stored = databases_->find(key);
   if (!stored) return stored.error();
   if (stored->data() == nullptr) return std::optional<RecordHead>{};
-  if (check == Check::header) return std::optional(head_in(*stored));
-  const auto record = decode_record(key, *stored);
-  if (!record) return databases_->misread(*stored, record.error());
-  return std::optional(RecordHead{record->version, record->expires_ms});
+  const auto head = databases_->head_of(key, *stored, check);
+  if (!head) return head.error();
+  return std::optional(*head);
 }
 
-Result<std::string_view> LmdbStore::find(std::string_view key) {
-  auto txn = databases_->env.read();
-  if (!txn) return txn.error();
+Result<std::string_view> LmdbStore::Databases::find(std::string_view key) {
+  const auto view = env.read();
+  if (!view) return view.error();
+  if (const MappedTree* tree = (*view)->mapped(Tree::records)) {
+    if (auto checked = lookups.before_get(*tree, key); !checked) return checked.error();
+  }
   MDB_val wanted = to_val(key);
   MDB_val found;
-  const int code = mdb_get(*txn, databases_->records, &wanted, &found);
+  const int code = mdb_get((*view)->for_reader(), env.trees().records, &wanted, &found);
   if (code == MDB_NOTFOUND) return std::string_view{};
   if (code != 0) return failure("cannot read a record", code);
   return to_view(found);
 }
 
-std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
-                                Uncached* missing) {
-  const auto txn = databases_->env.read();
-  const auto tree = txn ? databases_->tree_in(*txn, "records") : std::nullopt;
-  if (!tree) return 0;
-  if (missing == nullptr) return prefetch_records(*tree, keys);
-  const CacheCheck check{databases_->cache, *missing, whole_records};
-  return prefetch_records(*tree, keys, &check);
+Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::string_view stored) const {
+  auto record = decode_record(key, stored);
+  if (!record) record = env.trees().map.locate_error(stored, record.error());
+  return record;
 }
 
-void LmdbStore::end_batch() { databases_->env.end_reading(); }
+/// Of what find() has returned.
+Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::string_view stored, Check check) {
+  const MappedTree* tree = (*env.read())->mapped(Tree::records);
+  if (check == Check::header && tree != nullptr) {
+    lmdb::TreeChecker checker(*tree, memo);
+    if (checker.check_head(key, stored) == lmdb::Reach::damaged) return checker.error();
+  } else if (const auto record = decode(key, stored); !record) {
+    return record.error();
+  }
+  return head_in(stored);
+}
+
+std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
+                                Uncached* missing) {
+  const auto view = databases_->env.read();
+  const MappedTree* tree = view ? (*view)->mapped(Tree::records) : nullptr;
+  if (tree == nullptr) return 0;
+  if (missing == nullptr) return databases_->lookups.prefetch(*tree, keys, nullptr);
+  const CacheCheck check{databases_->env.reader_cache(), *missing, whole_records};
+  return databases_->lookups.prefetch(*tree, keys, &check);
+}
+
+void LmdbStore::end_batch() {
+  databases_->lookups.forget();
+  databases_->env.end_reading();
+}
 
 Result<void> LmdbStore::scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
   return scan_cached(from, true, choose, visit, nullptr);
@@ -240,12 +296,13 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   const MDB_cursor_op first = !from.empty() ? MDB_SET_RANGE : is_up ? MDB_FIRST : MDB_LAST;
   const MDB_cursor_op next = is_up ? MDB_NEXT : MDB_PREV;
   end_batch();
-  const auto txn = databases_->env.read();
-  if (!txn) return txn.error();
-  const lmdb::Cursor cursor(*txn, databases_->records);
+  const auto view = databases_->env.read();
+  if (!view) return view.error();
+  const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().records);
   if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
-  auto guard = databases_->guard_for(*txn, "records", is_up, missing);
-  if (guard && !guard->seek(from)) return {};
+  std::optional<lmdb::ScanGuard> guard;
+  databases_->start_guard(guard, (*view)->mapped(Tree::records), is_up, missing);
+  if (guard && !guard->seek(from)) return guard->result();
   MDB_val key = to_val(from);
   MDB_val value;
   int code = mdb_cursor_get(cursor.get(), &key, &value, first);
@@ -254,14 +311,14 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
   while (code == 0) {
     const Step step = choose(to_view(key));
+    if (guard && !(step == Step::show ? guard->read() : guard->pass())) return guard->result();
     if (step == Step::stop) return {};
     if (step == Step::show) {
-      if (guard && !guard->read()) return {};
-      const auto record = decode_record(to_view(key), to_view(value));
-      if (!record) return databases_->misread(to_view(value), record.error());
+      const auto record = databases_->decode(to_view(key), to_view(value));
+      if (!record) return record.error();
       if (!visit(*record)) return {};
     }
-    if (guard && !guard->step()) return {};
+    if (guard && !guard->step()) return guard->result();
     code = mdb_cursor_get(cursor.get(), &key, &value, next);
   }
   if (code != MDB_NOTFOUND) return failure("cannot scan", code);
@@ -277,19 +334,21 @@ Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& 
 
 Result<void> LmdbStore::scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
                                              Uncached* missing) {
-  const auto txn = databases_->env.read();
-  if (!txn) return txn.error();
-  const lmdb::Cursor cursor(*txn, databases_->expiry);
+  const auto view = databases_->env.read();
+  if (!view) return view.error();
+  const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().expiry);
   if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
   const std::string last = encode_expiry(after.at_ms, after.key);
-  auto guard = databases_->guard_for(*txn, "expiry", true, missing);
-  if (guard && !guard->seek(last)) return {};
+  std::optional<lmdb::ScanGuard> guard;
+  databases_->start_guard(guard, (*view)->mapped(Tree::expiry), true, missing);
+  if (guard && !guard->seek(last)) return guard->result();
   MDB_val key = to_val(last);
   int code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_SET_RANGE);
   for (; code == 0; code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_NEXT)) {
+    if (guard && !guard->pass()) return guard->result();
     const auto at_ms = to_view(key) == last ? std::nullopt : expiry_in(to_view(key));
     if (at_ms && !visit(*at_ms, to_view(key).substr(kExpiryBytes))) return {};
-    if (guard && !guard->step()) return {};
+    if (guard && !guard->step()) return guard->result();
   }
   if (code != MDB_NOTFOUND) return failure("cannot scan", code);
   return {};
@@ -299,12 +358,13 @@ int LmdbStore::Databases::put_position(MDB_txn* txn, std::string_view name_bytes
   const std::string bytes = encode_position(position);
   MDB_val name = to_val(name_bytes);
   MDB_val value = to_val(bytes);
-  return mdb_put(txn, meta, &name, &value, 0);
+  return mdb_put(txn, env.trees().meta, &name, &value, 0);
 }
 
 /// Ends a transaction of the writer: what it leaves in "meta" is what is remembered here.
-Result<void> LmdbStore::Databases::commit(lmdb::Transaction& txn, Position new_applied,
-                                          std::optional<Import> new_import) {
+Result<void> LmdbStore::Databases::commit(lmdb::WriteTransaction& txn, Position new_applied,
+                                          std::optional<Import> new_import, Position new_reached) {
+  const MDB_dbi meta = env.trees().meta;
   if (new_import && new_import->complete(new_applied)) new_import.reset();
   int code = put_position(txn.get(), "applied", new_applied);
   const std::string encoded = new_import ? encode_import(*new_import) : std::string{};
@@ -312,65 +372,30 @@ Result<void> LmdbStore::Databases::commit(lmdb::Transaction& txn, Position new_a
   MDB_val value = to_val(encoded);
   if (code == 0 && new_import) code = mdb_put(txn.get(), meta, &name, &value, 0);
   if (code == 0 && !new_import && import) code = mdb_del(txn.get(), meta, &name, nullptr);
-  if (code == 0) code = txn.commit();
-  if (code != 0) return env.write_failure("cannot commit", code);
-  set_applied(new_applied);
-  import = std::move(new_import);
-  return {};
+  if (code != 0) return txn.failure("cannot commit", code);
+  return txn.commit([&] {
+    set_applied(new_applied);
+    reach(new_reached);
+    import = std::move(new_import);
+  });
 }
 
-/// Writes records until so many bytes are dirty.
-Result<void> LmdbStore::Databases::write_some(MDB_txn* txn, Memtable::Cursor& at,
-                                              const OutcomeExpiry& expired, lmdb::WriteLoader& loader,
-                                              std::size_t bytes) {
-  lmdb::RecordWriter writer(txn, records, expiry);
-  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
-  const std::size_t page_bytes = env.page_bytes();
-  const auto committed = tree_in(txn, "records");
-  std::vector<RecordView> outcomes;
-  for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
-    if (committed) loader.before_write(*committed, at);
-    const Record& record = at.record();
-    const RecordView view{at.key(), record.version, record.value, record.expires_ms};
-    const bool is_outcome = is_outcome_key(view.key);
-    const bool is_gone = record.removed || (is_outcome && expired.covers(view.expires_ms));
-    if (is_outcome && !is_gone) {
-      const std::string_view previous = outcomes.empty() ? std::string_view() : outcomes.back().key;
-      dirty += lmdb::outcome_cost(previous, view.key, page_bytes) + view.value.size();
-      outcomes.push_back(view);
-      continue;
-    }
-    if (const int code = is_gone ? writer.remove(view.key) : writer.put(view); code != 0)
-      return env.write_failure("cannot write a record", code);
-    dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
-  }
-  if (const int code = lmdb::put_outcomes({txn, records, expiry, page_bytes}, outcomes); code != 0)
-    return env.write_failure("cannot write a record", code);
-  return {};
+Result<void> LmdbStore::Databases::attempt(const std::function<Result<void>()>& write) {
+  if (auto synced = space.sync_name(); !synced) return synced;
+  return env.attempt(write);
 }
 
 /// It precedes the memtable's records, which then reuse the pages.
 Result<void> LmdbStore::Databases::purge_outcomes(const Memtable& memtable, std::size_t bytes) {
-  lmdb::WriteLoader loader(map.page_cache());
+  lmdb::WriteLoader loader(env.trees().map.page_cache());
   lmdb::OutcomePurge purge{memtable.outcomes().horizon_ms, memtable.size() + kExtraPurgedOutcomes};
   while (purge.left > 0) {
-    lmdb::Transaction txn(env.get(), 0);
+    lmdb::WriteTransaction txn(env);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-    const int code = lmdb::purge_outcomes({txn.get(), records, expiry, env.page_bytes()},
-                                          {loader, tree_in(txn.get(), "records"), map.bytes()}, purge,
+    const int code = lmdb::purge_outcomes(txn, {loader, env.trees().map.bytes()}, purge,
                                           std::clamp<std::size_t>(bytes, 1, env.transaction_room()));
-    if (code != 0) return env.write_failure("cannot delete expired outcomes", code);
+    if (code != 0) return txn.failure("cannot delete expired outcomes", code);
     if (auto committed = commit(txn, applied(), import); !committed) return committed;
-  }
-  return {};
-}
-
-Result<void> LmdbStore::Databases::write_all(MDB_txn* txn, const std::vector<RecordView>& all) {
-  lmdb::RecordWriter writer(txn, records, expiry);
-  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
-  for (const RecordView& record : all) {
-    if (const int code = writer.put(record); code != 0)
-      return env.write_failure("cannot write a record", code);
   }
   return {};
 }
@@ -382,27 +407,27 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
   }
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
-  lmdb::WriteLoader loader(map.page_cache());
+  lmdb::WriteLoader loader(env.trees().map.page_cache());
   auto at = memtable.seek();
   do {
-    lmdb::Transaction txn(env.get(), 0);
+    lmdb::WriteTransaction txn(env);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
     const std::uint64_t fits = env.transaction_room();
-    auto written = write_some(txn.get(), at, expired, loader, std::min(bytes, fits));
+    auto written = write_some(txn, at, expired, loader, std::min(bytes, fits));
     if (!written) return written;
     if (!at.at_end() && reached < upto) {
       if (const int code = put_position(txn.get(), "reached", upto); code != 0)
-        return env.write_failure("cannot write a record", code);
+        return txn.failure("cannot write a record", code);
     }
-    if (auto committed = commit(txn, at.at_end() ? upto : applied(), import); !committed) return committed;
-    reach(upto);
+    if (auto committed = commit(txn, at.at_end() ? upto : applied(), import, upto); !committed)
+      return committed;
   } while (!at.at_end());
   return {};
 }
 
 Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
-  auto written = databases_->env.attempt(
-      [&] { return databases_->write(memtable, applied, options_.transaction_bytes); });
+  auto written =
+      databases_->attempt([&] { return databases_->write(memtable, applied, options_.transaction_bytes); });
   databases_->space.on_checkpoint(memtable, written);
   return written;
 }
@@ -413,42 +438,50 @@ std::uint64_t LmdbStore::room() const { return databases_->env.room(); }
 
 std::uint64_t LmdbStore::reusable_bytes() const { return databases_->env.reusable_bytes(); }
 
-std::uint64_t LmdbStore::records() {
-  const auto txn = databases_->env.read();
-  MDB_stat about{};
-  return txn && mdb_stat(*txn, databases_->records, &about) == 0 ? about.ms_entries : 0;
+MDB_stat LmdbStore::Databases::sizes_of_records() {
+  const auto view = env.read();
+  return view ? (*view)->sizes(Tree::records) : MDB_stat{};
 }
 
+std::uint64_t LmdbStore::records() { return databases_->sizes_of_records().ms_entries; }
+
 std::uint64_t LmdbStore::bytes() {
-  const auto txn = databases_->env.read();
-  MDB_stat about{};
-  if (!txn || mdb_stat(*txn, databases_->records, &about) != 0) return 0;
+  const MDB_stat about = databases_->sizes_of_records();
   return (std::uint64_t{about.ms_leaf_pages} + about.ms_overflow_pages) * about.ms_psize;
 }
 
 std::uint64_t LmdbStore::shared_pages() {
-  const auto txn = databases_->env.read();
-  MDB_stat about{};
-  if (!txn || mdb_stat(*txn, databases_->records, &about) != 0) return 0;
+  const MDB_stat about = databases_->sizes_of_records();
   return std::uint64_t{about.ms_leaf_pages} * about.ms_psize;
 }
 
+Result<ScrubStep> LmdbStore::scrub(std::string_view resume_at, ScrubReads reads) {
+  if (!lmdb_layout::is_known(databases_->library))
+    return Error{Errc::wrong_version, "store: cannot scrub the pages of this version of LMDB"};
+  return lmdb::scrub_some(databases_->env.folder(), resume_at, reads);
+}
+
+ScrubProgress LmdbStore::load_scrub_progress() { return lmdb::load_scrub_progress(databases_->env.folder()); }
+
+void LmdbStore::save_scrub_progress(const ScrubProgress& progress) {
+  lmdb::save_scrub_progress(databases_->env.folder(), progress);
+}
+
 Result<void> LmdbStore::Databases::begin_import(Position at) {
-  lmdb::Transaction txn(env.get(), 0);
+  lmdb::WriteTransaction txn(env);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  for (const MDB_dbi database : {records, expiry}) {
-    if (const int code = mdb_drop(txn.get(), database, 0); code != 0)
-      return env.write_failure("cannot delete all records", code);
+  for (const Tree tree : {Tree::records, Tree::expiry}) {
+    if (const int code = txn.drop(tree); code != 0) return txn.failure("cannot delete all records", code);
   }
   if (const int code = put_position(txn.get(), "reached", at); code != 0)
-    return env.write_failure("cannot delete all records", code);
+    return txn.failure("cannot delete all records", code);
   reached = at;
   return commit(txn, at, Import::starting_at(at));
 }
 
 Result<void> LmdbStore::begin_import(Position at) {
   databases_->space.on_import();
-  return databases_->env.attempt([&] { return databases_->begin_import(at); });
+  return databases_->attempt([&] { return databases_->begin_import(at); });
 }
 
 Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key,
@@ -456,9 +489,9 @@ Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chun
   // After an error the last one may turn out to have come to the disk.
   if (!import) return {};
   DKV_ASSERT(at >= applied());
-  lmdb::Transaction txn(env.get(), 0);
+  lmdb::WriteTransaction txn(env);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  if (auto written = write_all(txn.get(), chunk); !written) return written;
+  if (auto written = write_all(txn, chunk); !written) return written;
   Import taken = *import;
   taken.add(chunk, next_key, at);
   return commit(txn, applied(), std::move(taken));
@@ -466,7 +499,7 @@ Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chun
 
 Result<void> LmdbStore::import(const std::vector<RecordView>& records, std::string_view next_key,
                                Position at) {
-  return databases_->env.attempt([&] { return databases_->add_chunk(records, next_key, at); });
+  return databases_->attempt([&] { return databases_->add_chunk(records, next_key, at); });
 }
 
 std::optional<Import> LmdbStore::importing() const { return databases_->import; }

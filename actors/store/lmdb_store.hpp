@@ -1,8 +1,8 @@
 // The default store: LMDB in a folder of its own, named databases "records", "expiry" and "meta", full sync.
 // What LMDB does when nobody looks, and what this does about it:
-// - no checksums: every record carries one, checked whenever its value is read;
+// - no checksums: every record carries one, and guards check each page before LMDB uses it;
 // - growing the map under a reader is SIGBUS: a full map is doubled between two batches of the reader;
-// - an open reader keeps pages from reuse: one cached read transaction, reset after each batch;
+// - an open reader keeps pages from reuse: the reader moves to the last commit after each batch;
 // - a second open in one process breaks its locks: the data folder's exclusive lock is the node's duty;
 // - an I/O error on its meta page makes the environment unusable: it is closed and opened anew;
 // - it never shortens its file: free pages count as room, and a compaction replaces the file.
@@ -30,8 +30,8 @@ struct LmdbOptions {
 
 class LmdbStore : public Store {
  public:
-  /// Opens or makes the store of `shard` in the existing folder `path`. Errors: io_error, disk_full,
-  /// wrong_version (a format from another version), in_use (it belongs to another shard).
+  /// Opens or makes the store of `shard` in the existing folder `path`. Errors: io_error, disk_full, corrupt
+  /// (also for another format, which a flipped bit may feign), in_use (it says that it is another shard's).
   static Result<std::unique_ptr<LmdbStore>> open(const std::string& path, ShardId shard,
                                                  LmdbOptions options = {});
   ~LmdbStore() override;
@@ -58,6 +58,9 @@ class LmdbStore : public Store {
   std::uint64_t records() override;
   std::uint64_t bytes() override;
   std::uint64_t shared_pages() override;
+  Result<ScrubStep> scrub(std::string_view resume_at, ScrubReads reads) override;
+  ScrubProgress load_scrub_progress() override;
+  void save_scrub_progress(const ScrubProgress& progress) override;
   Result<void> begin_import(Position at) override;
   Result<void> import(const std::vector<RecordView>& records, std::string_view next_key,
                       Position at) override;
@@ -66,9 +69,6 @@ class LmdbStore : public Store {
  private:
   struct Databases;
   LmdbStore(std::unique_ptr<Databases> databases, LmdbOptions options);
-
-  /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
-  Result<std::string_view> find(std::string_view key);
 
   std::unique_ptr<Databases> databases_;
   LmdbOptions options_;

@@ -24,10 +24,4 @@ void Trees::locate_map(MDB_env* env, const lmdb_layout::Library& library) {
     map.locate(to_view(format), to_view(entry));
 }
 
-std::optional<MappedTree> Trees::tree_in(MDB_txn* txn, std::string_view name) const {
-  MDB_val key = to_val(name);
-  MDB_val entry;
-  return mdb_get(txn, names, &key, &entry) == 0 ? map.tree(to_view(entry)) : std::nullopt;
-}
-
 }  // namespace dkv::lmdb

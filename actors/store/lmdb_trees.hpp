@@ -1,14 +1,18 @@
 // The named databases of a store's environment, and its map. Valid until the environment is opened again.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <lmdb.h>
-#include <optional>
-#include <string_view>
 
 #include "actors/store/lmdb_layout.hpp"
 #include "actors/store/lmdb_map.hpp"
 
 namespace dkv::lmdb {
+
+/// The two that grow with the data.
+enum class Tree : std::uint8_t { records, expiry };
+inline constexpr std::size_t kTreeCount = 2;
 
 struct Trees {
   Map map;
@@ -21,8 +25,7 @@ struct Trees {
   int open_trees(MDB_txn* txn);
   /// Once that transaction is committed, and "meta" has the format.
   void locate_map(MDB_env* env, const lmdb_layout::Library& library);
-  /// Nothing if the page format is unknown. In a write transaction, it is the tree as last committed.
-  std::optional<MappedTree> tree_in(MDB_txn* txn, std::string_view name) const;
+  MDB_dbi handle(Tree tree) const { return tree == Tree::records ? records : expiry; }
 };
 
 }  // namespace dkv::lmdb

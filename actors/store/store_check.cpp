@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <utility>
 #include <xxhash.h>
 
-#include "actors/store/lmdb_pages.hpp"
 #include "actors/store/store_format.hpp"
 
 namespace dkv {
@@ -76,43 +76,64 @@ void read_description(const Entries& entries, StoreSurvey& survey) {
   }
 }
 
-void check_file(const File& file, const CheckProgress& progress, StoreSurvey& survey) {
-  LmdbPages pages(file, kFile, survey.problems, progress);
-  if (!pages.open()) return;
-  std::map<std::string, LmdbPages::Tree, std::less<>> trees;
-  pages.walk_names([&](std::string_view key, const LmdbPages::Value& value) {
-    if (const auto tree = pages.tree_in(value)) trees.emplace(key, *tree);
-  });
-  // Of a start that died before its first transaction.
-  const bool is_blank = survey.problems.count == 0 && trees.empty();
-  for (const char* name : {"records", "meta"}) {
-    if (is_blank || survey.problems.count > 0 || trees.contains(name)) continue;
-    survey.problems.add({kFile, std::nullopt, std::string("the database '") + name + "' is missing"});
-  }
-  Entries entries;
+StoreSurvey check_file(const File& file, const CheckProgress& progress) {
+  StoreOutline outline(file, progress);
+  StoreSurvey& survey = outline.survey();
   Digest of_records = 0;
   Digest of_expiry = 0;
-  for (const auto& [name, tree] : trees) {
-    const auto visit = [&, &name = name](std::string_view key, const LmdbPages::Value& value) {
-      if (name == "records") return check_record(key, value, of_records, survey);
-      if (name == "expiry") {
-        of_expiry += digest_of(key);
-        return;
-      }
-      entries[std::string(key)] = {std::string(value.bytes), value.offset};
-    };
-    pages.walk(tree, "the database '" + name + "'", visit);
-  }
+  outline.pages().walk(outline.expiry(), kExpiryTreeName,
+                       [&](std::string_view key, const LmdbPages::Value&) { of_expiry += digest_of(key); });
+  outline.pages().walk(outline.records(), kRecordsTreeName,
+                       [&](std::string_view key, const LmdbPages::Value& value) {
+                         check_record(key, value, of_records, survey);
+                       });
   if (survey.problems.count == 0 && of_records != of_expiry) {
-    survey.problems.add({kFile, std::nullopt,
-                         "the expiry index does not match the records: some may not be deleted on time"});
+    outline.add_problem(std::nullopt,
+                        "the expiry index does not match the records: some may not be deleted on time");
   }
-  if (trees.contains("meta")) read_description(entries, survey);
   // Where nothing is damaged and it does not say, there has been no checkpoint.
   if (survey.problems.count == 0 && !survey.applied) survey.applied = Position{};
+  return std::move(survey);
 }
 
 }  // namespace
+
+StoreOutline::StoreOutline(const File& file, CheckProgress progress)
+    : progress_(std::move(progress)), pages_(file, kFile, survey_.problems, progress_) {
+  survey_.exists = true;
+  survey_.file_bytes = file.size();
+  if (!pages_.open()) return;
+  std::map<std::string, LmdbPages::Tree, std::less<>> trees;
+  pages_.walk_names([&](std::string_view key, const LmdbPages::Value& value) {
+    if (key != "records" && key != "expiry" && key != "meta")
+      return add_problem(value.offset, "the list of databases has an unknown entry");
+    if (const auto tree = pages_.tree_in(value)) trees.emplace(key, *tree);
+  });
+  is_blank_ = survey_.problems.count == 0 && trees.empty();
+  for (const char* name : {"records", "meta"}) {
+    if (is_blank_ || survey_.problems.count > 0 || trees.contains(name)) continue;
+    add_problem(std::nullopt, std::string("the database '") + name + "' is missing");
+  }
+  records_ = trees["records"];
+  expiry_ = trees["expiry"];
+  if (!trees.contains("meta")) return;
+  Entries entries;
+  pages_.walk(trees["meta"], "the database 'meta'", [&](std::string_view key, const LmdbPages::Value& value) {
+    entries[std::string(key)] = {std::string(value.bytes), value.offset};
+  });
+  read_description(entries, survey_);
+}
+
+void StoreOutline::add_problem(std::optional<std::uint64_t> offset, std::string what) {
+  survey_.problems.add({kFile, offset, std::move(what)});
+}
+
+Result<void> StoreOutline::result() const {
+  if (survey_.problems.count == 0) return {};
+  const Problem& first = survey_.problems.first.front();
+  const std::string place = first.offset ? " at offset " + std::to_string(*first.offset) : "";
+  return Error{Errc::corrupt, "store: " + first.file + place + ": " + first.what};
+}
 
 Result<StoreSurvey> check_store(Disk& folder, const CheckProgress& progress) {
   StoreSurvey survey;
@@ -123,12 +144,8 @@ Result<StoreSurvey> check_store(Disk& folder, const CheckProgress& progress) {
   if (!is_there) return survey;
   const auto file = folder.open(kFile, false);
   if (!file) return file.error();
-  survey.file_bytes = (*file)->size();
-  survey.exists = survey.file_bytes > 0;  // LMDB makes an empty file first
-  if (!survey.exists) return survey;
-  survey.applied.reset();
-  check_file(**file, progress, survey);
-  return survey;
+  // LMDB makes an empty file first.
+  return (*file)->size() == 0 ? survey : check_file(**file, progress);
 }
 
 }  // namespace dkv

@@ -7,6 +7,7 @@
 #include "actors/runtime/disk.hpp"
 #include "actors/runtime/import.hpp"
 #include "actors/runtime/survey.hpp"
+#include "actors/store/lmdb_pages.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {
@@ -22,6 +23,41 @@ struct StoreSurvey {
   std::uint64_t bytes = 0;          // of their keys and values
   std::uint64_t file_bytes = 0;
   Problems problems;
+};
+
+/// How problems name the two large trees.
+inline constexpr const char* kRecordsTreeName = "the database 'records'";
+inline constexpr const char* kExpiryTreeName = "the database 'expiry'";
+
+/// Reads and checks all of a store's file except its records and its expiry index: a few pages, and the free
+/// list.
+class StoreOutline {
+ public:
+  /// `file` must outlive it.
+  explicit StoreOutline(
+      const File& file, CheckProgress progress = [](std::uint64_t) {});
+  StoreOutline(const StoreOutline&) = delete;
+  StoreOutline& operator=(const StoreOutline&) = delete;
+
+  /// A start died before its first commit.
+  bool is_blank() const { return is_blank_; }
+  /// Empty if they were not found.
+  const LmdbPages::Tree& records() const { return records_; }
+  const LmdbPages::Tree& expiry() const { return expiry_; }
+  /// For walks of those trees. They add to the survey's problems.
+  LmdbPages& pages() { return pages_; }
+  StoreSurvey& survey() { return survey_; }
+  void add_problem(std::optional<std::uint64_t> offset, std::string what);
+  /// Errors: corrupt, with the first problem so far.
+  Result<void> result() const;
+
+ private:
+  CheckProgress progress_;
+  StoreSurvey survey_;
+  LmdbPages pages_;
+  LmdbPages::Tree records_;
+  LmdbPages::Tree expiry_;
+  bool is_blank_ = false;
 };
 
 /// Checks every page and every record of the store in `folder`, of which nothing is changed. Past a damaged

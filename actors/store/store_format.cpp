@@ -1,6 +1,7 @@
 #include "actors/store/store_format.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 
 #include "actors/runtime/fast_xxhash.hpp"
@@ -19,6 +20,21 @@ std::uint64_t checksum_of(std::string_view key, std::string_view header, std::st
   const std::uint64_t seed =
       XXH3_64bits_withSeed(header.data(), header.size(), XXH3_64bits(key.data(), key.size()));
   return XXH3_64bits_withSeed(value.data(), value.size(), seed);
+}
+
+/// The polynomial x^8 + x^2 + x + 1. It detects any odd number of flipped bits, and any change of one byte.
+std::uint8_t head_check_of(std::string_view key, std::string_view stored) {
+  std::array<char, sizeof(std::uint32_t)> size{};
+  put_little_endian(size.data(), static_cast<std::uint32_t>(stored.size()));
+  unsigned crc = 0xff;
+  for (const std::string_view part :
+       {key, stored.substr(2, kChecksumOffset - 2), {size.data(), size.size()}}) {
+    for (const char byte : part) {
+      crc ^= static_cast<unsigned char>(byte);
+      for (int bit = 0; bit < 8; ++bit) crc = crc << 1 ^ (crc >> 7) * 0x107;
+    }
+  }
+  return static_cast<std::uint8_t>(crc);
 }
 
 Position position_at(std::string_view bytes, std::size_t at) {
@@ -58,6 +74,8 @@ void fill_record(char* header, const RecordView& record) {
   put_little_endian(header + 2, record.version.epoch.value);
   put_little_endian(header + 10, record.version.seq.value);
   put_little_endian(header + kExpiresOffset, record.expires_ms);
+  if (const std::size_t size = kRecordHeaderBytes + record.value.size(); size > kMaxSmallRecordBytes)
+    header[1] = static_cast<char>(head_check_of(record.key, {header, size}));
   put_little_endian(header + kChecksumOffset,
                     checksum_of(record.key, {header, kChecksumOffset}, record.value));
   record.value.copy(header + kRecordHeaderBytes, record.value.size());
@@ -70,6 +88,10 @@ RecordHead head_in(std::string_view stored) {
 
 std::size_t value_size(std::string_view stored) {
   return stored.size() - std::min(stored.size(), kRecordHeaderBytes);
+}
+
+bool passes_head_check(std::string_view key, std::string_view stored) {
+  return stored[1] != 0 && static_cast<std::uint8_t>(stored[1]) == head_check_of(key, stored);
 }
 
 Result<RecordView> decode_record(std::string_view key, std::string_view stored) {
@@ -140,6 +162,19 @@ std::optional<Import> decode_import(std::string_view stored) {
   import.bytes = get_little_endian<std::uint64_t>(*bytes, 26);
   import.next_key = bytes->substr(kFixedBytes);
   return import;
+}
+
+std::string encode_scrub_progress(const ScrubProgress& progress) {
+  std::string out;
+  append_little_endian(out, progress.completed_ms);
+  return sealed(out + progress.resume_at);
+}
+
+std::optional<ScrubProgress> decode_scrub_progress(std::string_view stored) {
+  const auto bytes = unsealed(stored);
+  if (!bytes || bytes->size() < sizeof(std::uint64_t)) return std::nullopt;
+  return ScrubProgress{get_little_endian<std::uint64_t>(*bytes),
+                       std::string(bytes->substr(sizeof(std::uint64_t)))};
 }
 
 }  // namespace dkv

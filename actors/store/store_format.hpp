@@ -1,7 +1,10 @@
 // What the LMDB store puts into its named databases, as bytes; all little-endian but where it says otherwise.
 //
-//   records  := key -> version u8 = 1, flags u8, epoch u64, seq u64, expires_at u64 (ms, 0 never),
+//   records  := key -> version u8 = 1, head check u8, epoch u64, seq u64, expires_at u64 (ms, 0 never),
 //               XXH3-64 u64 of the key, all before it and the value; value
+//   head check := CRC-8 of the key, the next three fields and the record's size u32, so that they can be
+//               trusted without reading a large value. 0: none, as in small records and those of older
+//               releases
 //   expiry   := expires_at u64, big-endian, key -> nothing: of each record that has one
 //   meta     := "format" -> "2"
 //               "shard" -> its number as text
@@ -9,6 +12,7 @@
 //               "reached" -> position, seal: a checkpoint that was cut short wrote events up to there
 //               "import" -> begun u8, ended u8, until position, records u64, bytes u64, next key, seal:
 //               only while a copy is being taken
+//   scrub    := a file of its own: completed_at u64 (ms), where to resume, seal
 //   position := epoch u64, seq u64
 //   seal     := XXH3-64 u64 of all before it
 #pragma once
@@ -25,12 +29,17 @@ namespace dkv {
 
 inline constexpr std::string_view kStoreFormat = "2";
 inline constexpr std::size_t kRecordHeaderBytes = 34;
+/// A stored record up to this size fits into one page, so its checksum is cheap to verify.
+inline constexpr std::size_t kMaxSmallRecordBytes = 4080;
 
 /// Writes kRecordHeaderBytes, and then the value.
 void fill_record(char* header, const RecordView& record);
 /// Of a stored record, unchecked; nothing of one that is too short for a header.
 RecordHead head_in(std::string_view stored);
 std::size_t value_size(std::string_view stored);
+/// Whether the key and header of a stored record are intact, judged without its value. False if it has no
+/// head check. Requires a whole header.
+bool passes_head_check(std::string_view key, std::string_view stored);
 /// Views into `key` and `stored`. Errors: corrupt.
 Result<RecordView> decode_record(std::string_view key, std::string_view stored);
 
@@ -49,5 +58,9 @@ std::optional<Position> decode_position(std::string_view bytes);
 std::string encode_import(const Import& import);
 /// Nothing when it is damaged.
 std::optional<Import> decode_import(std::string_view bytes);
+
+std::string encode_scrub_progress(const ScrubProgress& progress);
+/// Nothing when it is damaged.
+std::optional<ScrubProgress> decode_scrub_progress(std::string_view stored);
 
 }  // namespace dkv

@@ -45,7 +45,7 @@ sigset_t block_signals() {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kWakeSignal}) sigaddset(&taken, number);
   pthread_sigmask(SIG_BLOCK, &taken, nullptr);
   signal(SIGPIPE, SIG_IGN);
-  end_on_unreadable_page(kInternalFailure);
+  handle_unreadable_pages(kInternalFailure);
   return taken;
 }
 

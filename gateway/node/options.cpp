@@ -10,6 +10,7 @@
 #include "gateway/node/machine_memory.hpp"
 #include "gateway/node/settings.hpp"
 #include "messages/limits.hpp"
+#include "messages/operation.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/zones.hpp"
 
@@ -92,6 +93,26 @@ void add_memory_options(CLI::App& app, DaemonOptions& options) {
         return CLI::detail::lexical_cast(text, seconds) ? "" : "must be a number of seconds, without a unit";
       })
       ->option_text("SECONDS=10");
+}
+
+void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
+  scrub.interval = std::chrono::days(7);
+  const auto take_interval = [&scrub](const std::string& text) {
+    const auto time = text == "0" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
+    if (!time || time->kind != Ttl::Kind::limited)
+      throw CLI::ValidationError("--scrub-interval",
+                                 "must be a whole number with s, m, h or d, such as 7d, or 0 for never");
+    scrub.interval = std::chrono::milliseconds(time->ms);
+  };
+  app.add_option_function<std::string>(
+         "--scrub-interval", take_interval,
+         "Time between two background checks of each shard's store; 0 for never")
+      ->option_text("TIME=7d");
+  app.add_option("--scrub-rate", scrub.bytes_per_second,
+                 "How much those checks read per second, for the whole node")
+      ->transform(size_in_bytes())
+      ->check(CLI::Range(kOptionMiB / 16, kOptionMiB << 20))
+      ->option_text("SIZE=" + std::to_string(scrub.bytes_per_second / kOptionMiB) + "MiB");
 }
 
 /// Fills in the defaults that depend on the machine and on other options.
@@ -200,6 +221,7 @@ void add_options(CLI::App& app, DaemonOptions& options) {
       ->check(CLI::IsMember({"text", "json"}))
       ->option_text("FORMAT");
   add_memory_options(app, options);
+  add_scrub_options(app, options.limits.scrub);
   add_limits(app, options.limits);
   app.set_version_flag("--version", "distrikvd " DKV_VERSION);
   app.formatter(std::make_shared<HelpFormatter>());

@@ -1,5 +1,6 @@
 #include "gateway/node/unreadable_page.hpp"
 
+#include <cerrno>
 #include <charconv>
 #include <cstdint>
 #include <cstring>
@@ -7,6 +8,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <string_view>
+#include <sys/mman.h>
 #include <unistd.h>
 
 namespace dkv {
@@ -14,6 +16,7 @@ namespace dkv {
 namespace {
 
 int exit_code = 1;
+std::uintptr_t system_page_bytes = 0;
 
 // All below runs in a signal handler: system calls and the stack, nothing else.
 
@@ -84,11 +87,23 @@ void find(std::uintptr_t address, Place& place) {
 
 void say(std::string_view text) { (void)!::write(STDERR_FILENO, text.data(), text.size()); }
 
+bool replace_by_zeros(char* address) {
+  char* const page = address - reinterpret_cast<std::uintptr_t>(address) % system_page_bytes;
+  return ::mmap(page, system_page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == page;
+}
+
 void handle(int, siginfo_t* info, void*) {
+  const int saved_errno = errno;
   Place place;
   if (info->si_code > 0) find(reinterpret_cast<std::uintptr_t>(info->si_addr), place);
   if (place.path[0] == '\0') {
-    ::raise(SIGBUS);  // the handler is no longer in place
+    ::signal(SIGBUS, SIG_DFL);
+    ::raise(SIGBUS);
+    return;
+  }
+  if (std::string_view(place.path).ends_with("/data.mdb") &&
+      replace_by_zeros(static_cast<char*>(info->si_addr))) {
+    errno = saved_errno;
     return;
   }
   char offset[20];
@@ -104,11 +119,12 @@ void handle(int, siginfo_t* info, void*) {
 
 }  // namespace
 
-void end_on_unreadable_page(int code) {
+void handle_unreadable_pages(int code) {
   exit_code = code;
+  system_page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
   struct sigaction action {};
   action.sa_sigaction = handle;
-  action.sa_flags = SA_SIGINFO | static_cast<int>(SA_RESETHAND);
+  action.sa_flags = SA_SIGINFO;
   sigaction(SIGBUS, &action, nullptr);
 }
 

@@ -4,8 +4,9 @@
 
 namespace dkv {
 
-/// From now on that ends the process with a line on stderr that names the file, and with `code`. Any other
-/// SIGBUS does what it always does.
-void end_on_unreadable_page(int code);
+/// From now on such a page of a data.mdb reads as zeros, which the store reports as damage. A page of another
+/// file ends the process with `code`, and a line on stderr that names the file. Any other SIGBUS does
+/// what it always does.
+void handle_unreadable_pages(int code);
 
 }  // namespace dkv

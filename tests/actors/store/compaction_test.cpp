@@ -204,18 +204,25 @@ TEST_F(Compaction, GivesWayToASnapshot) {
   expect_model_after_crash();
 }
 
-TEST_F(Compaction, KeepsADamagedRecordDamagedAndSparesAHardLink) {
+TEST_F(Compaction, FailsAtADamagedRecord) {
   change(1, 3000);
   checkpoint();
   store_.reset();
   std::fstream file(live_ / "data.mdb", std::ios::in | std::ios::out | std::ios::binary);
   const std::string bytes(std::istreambuf_iterator<char>(file), {});
   file.seekp(static_cast<std::streamoff>(bytes.find(model_[key_of(1)].first))).put('!').flush();
-  std::filesystem::create_hard_link(live_ / "data.mdb", root_ / "link");
   reopen();
-  ASSERT_TRUE(compact());
+  EXPECT_EQ(compact().error().code, Errc::corrupt);
   EXPECT_EQ(store_->get(key_of(1)).error().code, Errc::corrupt);
-  EXPECT_EQ(std::filesystem::file_size(root_ / "link"), bytes.size());
+  EXPECT_FALSE(std::filesystem::exists(live_ / "compacting"));
+}
+
+TEST_F(Compaction, SparesAHardLink) {
+  fill(100, 3000);
+  const auto bytes = std::filesystem::file_size(live_ / "data.mdb");
+  std::filesystem::create_hard_link(live_ / "data.mdb", root_ / "link");
+  ASSERT_TRUE(compact());
+  EXPECT_EQ(std::filesystem::file_size(root_ / "link"), bytes);
 }
 
 /// A store whose sizes the test sets. A compaction takes two steps.

@@ -7,15 +7,18 @@
 #include <dlfcn.h>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <gtest/gtest.h>
 #include <map>
 #include <set>
+#include <sys/resource.h>
 #include <sys/uio.h>
 #include <thread>
 #include <unistd.h>
 
 #include "actors/store/lmdb_layout.hpp"
 #include "actors/store/lmdb_store.hpp"
+#include "actors/store/store_space.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace {
@@ -254,6 +257,50 @@ TEST_F(LmdbCrash, BothMetaPagesAreRewrittenWhateverThePageSize) {
   ASSERT_TRUE(LmdbStore::open(folder_ / "live", ShardId{1}).has_value());
   const auto is_rewrite = [&](const Step& step) { return step.offset == 0 && step.bytes == image; };
   EXPECT_TRUE(std::any_of(recorder.steps.begin(), recorder.steps.end(), is_rewrite));
+}
+
+/// A fault while a compaction replaces the file.
+class LmdbSwap : public LmdbCrash {
+ protected:
+  void expect_store_to_outlast(const std::function<void(bool is_on)>& set_fault) {
+    auto store = std::move(*LmdbStore::open(folder_ / "live", ShardId{1}));
+    ASSERT_TRUE(store->write(checkpoint(1), {Epoch{1}, Seq{1}}).has_value());
+    const auto before = store->get("key-7");
+    store->end_batch();
+    ASSERT_TRUE(before->has_value());
+    ASSERT_TRUE(store->space()->begin_compaction().has_value());
+    set_fault(true);
+    Result<bool> compacted = false;
+    while (compacted && !*compacted) compacted = store->space()->continue_compaction();
+    const auto during = store->get("key-7");
+    store->end_batch();
+    // The new file may not have its name after a crash, so it must take no checkpoint.
+    const auto written = store->write(checkpoint(2), {Epoch{1}, Seq{2}});
+    set_fault(false);
+    EXPECT_FALSE(compacted.has_value());
+    EXPECT_FALSE(written.has_value());
+    ASSERT_TRUE(during.has_value()) << during.error().message;
+    EXPECT_EQ((*during)->value, (*before)->value);
+    ASSERT_TRUE(store->write(checkpoint(2), {Epoch{1}, Seq{2}}).has_value());
+    EXPECT_TRUE(store->space()->begin_compaction().has_value());
+    store.reset();
+    EXPECT_EQ((*LmdbStore::open(folder_ / "live", ShardId{1}))->applied().seq, Seq{2});
+  }
+};
+
+TEST_F(LmdbSwap, ReadsGoOnWhileTheFolderCannotBeSynced) {
+  expect_store_to_outlast([&](bool is_on) {
+    recorder = {.on = is_on, .file = folder_ / "live", .steps = {}, .fails_from = 0, .fails = SIZE_MAX};
+  });
+}
+
+TEST_F(LmdbSwap, ReadsGoOnWithoutFileDescriptors) {
+  rlimit usual{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &usual), 0);
+  expect_store_to_outlast([&](bool is_on) {
+    const rlimit limit{is_on ? 0 : usual.rlim_cur, usual.rlim_max};
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+  });
 }
 
 using LmdbMap = LmdbCrash;

@@ -346,7 +346,7 @@ TEST(LmdbStore, NeverServesARecordWhoseChecksumFails) {
   EXPECT_EQ((*(*store)->get("b"))->value, "good");
   EXPECT_EQ((*store)->scan("", [](const auto&) { return true; }).error().code, Errc::corrupt);
   EXPECT_EQ((*store)->head_of("a", Store::Check::record).error().code, Errc::corrupt);
-  EXPECT_EQ(*(*store)->head_of("a", Store::Check::header), RecordHead{at(1)});
+  EXPECT_EQ((*store)->head_of("a", Store::Check::header).error().code, Errc::corrupt);
 }
 
 TEST(LmdbStore, AFolderThatIsNotThereIsAnError) {
