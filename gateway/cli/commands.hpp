@@ -21,6 +21,7 @@ void add_primary_commands(Commands& commands);
 void add_layout_commands(Commands& commands);
 void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);
+void add_salvage_command(Commands& commands);
 void add_verify_command(Commands& commands);
 void add_compact_command(Commands& commands);
 

@@ -21,6 +21,7 @@ int main(int argc, char** argv) {
   add_credentials_commands(commands);
   add_restore_command(commands);
   add_check_command(commands);
+  add_salvage_command(commands);
   add_verify_command(commands);
   add_compact_command(commands);
   return parse_and_run(commands, argc, argv);

@@ -94,7 +94,7 @@ Result<std::uint64_t> incarnation_of(const std::string& folder) {
   if (!found) return found.error();
   if (!found->text) {
     const std::uint64_t made = random_number() | 1;
-    if (auto written = write_protected(file, to_hex(made) + "\n"); !written) return written.error();
+    if (auto written = write_protected(file, incarnation_text(made)); !written) return written.error();
     return made;
   }
   const std::uint64_t number = parse_incarnation(*found->text);
@@ -173,6 +173,8 @@ const FileFormat kIncarnationFormat{
     .is_valid = [](std::string_view text) { return parse_incarnation(text) != 0; },
     .is_rewrite = [](std::string_view text,
                      std::string_view before) { return differing_bytes(text, before) > 4; }};
+
+std::string incarnation_text(std::uint64_t incarnation) { return to_hex(incarnation) + "\n"; }
 
 std::uint64_t random_number() {
   std::uint64_t number = 0;

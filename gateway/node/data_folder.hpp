@@ -105,6 +105,8 @@ class DataFolder {
 
 extern const FileFormat kIdentityFormat;
 extern const FileFormat kIncarnationFormat;
+/// The content of a shard's incarnation file.
+std::string incarnation_text(std::uint64_t incarnation);
 
 /// Bits that nobody can guess, from the system.
 std::uint64_t random_number();

@@ -1,5 +1,5 @@
-// Checks and repairs the small files of a data folder. The others need no protection: `starts` is a hint,
-// `lock` is rewritten at each start, and of `secured` only the existence counts.
+// Checks and repairs the small files of a data folder. The others need no protection: `starts` and `repairs`
+// are hints, `lock` is rewritten at each start, and of `secured` only the existence counts.
 #pragma once
 
 #include <functional>

@@ -1,6 +1,7 @@
 """Damage in the log and in the small files of a stopped node."""
 
 import json
+import os
 import pathlib
 
 from nodes import Cluster, eventually
@@ -80,6 +81,22 @@ class Log(DamageTest):
         self.assertNotEqual(cluster.cli("get", "key", "--timeout", "1").returncode, 1)
         cluster.stop("a")
         self.assertEqual(last.read_bytes(), damaged)
+
+    def test_a_replica_repairs_a_truncated_log(self) -> None:
+        cluster = self.cluster({"s1": ["a", "b"]}, ["c"])
+        cluster.wait_healthy()
+        self.store(cluster, {"key": "needle"})
+        for node in "ab":
+            cluster.processes[node].terminate()
+        for node in "ab":
+            cluster.processes[node].wait()
+        last = self.segments(cluster, "a")[-1]
+        os.truncate(last, last.read_bytes().index(b"needle"))
+        self.start(cluster, "a", "b")
+        cluster.wait_healthy()
+        self.assertIn("the file is truncated", cluster.log("a"))
+        self.assertEqual(self.exported(cluster), {"key": "needle"})
+        self.succeeds(cluster.cli("verify"))
 
     def test_a_release_runs_on_the_folder_in_between(self) -> None:
         release = self.release("1bbb26c")

@@ -2,99 +2,19 @@
 // about it. Changes nothing, so that it may be run on the only copy that is left.
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
 
-#include "actors/log/log.hpp"
-#include "actors/runtime/posix_disk.hpp"
-#include "actors/store/store_check.hpp"
+#include "gateway/cli/cluster/offline_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/node/data_folder.hpp"
 #include "gateway/node/folder_files.hpp"
-#include "gateway/node/small_file.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
-constexpr const char* kStoreFolder = "store";
-constexpr const char* kDamagedMarker = "damaged";
-
 std::string counted(std::uint64_t count, const std::string& what) {
   return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
-}
-
-struct ShardReport {
-  std::string name;
-  std::string folder;
-  StoreSurvey store;
-  LogSurvey log;
-  std::string unchecked;  // why it could not be checked, or nothing
-  Problems problems;      // of store and log; files named as in the shard's folder
-};
-
-void take_problems(ShardReport& report, const Problems& from, const std::string& prefix) {
-  for (const Problem& problem : from.first) {
-    report.problems.add({problem.file.empty() ? "" : prefix + problem.file, problem.offset, problem.what});
-  }
-  report.problems.count += from.count - from.first.size();
-}
-
-/// What of the log the store needs, if that can be said.
-std::optional<Log::StoreReach> reach_of(const StoreSurvey& store) {
-  if (!store.applied) return std::nullopt;
-  // Marked for a copy of which nothing has come: a start begins the log anew.
-  if (store.import && !store.import->begun) return std::nullopt;
-  return Log::StoreReach{*store.applied, store.reached.value_or(*store.applied)};
-}
-
-ShardReport check_shard(const std::string& name, const DataFolder::ShardFolder& folder,
-                        const CheckProgress& progress) {
-  ShardReport report{
-      .name = name, .folder = folder.log, .store = {}, .log = {}, .unchecked = {}, .problems = {}};
-  constexpr auto kReadOnly = PosixDisk::Access::read_only;
-  report.store.applied = Position{};  // of a start that died before there was one
-  if (std::filesystem::exists(folder.store)) {
-    PosixDisk disk(folder.store, kReadOnly);
-    auto store = check_store(disk, progress);
-    if (!store) {
-      report.unchecked = store.error().message;
-      return report;
-    }
-    report.store = std::move(*store);
-  }
-  Log log(std::make_unique<PosixDisk>(folder.log, kReadOnly), LogOptions{});
-  auto found = log.verify(reach_of(report.store), progress);
-  if (!found) {
-    report.unchecked = found.error().message;
-    return report;
-  }
-  report.log = std::move(*found);
-  take_problems(report, report.store.problems, std::string(kStoreFolder) + "/");
-  take_problems(report, report.log.problems, "");
-  if (const auto marker = read_small_file(folder.log + "/" + kDamagedMarker); marker && *marker) {
-    const std::string why = printable((*marker)->substr(0, (*marker)->find('\n')));
-    report.problems.add(
-        {kDamagedMarker, std::nullopt, "the node has marked this replica as damaged: " + why});
-  }
-  if (report.store.shard && report.log.shard && report.store.shard != report.log.shard) {
-    report.problems.add({"", std::nullopt,
-                         "the log belongs to shard number " + std::to_string(report.log.shard->value) +
-                             ", but the store to number " + std::to_string(report.store.shard->value)});
-  }
-  return report;
-}
-
-std::uint64_t bytes_in(const std::string& folder) {
-  std::error_code ignored;
-  std::uint64_t bytes = 0;
-  for (const auto& entry : std::filesystem::directory_iterator(folder, ignored)) {
-    const std::string name = entry.path().filename().string();
-    if (name.starts_with("log-") || name == "data.mdb") bytes += entry.file_size(ignored);
-  }
-  return bytes;
 }
 
 // ---- for people
@@ -180,10 +100,6 @@ void print_words(const ShardReport& report, const std::string& data) {
 
 // ---- for scripts
 
-Json json_of(const Position& position) {
-  return {{"epoch", position.epoch.value}, {"seq", position.seq.value}};
-}
-
 Json json_of(const Problem& problem) {
   Json json = Json::object();
   if (!problem.file.empty()) json["file"] = problem.file;
@@ -209,8 +125,8 @@ Json json_of(const ShardReport& report) {
                  {"frames", log.frames},
                  {"events", log.events},
                  {"bytes", log.bytes},
-                 {"begin", json_of(log.begin)},
-                 {"end", json_of(log.end)},
+                 {"begin", position_json(log.begin)},
+                 {"end", position_json(log.end)},
                  {"sealed", log.is_sealed},
                  {"unfinished_bytes", log.unfinished_bytes},
                  {"left_over_segments", log.left_over},
@@ -221,7 +137,7 @@ Json json_of(const ShardReport& report) {
                    {"records", store.records},
                    {"bytes", store.bytes},
                    {"file_bytes", store.file_bytes}};
-  if (store.applied) json["store"]["applied"] = json_of(*store.applied);
+  if (store.applied) json["store"]["applied"] = position_json(*store.applied);
   if (store.import) json["store"]["copying"] = {{"records", store.import->records}};
   json["problem_count"] = report.problems.count;
   json["problems"] = json_of(report.problems);
@@ -288,18 +204,7 @@ int check_folder(const std::string& path, bool json) {
     report(files.error(), json);
     return kUnavailable;
   }
-  std::uint64_t bytes = 0;
-  for (const std::string& name : *names) {
-    bytes += bytes_in(data->shard_paths(name).log) + bytes_in(data->shard_paths(name).store);
-  }
-  std::vector<ShardReport> reports;
-  ProgressMeter progress("Checking", ProgressMeter::Unit::bytes);
-  progress.set_total(bytes);
-  for (const std::string& name : *names) {
-    reports.push_back(
-        check_shard(name, data->shard_paths(name), [&](std::uint64_t read) { progress.add(read); }));
-  }
-  progress.clear();
+  const std::vector<ShardReport> reports = check_with_progress(*data, *names);
   const int code = code_of(*files, reports);
   if (json) {
     print_json(data->path(), node, *files, reports, code);

@@ -17,6 +17,10 @@ namespace dkv::cli {
 
 namespace {
 
+constexpr const char* kSalvageFirst =
+    ". A restore cannot overwrite a damaged record. If the shard has no sound replica, stop its node and run "
+    "distrikv salvage first";
+
 /// Keys of the backup that are in the same state in the cluster.
 struct KeyGroup {
   static constexpr std::size_t kMostExamples = 3;
@@ -45,6 +49,10 @@ bool holds_record(const OperationResult& found, const Operation& put) {
 /// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
 /// key has not changed since.
 Result<void> compare_batch(const RestoreJob& job, RecordBatch& batch, KeyComparison& comparison) {
+  const RestoreSettings& settings = job.settings;
+  std::erase_if(batch.puts, [&](const Operation& put) {
+    return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before);
+  });
   CallOptions call;
   call.most_value_bytes = kMaxValueBytes;  // the other keys are read in the next round
   auto until = std::chrono::steady_clock::now() + job.patience;
@@ -69,7 +77,8 @@ Result<void> compare_batch(const RestoreJob& job, RecordBatch& batch, KeyCompari
       } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && now < until) {
         again.push_back(put);
       } else {
-        return Error{found.code, "cannot read " + printable(put.key) + ": " + found.message};
+        return Error{found.code, "cannot read " + printable(put.key) + ": " + found.message +
+                                     (found.code == Errc::corrupt ? kSalvageFirst : "")};
       }
     }
     if (again.size() < unread.size()) until = now + job.patience;
@@ -105,7 +114,7 @@ class PrefixRestore {
  private:
   /// Restoring all keys completes an interrupted full restore, which must not be resumed later.
   int finish() {
-    if (prefix_.empty()) {
+    if (prefix_.empty() && settings_.after.empty() && settings_.before.empty()) {
       const auto removed = job_.client.remove(kRestoreMarkerKey);
       if (!removed && removed.error().code != Errc::not_found)
         warn("cannot delete the key " + std::string(kRestoreMarkerKey) + ": " + removed.error().message);
@@ -145,7 +154,9 @@ class PrefixRestore {
   }
 
   void print_preview(bool has_work) const {
-    const std::string which = prefix_.empty() ? "" : " that start with " + printable(prefix_);
+    std::string which = prefix_.empty() ? "" : " that start with " + printable(prefix_);
+    if (!settings_.after.empty()) which += ", after " + printable(settings_.after);
+    if (!settings_.before.empty()) which += ", before " + printable(settings_.before);
     std::string text =
         "Found " + std::to_string(total()) + " keys" + which + " in " + describe_point(point_->info());
     text +=

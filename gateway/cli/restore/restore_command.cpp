@@ -44,6 +44,10 @@ class RestoreCommand final : public Command {
         "--prefix", "PREFIX", settings_.prefix,
         [](const std::string& text) { return Result<std::string>(text); },
         "Restore only the missing keys with this prefix; '' for all keys");
+    usage.option("--after", "KEY", settings_.after, "With --prefix, only the keys after this one")
+        .not_empty();
+    usage.option("--before", "KEY", settings_.before, "With --prefix, only the keys before this one")
+        .not_empty();
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
     usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
     usage.flag("--dry-run", settings_.is_dry_run, "Verify and compare, but write nothing");
@@ -58,6 +62,9 @@ class RestoreCommand final : public Command {
   int run(const GlobalOptions& options) override {
     if (settings_.overwrites && !settings_.prefix)
       return report({Errc::bad_request, "--overwrite needs --prefix; use --prefix '' for all keys"},
+                    options.json);
+    if ((!settings_.after.empty() || !settings_.before.empty()) && !settings_.prefix)
+      return report({Errc::bad_request, "--after and --before need --prefix; use --prefix '' for all keys"},
                     options.json);
     if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
     auto connection = client_options(options);

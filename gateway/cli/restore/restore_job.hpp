@@ -19,6 +19,8 @@ struct RestoreSettings {
   std::string folder;
   std::optional<RestoreTime> at;
   std::optional<std::string> prefix;
+  std::string after;   // with `prefix`: only keys above this one
+  std::string before;  // and below this one, unless it is empty
   std::string scratch_folder;
   bool overwrites = false;
   bool is_confirmed = false;

@@ -20,7 +20,7 @@ def complete(*words):
 class CompletionTest(unittest.TestCase):
     def test_offers_the_commands(self):
         offered = complete("")
-        for command in ("get", "set", "del", "scan", "export", "import", "status", "topology", "check"):
+        for command in ("get", "set", "del", "scan", "export", "import", "status", "topology", "check", "salvage"):
             self.assertIn(command, offered)
         self.assertEqual(complete("exp"), ["export"])
 

@@ -1,0 +1,63 @@
+#include "gateway/salvage/damaged_log.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "actors/runtime/posix_disk.hpp"
+
+namespace dkv {
+
+namespace {
+Result<LogSurvey> survey_log(const std::string& folder, const std::optional<Log::StoreReach>& store,
+                             const Log::Take& take) {
+  Log log(std::make_unique<PosixDisk>(folder, PosixDisk::Access::read_only), LogOptions{});
+  return log.verify(
+      store, [](std::uint64_t) {}, take);
+}
+}  // namespace
+
+Result<DamagedLog> DamagedLog::read(std::string folder) {
+  DamagedLog log;
+  log.folder_ = std::move(folder);
+  auto survey = survey_log(log.folder_, std::nullopt, [&](std::string_view, const FrameView& frame) {
+    if (log.runs_.empty() || log.runs_.back().last != frame.prev) log.runs_.push_back({frame.prev, {}});
+    log.runs_.back().last = frame.last();
+  });
+  if (!survey) return survey.error();
+  log.survey_ = std::move(*survey);
+  return log;
+}
+
+Position DamagedLog::end() const { return std::max(survey_.end, survey_.sealed_end); }
+
+bool DamagedLog::is_complete() const {
+  return runs_.size() == 1 && runs_.front().after == Position{} && runs_.front().last == end() &&
+         (survey_.is_sealed || survey_.problems.count == 0);
+}
+
+Result<std::vector<LostEvents>> DamagedLog::replay(const Log::StoreReach& store,
+                                                   const Log::Take& take) const {
+  std::vector<LostEvents> lost;
+  Position at = store.applied;
+  std::optional<Seq> first;
+  for (const Run& run : runs_) {
+    if (!first && run.last.seq < at.seq) continue;
+    if (first || run.after.seq > at.seq) lost.push_back({at, run.after});
+    if (!first) first = run.after.seq;
+    at = run.last;
+  }
+  const auto survey = survey_log(folder_, store, [&](std::string_view bytes, const FrameView& frame) {
+    if (first && frame.prev.seq >= *first) take(bytes, frame);
+  });
+  if (!survey) return survey.error();
+  const Position known_end = std::max(end(), store.reached);
+  if (at.seq < known_end.seq) {
+    lost.push_back({at, survey_.is_sealed ? std::optional(known_end) : std::nullopt});
+  } else if (lost.empty() && !survey_.is_sealed && survey->problems.count > 0) {
+    lost.push_back({at, std::nullopt});
+  }
+  return lost;
+}
+
+}  // namespace dkv
