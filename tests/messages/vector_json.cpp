@@ -327,6 +327,14 @@ peer::Body body_of(const json& meaning) {
     const json& room = meaning.at("replica_room");
     return peer::ReplicaRoom{ShardId{room.at("shard")}, room.at("bytes")};
   }
+  if (meaning.contains("damage_report")) {
+    const json& report = meaning.at("damage_report");
+    return peer::DamageReport{ShardId{report.at("shard")}, report.at("process"), report.at("incarnation")};
+  }
+  if (meaning.contains("source_checked")) {
+    const json& answer = meaning.at("source_checked");
+    return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};
+  }
   if (meaning.contains("slots_reply")) {
     const json& slots = meaning.at("slots_reply");
     return peer::SlotsReply{ShardId{slots.at("shard")},
