@@ -321,6 +321,8 @@ void PrimaryActor::handle(LogRead& message, const Address&, TimePoint now, Effec
 }
 
 void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Effects& out) {
+  // Once the store has those events, the log gives them up, and its readers start from a snapshot.
+  if (message.error.code == Errc::corrupt) state_.copy.request_checkpoint(state_.head.seq);
   if (migration_source_.on_log_read_failed(message, out)) return;
   if (!changes_.take(message, commits_.visible(), out) && !pulls_.on_log_read_failed(message, out)) return;
   if (problem_ != message.error.message)

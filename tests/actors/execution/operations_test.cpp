@@ -291,6 +291,35 @@ TEST_F(DamagedShard, RemovesNothingBecauseADamagedRecordSeemsToBeOver) {
   EXPECT_FALSE(world_.has_said<AppendFrame>());
 }
 
+/// Its expiry index names a record that does not expire.
+class MisindexedStore : public MemoryStore {
+ public:
+  Result<std::optional<RecordHead>> head_of(std::string_view, Check) override {
+    return std::optional(RecordHead{{Epoch{1}, Seq{1}}, 0});
+  }
+  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) override {
+    if (after.at_ms == 0) visit(1, "k");
+    return {};
+  }
+};
+class MisindexedShard : public Shard {
+ protected:
+  MisindexedShard() : Shard({}, {}, {}, std::make_shared<MisindexedStore>()) {}
+};
+
+TEST_F(MisindexedShard, IsDamagedAndRemovesNothing) {
+  begin();
+  world_.pass(1s);
+  EXPECT_TRUE(shard_.copy().health().is_damaged());
+  EXPECT_FALSE(world_.has_said<AppendFrame>());
+}
+
+TEST_F(Shard, CheckpointsTheEventsOfADamagedLog) {
+  serve();
+  world_.tell(LogReadFailed{1, {Errc::corrupt, "a frame is damaged"}});
+  EXPECT_TRUE(world_.has_said<WriteCheckpoint>());
+}
+
 TEST_F(Expiring, ManyAtOnceAreRemovedInSteps) {
   for (int i = 0; i < 300; ++i) told(put_for("v", limited(1'000), "k" + std::to_string(i)));
   std::size_t removed = 0;
