@@ -35,12 +35,27 @@ Result<std::string> missing_part(const DataFolder::ShardFolder& folder, ShardId 
   return std::string((*store)->reached() == Position{} ? "" : "its log is");
 }
 
+/// A crash while the folder was being created leaves only this much.
+bool holds_only_incarnation(const std::string& folder) {
+  std::error_code code;
+  for (std::filesystem::recursive_directory_iterator entry(folder, code), end; !code && entry != end;
+       entry.increment(code)) {
+    const std::string name = entry->path().filename().string();
+    if (!name.starts_with(DataFolder::kIncarnationFile) && name != "store" && name != "lock.mdb")
+      return false;
+  }
+  return !code;
+}
+
 Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
                            const std::function<void(LogLevel, std::string_view)>& say,
                            const LmdbOptions& options) {
   const auto missing = missing_part(data.shard_paths(shard.name), shard.id);
   if (!missing) return missing.error();
-  if (!missing->empty()) {
+  if (!missing->empty() && holds_only_incarnation(data.shard_paths(shard.name).log)) {
+    if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
+    say(LogLevel::warning, "shard " + shard.name + ": its folder has no log and no store; it restarts empty");
+  } else if (!missing->empty()) {
     const auto aside = data.set_aside(shard.name);
     if (!aside) return aside.error();
     say(LogLevel::error, "shard " + shard.name + ": " + *missing +

@@ -125,6 +125,12 @@ TEST_F(ShardStorage, IsAnotherOneWhenOnlyItsNumberIsLeft) {
   EXPECT_NE(open().incarnation, incarnation);
 }
 
+TEST_F(ShardStorage, LeavesNothingBehindAfterACrashWhileItWasCreated) {
+  const std::uint64_t incarnation = data_->shard_folder(shard_.name)->incarnation;
+  EXPECT_NE(open().incarnation, incarnation);
+  EXPECT_FALSE(was_set_aside());
+}
+
 TEST_F(ShardStorage, OfAnIdleNewMemberLacksNothing) {
   const std::uint64_t incarnation = open().incarnation;
   EXPECT_EQ(open().incarnation, incarnation);
