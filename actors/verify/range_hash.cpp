@@ -1,13 +1,11 @@
 #include "actors/verify/range_hash.hpp"
 
-#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
 #include <xxhash.h>
 
 #include "messages/codec/little_endian.hpp"
-#include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/reserved/outcomes.hpp"
 
@@ -19,39 +17,17 @@ class RangeHasher {
  public:
   explicit RangeHasher(const Query& query) : query_(query), next_(query.from) { answer_.end = query.to; }
 
-  /// The store stops at a damaged record. So the scan is repeated, and skips the records known to be damaged.
+  /// No key beyond damage can be trusted, so damage ends the comparison of this copy.
   Result<Answer> run(ShardCopy& copy, DiskWait* wait) {
-    while (true) {
-      const auto scanned = copy.scan(
-          std::string(next_), ShardCopy::Direction::up,
-          [this](const RecordView& record) { return visit(record); },
-          [this](std::string_view key) { return is_damaged(key) || pass(key); },
-          [this](std::string_view key) { return wants(key); }, wait);
-      if (scanned) break;
-      if (scanned.error().code != Errc::corrupt || reading_.empty()) return scanned.error();
-      answer_.damaged.push_back(std::exchange(reading_, {}));
-      if (answer_.damaged.size() < kMaxDamagedKeys) continue;
-      next_ = std::max(next_, answer_.damaged.back() + '\0');
-      if (next_ == query_.from) return scanned.error();
-      if (is_below(next_, query_.to)) answer_.end = next_;
-      break;
-    }
+    const auto scanned = copy.scan(
+        query_.from, ShardCopy::Direction::up, [this](const RecordView& record) { return visit(record); },
+        [this](std::string_view key) { return pass(key); }, {}, wait);
+    if (!scanned) return scanned.error();
     answer_.at = copy.last();
     return std::move(answer_);
   }
 
  private:
-  /// The key itself may be damaged, and so have any length.
-  bool is_damaged(std::string_view key) const {
-    return std::ranges::find(answer_.damaged, key.substr(0, kMaxKeyBytes)) != answer_.damaged.end();
-  }
-
-  bool wants(std::string_view key) {
-    if (is_damaged(key)) return false;
-    reading_ = key.substr(0, kMaxKeyBytes);
-    return true;
-  }
-
   bool visit(const RecordView& record) {
     if (record.key >= next_ && is_below(record.key, query_.to)) {
       // Each copy drops expired outcomes at its own checkpoints. Their bytes do not count either,
@@ -68,7 +44,6 @@ class RangeHasher {
 
   /// Counts a record or a deleted key. Returns whether the range goes on.
   bool pass(std::string_view key) {
-    reading_.clear();
     if (!is_below(key, query_.to)) return false;
     if (key >= next_) next_.assign(key).push_back('\0');
     if (++keys_ < kMaxRangeKeys && answer_.bytes < query_.max_bytes) return true;
@@ -78,8 +53,7 @@ class RangeHasher {
 
   const Query& query_;
   Answer answer_;
-  std::string next_;     // every key below it has been counted
-  std::string reading_;  // the key whose checksum is being verified
+  std::string next_;  // every key below it has been counted
   std::size_t keys_ = 0;
 };
 

@@ -39,7 +39,7 @@ class Verify(SystemTest):
     def filled(self, shards: dict[str, list[str]], secure: bool = False) -> Cluster:
         """The keys are in every copy's store."""
         cluster: Cluster = self.cluster(shards, start=False, secure=secure)
-        cluster.options = ["--memtable", "1MiB", "--memtable-log", "1MiB"]
+        cluster.options = ["--memtable", "1MiB", "--memtable-log", "1MiB", "--scrub-interval", "0"]
         cluster.start(*cluster.first_nodes)
         cluster.wait_healthy()
         self.succeeds(cluster.cli("import", "-", text="".join(
@@ -143,18 +143,13 @@ class Verify(SystemTest):
         self.run_as_printed(shard["repair"][0])
         self.assertEqual(self.succeeds(cluster.cli("get", key(1))).strip(), VALUE.decode())
 
-    def test_damaged_records_are_named_and_never_copied(self) -> None:
-        damaged = [key(i) for i in range(100, 170)]  # more than one range may have
-
-        def damage(store: bytearray) -> None:
-            for name in damaged:
-                rewrite(store, name, damages=True)
-
+    def test_damaged_copies_are_reported_and_never_copied(self) -> None:
         cluster = self.filled({"s": ["a", "b"]})
         self.edit_store(cluster, "b", lambda store: rewrite(store, key(2000), damages=True))
-        self.edit_store(cluster, "a", damage)
+        self.edit_store(cluster, "a", lambda store: rewrite(store, key(100), damages=True))
         [shard] = self.verify(cluster, 1)["shards"]
-        self.assertEqual(self.findings(shard), {"a": dict.fromkeys(damaged, "damaged"), "b": {key(2000): "damaged"}})
+        for copy in shard["copies"]:
+            self.assertEqual((copy["result"], "wrong checksum" in copy["damage"]), ("damaged", True))
         self.assertEqual(shard["repair"], [])
         self.assertIn("distrikv salvage", cluster.cli("verify").stdout)
         replica = shard["copies"][1]["node"]
