@@ -59,6 +59,7 @@ bool is_expected(const std::string& alarm) {
       "discarding its history",            // after either
       "keepers have lost their",           // all of them, or most
       "another replica has a longer log",  // its last one was not level when the others were lost
+      "recovered from the other",          // a crash while a keeper writes
       "repair was cancelled",              // a failover during verify --repair
       "ignored a damaged message"          // corruption
   };
