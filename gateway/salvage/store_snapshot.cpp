@@ -4,8 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "messages/codec/little_endian.hpp"
-
 namespace dkv {
 
 namespace {
@@ -20,14 +18,10 @@ constexpr std::size_t kTransactionAt = 144;
 // In the description of a tree.
 constexpr std::size_t kEntriesAt = 32;
 
-std::uint64_t number_at(std::string_view bytes, std::size_t at) {
-  return get_little_endian<std::uint64_t>(bytes, at);
-}
-
 StoreSnapshot::Tree tree_at(std::string_view bytes, std::size_t at) {
-  return {.root = number_at(bytes, at + layout::kRootAt),
+  return {.root = layout::u64(bytes, at + layout::kRootAt),
           .depth = layout::u16(bytes, at + layout::kDepthAt),
-          .entries = number_at(bytes, at + kEntriesAt)};
+          .entries = layout::u64(bytes, at + kEntriesAt)};
 }
 
 /// Empty unless all of it can be read.
@@ -58,9 +52,9 @@ std::optional<StoreSnapshot> StoreSnapshot::open(const File& file, std::uint64_t
   if (meta.empty() ||
       (layout::u16(meta, layout::kFlagsAt) != layout::kMetaPage && !layout::known_page_bytes(meta)))
     return std::nullopt;
-  snapshot.transaction_ = number_at(meta, kTransactionAt);
+  snapshot.transaction_ = layout::u64(meta, kTransactionAt);
   snapshot.names_ = tree_at(meta, kNamesTreeAt);
-  snapshot.last_page_ = number_at(meta, kLastPageAt);
+  snapshot.last_page_ = layout::u64(meta, kLastPageAt);
   snapshot.read_free_pages(tree_at(meta, kFreeTreeAt));
   return snapshot;
 }
@@ -74,14 +68,14 @@ void StoreSnapshot::read_free_pages(const Tree& tree) {
   const Visitor visitor{.accepts =
                             [](std::string_view key, std::string_view list) {
                               return key.size() == kWord && list.size() >= kWord &&
-                                     number_at(list, 0) < list.size() / kWord;
+                                     layout::u64(list, 0) < list.size() / kWord;
                             },
                         .take =
                             [&](std::string_view key, std::string_view list, bool) {
-                              last_freed_by = number_at(key, 0);
+                              last_freed_by = layout::u64(key, 0);
                               ++entries;
-                              for (std::uint64_t i = 1; i <= number_at(list, 0); ++i) {
-                                if (const std::uint64_t page = number_at(list, i * kWord); page < pages_)
+                              for (std::uint64_t i = 1; i <= layout::u64(list, 0); ++i) {
+                                if (const std::uint64_t page = layout::u64(list, i * kWord); page < pages_)
                                   free[page] = true;
                               }
                             },
@@ -100,8 +94,8 @@ std::string StoreSnapshot::read_at(std::uint64_t number) const {
 /// Also finds a page that has changed places with another. Empty if there is none with this number.
 std::string StoreSnapshot::read_page(std::uint64_t number) const {
   std::string page = read_at(number);
-  if (!page.empty() && number_at(page, 0) != number) page = read_at(number_at(page, 0));
-  return !page.empty() && number_at(page, 0) == number ? page : std::string();
+  if (!page.empty() && layout::u64(page, 0) != number) page = read_at(layout::u64(page, 0));
+  return !page.empty() && layout::u64(page, 0) == number ? page : std::string();
 }
 
 bool StoreSnapshot::fits(const std::string& page, std::uint64_t number, const Slot& slot) {
@@ -192,8 +186,8 @@ std::optional<std::string> StoreSnapshot::intact_value(const std::string& page, 
   std::string value(
       node.substr(0, layout::node_bytes(node, true)).substr(layout::kNodeHeaderBytes + key.size()));
   if (layout::u16(node, layout::kNodeFlagsAt) == layout::kOnOverflowPages) {
-    const std::uint64_t first = number_at(value, 0);
-    value = read_large_value(first, get_little_endian<std::uint32_t>(node, 0));
+    const std::uint64_t first = layout::u64(value, 0);
+    value = read_large_value(first, layout::u32(node, 0));
     if (is_free(first)) {
       if (visitor.accepts(key, value)) knows_free_pages_ = false;  // an old value, or a damaged free list
       return std::nullopt;
@@ -221,7 +215,7 @@ void StoreSnapshot::walk_unvisited(const Visitor& visitor) {
     if (page.empty()) continue;
     if (layout::u16(page, layout::kFlagsAt) == layout::kOverflowPage) {
       // The pages of a large value have no headers, so a value could imitate a leaf.
-      number += std::max<std::uint64_t>(get_little_endian<std::uint32_t>(page, layout::kLowerAt), 1) - 1;
+      number += std::max<std::uint64_t>(layout::u32(page, layout::kLowerAt), 1) - 1;
     } else if (!layout::check_header(page, number, true)) {
       walk_leaf(page, true, {}, unplaced);
     }
