@@ -1,0 +1,6 @@
+if(DKV_SANITIZE)
+  return()
+endif()
+add_test(NAME damage.short COMMAND ${PROJECT_SOURCE_DIR}/scripts/damage-sweep --cases 48 --programs ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_tests_properties(damage.short PROPERTIES LABELS e2e TIMEOUT 500 COST 500 PROCESSORS 2)
+add_dependencies(tests-e2e distrikv distrikvd)
