@@ -1,11 +1,12 @@
 """Operators who give random commands: useful and ill-advised, interrupted and repeated, several at once."""
 
+import contextlib
 import itertools
 import random
 import subprocess
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from machines import Machines, by_name, members
@@ -27,6 +28,19 @@ class Commands:
     def __init__(self, cluster: Machines) -> None:
         self.cluster, self.journal = cluster, cluster.journal
         self._names = itertools.count(100)
+        self._turns = threading.Condition()
+        self._is_paused, self._busy_operators = False, 0
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Waits for the random commands that are running, and lets no others start."""
+        with self._turns:
+            self._is_paused = True
+            self._turns.wait_for(lambda: self._busy_operators == 0)
+        try:
+            yield
+        finally:
+            self._is_paused = False
 
     def run(self, line: str, patience_s: float, effect: Effect | None = None) -> bool:
         """Interrupts the command after `patience_s`. Returns whether it succeeded."""
@@ -51,6 +65,18 @@ class Commands:
         return code == 0
 
     def give_one(self, choice: random.Random) -> None:
+        with self._turns:
+            if self._is_paused:
+                return
+            self._busy_operators += 1
+        try:
+            self._give_one(choice)
+        finally:
+            with self._turns:
+                self._busy_operators -= 1
+                self._turns.notify_all()
+
+    def _give_one(self, choice: random.Random) -> None:
         topology = self.cluster.look()
         nodes = list(by_name(topology["nodes"]))
         draw = choice.random()

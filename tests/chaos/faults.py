@@ -1,14 +1,20 @@
 """Faults. Each is a context manager that undoes it, so that two can overlap."""
 
+import collections
 import contextlib
 import random
 import time
 from collections.abc import Iterator
 
 from commands import Commands, probe
-from machines import RESERVE_BYTES, Machines, by_name
+from file_damage import choose_damage, parts_of
+from machines import RESERVE_BYTES, Machines, by_name, members
+from nodes import eventually
 
 RELOAD_S = 3  # nodes read their credentials every second
+MOST_DAMAGE = 2  # per node; a third repair would mark its disk as failing
+REPAIR_S = 120
+SCRUB_PASS_MS = 1500  # a pass that ends this long after the damage has begun after it
 
 
 class Faults:
@@ -20,12 +26,15 @@ class Faults:
             self._overlapping += [self.fill_disk] * 3
         self._rotations = choice.sample([self.rotate_ca, self.rotate_node_key], 2) if cluster.credentials else []
         self._injected = 0
+        self._damaged: collections.Counter[str] = collections.Counter()
 
     def inject(self) -> None:
         self._injected += 1
         if self._rotations and self._injected % 3 == 1:
             self._rotations.reverse()
             faults = self._rotations[:1]
+        elif self.cluster.scrubs and self.choice.random() < 0.25:
+            faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
         elif self.choice.random() < 0.3:
             faults = [self.choice.choice([self.lose_folder, self.lose_folder, self.restart_all, self.move])]
         else:
@@ -116,6 +125,61 @@ class Faults:
                     self.commands.run(f"shard remove-copy {shard['name']} {shard['in_sync'][0]} --copies 1", 0.5)
         yield
         self.cluster.revive(node, by_join=self.choice.random() < 0.5)
+
+    def damage_stopped(self, node: str) -> Iterator[None]:
+        """A page of a store, or a part of a log."""
+        with self._copy_to_damage(node) as shard:
+            if shard:
+                self.choice.choice([self.cluster.kill, self._stop])(node)
+                time.sleep(0.5)  # changes that the node has agreed to take effect
+                if shard in self._shards_with_sibling(node):
+                    self._damage(node, self.choice.choice([f"shard-{shard}/store/data.mdb"] * 3 + [f"shard-{shard}/log-*"]))
+            yield
+            self.cluster.revive(node)
+
+    def damage_running(self, node: str) -> Iterator[None]:
+        """One bit of a store. The node is frozen meanwhile, so that its file holds still."""
+        with self._copy_to_damage(node) as shard:
+            if shard:
+                self.cluster.freeze(node)
+                time.sleep(0.05)  # until all its threads have stopped
+                self._damage(node, f"shard-{shard}/store/data.mdb", kinds=["flip"])
+                self.cluster.thaw(node)
+            yield
+
+    def _shards_with_sibling(self, node: str) -> list[str]:
+        """Those with a copy on the node, and one in sync on another."""
+        return [shard["name"] for shard in self.cluster.look(timeout_s=5)["shards"]
+                if node in members(shard) and {shard["primary"], *shard["in_sync"]} != {node}]
+
+    @contextlib.contextmanager
+    def _copy_to_damage(self, node: str) -> Iterator[str | None]:
+        """Yields a shard, or None. Operators and other faults wait for the repair, since they could remove the sound copy."""
+        with self.commands.paused():
+            is_healthy = any(not self.cluster.status()["problems"] or time.sleep(0.5) for _ in range(5))
+            shards = self._shards_with_sibling(node) if is_healthy and self._damaged[node] < MOST_DAMAGE else []
+            shard = self.choice.choice(shards) if shards else None
+            yield shard
+            if shard:
+                since_ms = time.time() * 1000 + SCRUB_PASS_MS
+                eventually(lambda: self._is_sound(node, shard, since_ms), f"{shard} on {node} is repaired or scrubbed", REPAIR_S)
+
+    def _damage(self, node: str, pattern: str, **options: list[str]) -> None:
+        if not (parts := parts_of(self.cluster.data(node), pattern)):
+            return  # the copy has just been removed
+        damage = choose_damage(parts, self.choice, **options)
+        self.journal.note(f"damage {node}: {damage}")
+        self.journal.count("damaged files")
+        self._damaged[node] += 1
+        damage.apply(self.cluster.data(node))
+
+    def _is_sound(self, node: str, shard: str, since_ms: float) -> bool:
+        """Whether the copy has passed a scrub since then, or is gone."""
+        entry = by_name(self.cluster.status().get("nodes", [])).get(node, {})
+        if "status" not in entry:
+            return node not in by_name(self.cluster.look()["nodes"])
+        return all(copy["ready"] and "damage" not in copy and copy.get("scrubbed_ms", 0) > since_ms
+                   for copy in entry["status"]["members"] if copy["shard"] == shard)
 
     def rotate_ca(self, _: str) -> Iterator[None]:
         """This also replaces every node's certificate."""

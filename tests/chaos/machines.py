@@ -59,6 +59,9 @@ class Machines(Cluster):
         self.options = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
         if short_of_memory:
             self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
+        self.scrubs = "--scrub-interval" in subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
+        if self.scrubs:
+            self.options += ["--scrub-interval", "1s", "--scrub-rate", "100MiB"]
 
     def new_host(self, node: str) -> str:
         with self.lock:

@@ -52,7 +52,7 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     programs = (arguments.programs or tools).resolve()
     if (programs / "python-distrikv").is_dir():
         (folder / "distrikv").symlink_to(programs / "python-distrikv")
-    path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance"]
+    path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
                "cities" if arguments.cities else str(arguments.seconds), "secure" if arguments.secure else "open"]
