@@ -190,6 +190,23 @@ class Dashboard(unittest.TestCase):
         self.page.see("No slots are moving")
         self.page.see("s3 94%", "[aria-label='Slot ring']")
 
+    def test_scrubs_and_damage_are_shown_with_the_remedy(self) -> None:
+        (self.folder / "damaged").mkdir()
+        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "damaged", {"s": ["a"]}, "a")))
+        cluster.options = ["--scrub-interval", "1s", "--idle-after", "0.1"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.addCleanup(self.page.open, "about:blank")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"a value to damage").status, 201)
+        self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/cluster")
+        self.page.see(" s ago", "[data-label='Last scrub']")
+        cluster.damage_value("a", b"a value to damage")
+        cluster.start("a")
+        self.page.see("s: damaged", "[data-label='Last scrub']")
+        self.page.see("Damaged", "[aria-label=Shards] [data-id=s]")
+        self.page.see("distrikv salvage DATA_DIR --shard s", "#diagnosis .bad code")
+        self.page.see("Degraded", "#health")
+
     def test_login_on_a_secure_cluster(self) -> None:
         (self.folder / "secure").mkdir()
         cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "secure", {"s": ["a"]}, "a", secure=True)))

@@ -250,6 +250,13 @@ class Cluster:
             with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
+    def damage_value(self, node: str, value: bytes) -> None:
+        """Waits until the node's only store has `value`. Then stops the node, and flips a bit of that value."""
+        [store] = self.data(node).glob("shard-*/store/data.mdb")
+        eventually(lambda: value in store.read_bytes(), "the value is checkpointed")
+        self.stop(node)
+        store.write_bytes(store.read_bytes().replace(value, bytes([value[0] ^ 1]) + value[1:]))
+
     def wipe(self, node: str) -> None:
         shutil.rmtree(self.data(node), ignore_errors=True)
 

@@ -57,6 +57,24 @@ class ClusterReport(SystemTest):
                    == [(True, True, True), (True, False, False), (True, True, False)], "all nodes are reported")
         cluster.wait_healthy()  # asks with the released distrikv
 
+    def test_scrubs_and_damage_show_in_the_status_and_the_metrics(self):
+        cluster = self.cluster({"s": ["a"]}, keepers="a", start=False)
+        cluster.options = ["--scrub-interval", "1s", "--idle-after", "0.1"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.succeeds(cluster.cli("set", "k", "a value to damage"))
+        eventually(lambda: cluster.metric("a", "distrikv_last_scrub_timestamp_seconds"), "a scrub has ended")
+        self.assertRegex(self.succeeds(cluster.cli("status")), r"(?s)\d+ s ago.*All is well")
+        self.assertEqual(cluster.http("a", "GET", "/v1/status").json()["disk"],
+                         {"recent_repairs": 0, "failing": False, "scrub_interval_ms": 1000})
+
+        cluster.damage_value("a", b"a value to damage")
+        cluster.start("a")
+        eventually(lambda: cluster.metric("a", "distrikv_copy_damaged"), "the scrub has found the damage")
+        found = eventually(lambda: report(cluster), "there is a report")
+        self.assertTrue(found["nodes"][0]["status"]["members"][0]["damage"])
+        self.assertIn("on a run: distrikv salvage DATA_DIR --shard s. ", cluster.cli("status").stdout)
+
     def test_every_file_of_the_page_is_embedded(self):
         cluster = self.cluster({"s": ["a"]}, keepers="a")
         page = ROOT / "gateway/ui/page"
