@@ -52,9 +52,10 @@ class Case:
 
     def _first_probes(self, probes: Probes) -> list[Probe]:
         """In random order, so that each kind of request is sometimes the first to meet the damage."""
-        chosen = [*probes.reads(False), probes.writes()]
-        if self.template.shape.copies > 1:
-            chosen += probes.reads(True)
+        chosen = [probes.writes()]
+        for from_replica in (False, True)[:self.template.shape.copies]:
+            get_all, *others = probes.reads(from_replica)
+            chosen += [get_all, *self.choice.sample(others, len(others) // self.template.shape.copies)]  # reads take most of the time
         self.choice.shuffle(chosen)
         if self.choice.random() < 0.3:
             chosen.insert(self.choice.choice((0, 0, len(chosen))), self.choice.choice((probes.export, probes.backup, probes.compact)))
