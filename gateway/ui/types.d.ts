@@ -42,10 +42,7 @@ interface NodeReport {
   http: string;
   reachable: boolean;
   error?: string;
-  status?: {
-    version: string; ready: boolean; isolated: boolean; members: MemberStatus[];
-    disk?: {failing: boolean}
-  };
+  status?: { version: string; ready: boolean; isolated: boolean; members: MemberStatus[]; disk?: { failing: boolean } };
   usage?: NodeUsage;
 }
 

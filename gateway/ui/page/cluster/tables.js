@@ -33,67 +33,61 @@ function isDamaged(report, shard, name) {
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function shardState(report, shard) {
-  if (!shard.served) return badge('bad', 'Unavailable');
-  if (isDamaged(report, shard, shard.primary)) return badge('bad', 'Damaged');
-  return shard.writable ? badge('good', 'Serving') : badge('warning', 'Read-only');
+  if (!shard.served) return badge("bad", "Unavailable");
+  if (isDamaged(report, shard, shard.primary)) return badge("bad", "Damaged");
+  return shard.writable ? badge("good", "Serving") : badge("warning", "Read-only");
 }
 
 /** @param {ShardReport["replicas"][number]} replica @param {boolean} hasDamage */
-function replicaBadge({node, sync, lag_events: lag}, hasDamage) {
+function replicaBadge({ node, sync, lag_events: lag }, hasDamage) {
   if (lag === undefined) return badge("bad", `${node}: down`);
-  if (hasDamage) return badge('bad', `${node}: damaged`);
+  if (hasDamage) return badge("bad", `${node}: damaged`);
   if (sync === "in_sync") return badge("good", `${node}: in sync`);
   return badge("warning", `${node}: ${sync === "behind" && lag > 0 ? `${number(lag)} behind` : sync}`);
 }
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function failoverButton(report, shard) {
-  const candidates =
-      shard.replicas.filter(({node, sync}) => sync === 'in_sync' && !isDamaged(report, shard, node));
+  const candidates = shard.replicas.filter(({ node, sync }) => sync === "in_sync" && !isDamaged(report, shard, node));
   const isPossible = candidates.length > 0;
-  return button('Fail over', () => failOver(shard, candidates), {
-    class: 'small',
+  return button("Fail over", () => failOver(shard, candidates), {
+    class: "small",
     disabled: !isPossible,
-    title: !isPossible && 'No sound replica is in sync',
-    'aria-label': `Fail over ${shard.name}`,
+    title: !isPossible && "No sound replica is in sync",
+    "aria-label": `Fail over ${shard.name}`,
   });
 }
 
 /** @param {ClusterReport} report @param {boolean} isAdmin */
 export function shardsCard(report, isAdmin) {
-  const rows = report.shards.map(
-      (shard) => ({
-        Shard: h('b', {}, h('i', {class: `swatch ${colorOf(report, shard.name)}`}), shard.name),
-        State: shardState(report, shard),
-        Primary: shard.primary,
-        Replicas: chips(
-            shard.replicas.map((replica) => replicaBadge(replica, isDamaged(report, shard, replica.node)))),
-        Slots: number(shard.slot_count),
-        Keys: shard.usage ? number(shard.usage.keys) : '–',
-        Size: shard.usage ? size(shard.usage.bytes) : '–',
-        ...(isAdmin && {Action: failoverButton(report, shard)}),
-      }));
+  const rows = report.shards.map((shard) => ({
+    Shard: h("b", {}, h("i", { class: `swatch ${colorOf(report, shard.name)}` }), shard.name),
+    State: shardState(report, shard),
+    Primary: shard.primary,
+    Replicas: chips(shard.replicas.map((replica) => replicaBadge(replica, isDamaged(report, shard, replica.node)))),
+    Slots: number(shard.slot_count),
+    Keys: shard.usage ? number(shard.usage.keys) : "–",
+    Size: shard.usage ? size(shard.usage.bytes) : "–",
+    ...(isAdmin && { Action: failoverButton(report, shard) }),
+  }));
   return card("Shards", null, table(rows, report.shards.map((shard) => shard.name)));
 }
 
 /** @param {ClusterReport} report @param {NodeReport} node */
 function nodeState(report, { name, status }) {
   if (!status) return badge("bad", "Unreachable");
-  if (status.disk?.failing) return badge('bad', 'Failing disk');
+  if (status.disk?.failing) return badge("bad", "Failing disk");
   if (status.isolated) return badge("warning", "Isolated");
   if (report.leaving.includes(name)) return badge("info", "Leaving");
   return status.ready ? badge("good", "Ready") : badge("warning", "Not ready");
 }
 
 /** @param {ClusterReport} report @param {NodeReport} node */
-function lastScrubs(report, {status}) {
-  if (!status?.disk) return '–';
-  return chips(status.members.filter((member) => !member.volatile)
-                   .map(
-                       ({shard, damage, scrubbed_ms: time}) => damage ?
-                           badge('bad', `${shard}: damaged`) :
-                           h('span', {class: 'chip'},
-                             `${shard}: ${time ? `${duration(report.time_ms - time)} ago` : 'not yet'}`)));
+function lastScrubs(report, { status }) {
+  if (!status?.disk) return "–";
+  return chips(status.members.filter((member) => !member.volatile).map(({ shard, damage, scrubbed_ms: time }) =>
+    damage ? badge("bad", `${shard}: damaged`)
+      : h("span", { class: "chip" }, `${shard}: ${time ? `${duration(report.time_ms - time)} ago` : "not yet"}`)));
 }
 
 /** @param {ClusterReport} report */
@@ -101,21 +95,18 @@ export function nodesCard(report) {
   /** @param {(shard: ShardReport) => boolean} has */
   const shardsThat = (has) => chips(report.shards.filter(has).map((shard) =>
     h("span", { class: "chip" }, h("i", { class: `swatch ${colorOf(report, shard.name)}` }), shard.name)));
-  const rows = report.nodes.map(
-      (node) => ({
-        Node:
-            h('span', {class: 'chips'}, h('b', {}, node.name),
-              report.keepers.some((keeper) => keeper.node === node.name) &&
-                  h('span', {class: 'tag'}, 'keeper')),
-        State: nodeState(report, node),
-        Zone: node.zone || '–',
-        Address: h('span', {class: 'mono'}, node.http),
-        'Primary of': shardsThat((shard) => shard.primary === node.name),
-        'Replica of': shardsThat((shard) => shard.replicas.some((replica) => replica.node === node.name)),
-        'Last scrub': lastScrubs(report, node),
-        Version: node.status?.version ?? '–',
-        Uptime: node.usage ? duration(node.usage.uptime_ms) : '–',
-      }));
+  const rows = report.nodes.map((node) => ({
+    Node: h("span", { class: "chips" }, h("b", {}, node.name),
+      report.keepers.some((keeper) => keeper.node === node.name) && h("span", { class: "tag" }, "keeper")),
+    State: nodeState(report, node),
+    Zone: node.zone || "–",
+    Address: h("span", { class: "mono" }, node.http),
+    "Primary of": shardsThat((shard) => shard.primary === node.name),
+    "Replica of": shardsThat((shard) => shard.replicas.some((replica) => replica.node === node.name)),
+    "Last scrub": lastScrubs(report, node),
+    Version: node.status?.version ?? "–",
+    Uptime: node.usage ? duration(node.usage.uptime_ms) : "–",
+  }));
   const reached = report.keepers.filter((keeper) => keeper.reached_by > 0).length;
   const keepers = h("span", { class: "muted" }, `${reached} of ${counted(report.keepers.length, "keeper")} reachable`);
   return card("Nodes", keepers, table(rows, report.nodes.map((node) => node.name)));
