@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <fcntl.h>
 #include <memory>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +14,12 @@ namespace dkv::lmdb {
 namespace {
 // O_DIRECT needs offsets, sizes and addresses that are multiples of the disk's block size.
 constexpr std::size_t kDirectBlockBytes = 4096;
+
+/// Some file systems accept O_DIRECT, and then refuse such reads. That is no damage.
+bool stop_direct_reads(int descriptor) {
+  const int flags = ::fcntl(descriptor, F_GETFL);
+  return flags >= 0 && (flags & O_DIRECT) != 0 && ::fcntl(descriptor, F_SETFL, flags & ~O_DIRECT) == 0;
+}
 }  // namespace
 
 DataFile::DataFile(int descriptor) : descriptor_(descriptor) {
@@ -31,7 +38,8 @@ Result<std::string> DataFile::read(std::uint64_t offset, std::size_t count) cons
   while (done < skipped + count && offset - skipped + done < size_) {
     const ssize_t size =
         ::pread(descriptor_, aligned + done, whole - done, static_cast<off_t>(offset - skipped + done));
-    if (size < 0 && errno != EINTR) return system_error(errno, "cannot read", "data.mdb");
+    if (size < 0 && errno != EINTR && !(errno == EINVAL && stop_direct_reads(descriptor_)))
+      return system_error(errno, "cannot read", "data.mdb");
     if (size == 0) break;
     if (size > 0) done += static_cast<std::size_t>(size);
   }

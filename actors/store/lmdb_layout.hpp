@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <string_view>
 
@@ -44,17 +45,21 @@ inline constexpr std::size_t kDepthAt = 6;
 inline constexpr std::size_t kRootAt = 40;
 inline constexpr std::size_t kTreeBytes = 48;
 
+/// In the machine's byte order, like all of LMDB's numbers.
+template <class Number>
+Number number_at(std::string_view bytes, std::size_t at) {
+  Number number;
+  std::memcpy(&number, &bytes[at], sizeof number);
+  return number;
+}
 inline std::uint16_t u16(std::string_view bytes, std::size_t at) {
-  return static_cast<std::uint16_t>(static_cast<unsigned char>(bytes[at]) |
-                                    static_cast<unsigned char>(bytes[at + 1]) << 8);
+  return number_at<std::uint16_t>(bytes, at);
 }
-
 inline std::uint32_t u32(std::string_view bytes, std::size_t at) {
-  return u16(bytes, at) | std::uint32_t{u16(bytes, at + 2)} << 16;
+  return number_at<std::uint32_t>(bytes, at);
 }
-
 inline std::uint64_t u64(std::string_view bytes, std::size_t at) {
-  return u32(bytes, at) | std::uint64_t{u32(bytes, at + 4)} << 32;
+  return number_at<std::uint64_t>(bytes, at);
 }
 
 /// Of a branch or a leaf. 0 for any other page.
@@ -69,7 +74,8 @@ inline std::size_t node_count(std::string_view page) {
 /// The node and the rest of its page; empty if its offset is damaged. Requires index < node_count(page).
 inline std::string_view node_at(std::string_view page, std::size_t index) {
   const std::size_t at = u16(page, kPageHeaderBytes + 2 * index);
-  return at + kNodeHeaderBytes > page.size() ? std::string_view() : page.substr(at);
+  return at + kNodeHeaderBytes > page.size() ? std::string_view()
+                                             : std::string_view(&page[at], page.size() - at);
 }
 
 inline std::string_view key_of(std::string_view node) {

@@ -205,9 +205,9 @@ void fetch_bytes(std::string_view bytes) {
 
 ByteRange MappedTree::large_value_of(std::string_view node) const {
   if (node.empty() || (u16(node, kNodeFlagsAt) & kOnOverflowPages) == 0) return {};
-  const std::size_t number_at = kNodeHeaderBytes + key_of(node).size();
-  if (number_at + sizeof(std::uint64_t) > node.size()) return {};
-  const ByteRange first = range_of(u32(node, number_at));
+  const std::size_t pointer_at = kNodeHeaderBytes + key_of(node).size();
+  if (pointer_at + sizeof(std::uint64_t) > node.size()) return {};
+  const ByteRange first = range_of(u32(node, pointer_at));
   const ByteRange value{first.offset + kPageHeaderBytes, u32(node, 0)};
   return first.size != 0 && value.offset + value.size <= file.size() ? value : ByteRange{};
 }

@@ -11,6 +11,10 @@ namespace dkv::lmdb {
 
 namespace layout = lmdb_layout;
 
+namespace {
+constexpr std::size_t kCacheLineBytes = 64;
+}  // namespace
+
 void CheckMemo::add(std::uint64_t page, std::uint64_t hash) {
   if (page >= entries_.size() && entries_.size() < most_pages_)
     entries_.resize(std::min<std::uint64_t>(std::bit_ceil(page + 1), most_pages_));
@@ -61,6 +65,9 @@ Reach TreeChecker::check_layout(std::string_view page) {
   const std::uint64_t number = tree_.number_of(page);
   const std::uint64_t hash = XXH3_64bits(page.data(), layout::u16(page, layout::kLowerAt));
   if (memo_.has(number, hash)) return Reach::found;
+  // The nodes are read in key order, which is no order in memory.
+  for (std::size_t at = layout::u16(page, layout::kUpperAt); at < page.size(); at += kCacheLineBytes)
+    __builtin_prefetch(&page[at]);
   const Reach reach = fail_if(page, layout::check_nodes(page));
   if (reach == Reach::found) memo_.add(number, hash);
   return reach;
@@ -97,17 +104,25 @@ Reach TreeChecker::check_value(std::string_view node, std::string_view& value) {
 }
 
 Reach TreeChecker::check_head(std::string_view node) {
+  if (node.data() == intact_node_) return Reach::found;
   std::string_view value;
-  if (const Reach reach = check_value(node, value); reach != Reach::found) return reach;
-  if (tree_.has_records) return check_head(layout::key_of(node), value);
-  return value.empty() ? Reach::found : fail(node, "an entry of the expiry index has a value");
+  Reach reach = check_value(node, value);
+  if (reach != Reach::found) return reach;
+  if (tree_.has_records) {
+    reach = check_head(layout::key_of(node), value);
+  } else if (!value.empty()) {
+    reach = fail(node, "an entry of the expiry index has a value");
+  }
+  if (reach == Reach::found) intact_node_ = node.data();
+  return reach;
 }
 
 /// A large record without a head check is read whole, but only once.
 Reach TreeChecker::check_head(std::string_view key, std::string_view stored) {
   const auto check_whole = [&] {
-    const auto record = decode_record(key, stored);
-    return record ? Reach::found : fail(offset_of(stored), record.error().message);
+    return is_intact_record(key, stored)
+               ? Reach::found
+               : fail(offset_of(stored), decode_record(key, stored).error().message);
   };
   if (stored.size() <= kMaxSmallRecordBytes) return check_whole();
   if (passes_head_check(key, stored)) return Reach::found;

@@ -83,6 +83,7 @@ class TreeChecker {
   const MappedTree& tree_;
   CheckMemo& memo_;
   PageCache* cache_;
+  const char* intact_node_ = nullptr;  // the last one, which is often the next key's lower neighbor
   ByteRange missing_;
   Error error_;
 };

@@ -38,8 +38,10 @@ lmdb_layout::KeyRange TreePath::range_below(std::size_t size) const {
 Reach TreePath::enter(bool is_up) {
   std::string_view page;
   const bool is_leaf = size_ + 1 == checker_->tree().depth;
-  const Reach reach = checker_->check_page(number_below(), is_leaf, range_below(size_), page);
+  const lmdb_layout::KeyRange range = range_below(size_);
+  const Reach reach = checker_->check_page(number_below(), is_leaf, range, page);
   if (reach != Reach::found) return reach;
+  leaf_high_ = range.high;
   const auto count = static_cast<std::uint16_t>(lmdb_layout::node_count(page));
   levels_[size_++] = {page.data(), static_cast<std::uint16_t>(is_up ? 0 : count - 1), count};
   return Reach::found;
@@ -68,12 +70,31 @@ Reach TreePath::move(std::size_t depth, bool is_up) {
   return Reach::end;
 }
 
+/// A checkpoint's keys ascend, so the next one is often a few nodes on. False: it may be in another leaf.
+bool TreePath::advance_in_leaf(std::string_view key) {
+  Level& level = levels_[size_ - 1];
+  const std::string_view leaf = page();
+  const auto compare = [&](std::size_t index) {
+    return key.compare(lmdb_layout::key_of(lmdb_layout::node_at(leaf, index)));
+  };
+  order_ = compare(level.index);
+  if (order_ < 0) return level.index > 0 && compare(level.index - 1U) > 0;
+  if (order_ > 0 && leaf_high_ && key >= *leaf_high_) return false;
+  while (order_ > 0 && level.index + 1 < level.count) order_ = compare(++level.index);
+  return true;
+}
+
 Reach TreePath::find(std::string_view key) {
   if (checker_->tree().depth == 0) return Reach::end;
-  const lmdb_layout::KeyRange range = range_below(is_at_leaf() ? size_ - 1 : 0);
-  if (!is_at_leaf() || (range.low && key < *range.low) || (range.high && key >= *range.high)) size_ = 0;
-  while (true) {
-    if (!is_at_leaf()) {
+  if (is_at_leaf() && advance_in_leaf(key)) return check_stop();
+  // The page above may lead to the next leaf too.
+  size_ -= is_at_leaf() ? 1U : size_;
+  if (size_ > 0) {
+    const lmdb_layout::KeyRange range = range_below(size_ - 1);
+    if ((range.low && key < *range.low) || (range.high && key >= *range.high)) size_ = 0;
+  }
+  for (bool is_entered = size_ > 0;; is_entered = false) {
+    if (!is_entered) {
       if (const Reach reach = enter(true); reach != Reach::found) return reach;
     }
     const auto place = lmdb_layout::search(page(), key);
@@ -86,13 +107,24 @@ Reach TreePath::find(std::string_view key) {
   }
 }
 
-Reach TreePath::check_neighbors() const {
-  Reach reach = checker_->check_head(node());
-  if (reach != Reach::found || order_ == 0) return reach;
+Reach TreePath::check_neighbor(bool is_up) const {
+  const Level& level = levels_[size_ - 1];
+  if (level.index != (is_up ? level.count - 1 : 0)) {
+    const std::size_t index = is_up ? level.index + 1U : level.index - 1U;
+    const Reach reach = checker_->check_node(page(), index);
+    return reach == Reach::found ? checker_->check_head(lmdb_layout::node_at(page(), index)) : reach;
+  }
   TreePath other = *this;
-  reach = other.move(size_, order_ > 0);
+  const Reach reach = other.move(size_, is_up);
   if (reach == Reach::end) return Reach::found;
   return reach == Reach::found ? checker_->check_head(other.node()) : reach;
+}
+
+/// In ascending order, because the checker remembers the last one.
+Reach TreePath::check_neighbors() const {
+  Reach reach = order_ < 0 ? check_neighbor(false) : Reach::found;
+  if (reach == Reach::found) reach = checker_->check_head(node());
+  return reach == Reach::found && order_ > 0 ? check_neighbor(true) : reach;
 }
 
 }  // namespace dkv::lmdb

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "actors/store/lmdb_tree_checker.hpp"
@@ -36,9 +37,9 @@ class TreePath {
   /// To the next node at `depth`, at most size(). After Reach::end the path is unchanged.
   Reach move(std::size_t depth, bool is_up);
   /// To the leaf in which LMDB's search ends: to its first key that is not less than `key`, or else to its
-  /// last one. It is quick if that is the present leaf.
+  /// last one. It is quick if that is at or after node(), in the same leaf.
   Reach find(std::string_view key);
-  /// After find(): `key` compared with node()'s.
+  /// After find(): `key` compared with node()'s; only the sign counts.
   int order() const { return order_; }
   /// After find(): checks the key's record, or else those on both sides of it. Damage that hides a key makes
   /// one of them fail, or lie outside its page's range. The path is unchanged.
@@ -58,10 +59,13 @@ class TreePath {
   lmdb_layout::KeyRange range_below(std::size_t size) const;
   Reach enter(bool is_up);
   Reach check_stop() const;
+  bool advance_in_leaf(std::string_view key);
+  Reach check_neighbor(bool is_up) const;
 
   TreeChecker* checker_;
   std::array<Level, lmdb_layout::kMaxDepth> levels_{};
   std::size_t size_ = 0;
+  std::optional<std::string_view> leaf_high_;  // the end of the range of the last leaf that was entered
   int order_ = 0;
 };
 

@@ -26,10 +26,10 @@ WriteGuard::WriteGuard(const MappedTree& tree) : memo_(kPagesPerWriteGuard), che
 bool WriteGuard::before_get(TreePath& path, std::string_view key) {
   const Reach reach = path.find(key);
   if (reach != Reach::found) return reach == Reach::end;
-  if (path.node().data() == checked_node_ && path.order() == checked_order_) return true;
+  const Place place{path.node().data(), path.order() <=> 0};
+  if (place == checked_place_) return true;
   if (path.check_neighbors() != Reach::found) return false;
-  checked_node_ = path.node().data();
-  checked_order_ = path.order();
+  checked_place_ = place;
   return true;
 }
 

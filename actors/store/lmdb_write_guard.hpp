@@ -4,10 +4,12 @@
 // The transaction's own pages are out of sight. They hold only what has been checked.
 #pragma once
 
+#include <compare>
 #include <cstddef>
-#include <cstdint>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "actors/store/lmdb_tree_path.hpp"
 
@@ -43,6 +45,9 @@ class WriteGuard {
     bool has_checked_siblings = false;
   };
 
+  /// At a node, or in the gap on one side of it.
+  using Place = std::pair<const char*, std::strong_ordering>;
+
   Changes& changes_of(const TreePath& path);
   std::size_t bytes_left(const TreePath& leaf);
   std::size_t least_bytes() const;
@@ -55,8 +60,7 @@ class WriteGuard {
   std::unordered_map<const char*, Changes> changes_;
   const char* changed_page_ = nullptr;  // the last one looked up
   Changes* page_changes_ = nullptr;
-  const char* checked_node_ = nullptr;  // with the next: the last place whose neighbors were checked
-  int checked_order_ = 0;
+  std::optional<Place> checked_place_;  // the last one whose neighbors were checked
 };
 
 }  // namespace dkv::lmdb

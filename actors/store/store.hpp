@@ -67,10 +67,10 @@ class Store {
   virtual ~Store() = default;
 
   /// The record, or nothing; a value of more than `most_bytes` is left out, and costs nothing. Errors:
-  /// corrupt (its checksum does not hold: never served), io_error.
+  /// corrupt (the record is damaged, or the store cannot be sure that there is none), io_error.
   virtual Result<std::optional<StoredRecord>> get(std::string_view key,
                                                   std::size_t most_bytes = SIZE_MAX) = 0;
-  /// `header`: reads no value, and takes a damaged record for one: good enough to know that there is one.
+  /// `header`: verifies the key and the record's header, but does not read a large value.
   enum class Check : std::uint8_t { record, header };
   /// Of the key's record, or nothing. Errors as get().
   virtual Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) = 0;
@@ -107,7 +107,7 @@ class Store {
   }
 
   /// Calls `visit` with the expiry of every record that has one, from behind `after` on, in their order,
-  /// until it returns false. Errors: io_error.
+  /// until it returns false. Errors as get().
   using ExpiryVisitor = std::function<bool(std::uint64_t at_ms, std::string_view key)>;
   virtual Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) = 0;
   /// The same, but it ends early like scan_cached().
@@ -122,7 +122,7 @@ class Store {
   /// was when the store was opened or last written; any thread, but not while the writer is at work.
   virtual Position reached() const = 0;
   /// Writes all of a memtable, and at its end `applied`; durable on return. The writer's thread only. A
-  /// failure (disk_full, io_error) or a crash may leave some of its records written, in key order, and
+  /// failure (disk_full, io_error, corrupt) or a crash may leave some of its records written, in key order, and
   /// `applied` as it was: whoever reads has them all in a memtable above, or in the log, which is replayed
   /// from `applied` on. After `unavailable` nothing can be read either: the store could not be opened again
   /// after an error.
@@ -158,7 +158,7 @@ class Store {
   virtual void save_scrub_progress(const ScrubProgress&) {}
 
   // ---- a copy from elsewhere. The writer's thread only; each call is one atomic, durable step. Errors:
-  // disk_full, io_error, unavailable; it may be written all the same.
+  // disk_full, io_error, corrupt, unavailable; it may be written all the same.
 
   /// Removes every record: from now on the store is being filled, and its events follow `at`.
   virtual Result<void> begin_import(Position at) = 0;

@@ -94,20 +94,22 @@ bool passes_head_check(std::string_view key, std::string_view stored) {
   return stored[1] != 0 && static_cast<std::uint8_t>(stored[1]) == head_check_of(key, stored);
 }
 
+bool is_intact_record(std::string_view key, std::string_view stored) {
+  return stored.size() >= kRecordHeaderBytes && static_cast<std::uint8_t>(stored[0]) == kRecordVersion &&
+         get_little_endian<std::uint64_t>(stored, kChecksumOffset) ==
+             checksum_of(key, stored.substr(0, kChecksumOffset), stored.substr(kRecordHeaderBytes));
+}
+
 Result<RecordView> decode_record(std::string_view key, std::string_view stored) {
-  const auto corrupt = [&](const char* what) {
+  if (!is_intact_record(key, stored)) {
+    const char* const what = stored.size() < kRecordHeaderBytes                       ? "too short"
+                             : static_cast<std::uint8_t>(stored[0]) != kRecordVersion ? "unknown version"
+                                                                                      : "wrong checksum";
     return Error{Errc::corrupt,
                  "the record of a " + std::to_string(key.size()) + "-byte key is damaged: " + what};
-  };
-  if (stored.size() < kRecordHeaderBytes) return corrupt("too short");
-  if (static_cast<std::uint8_t>(stored[0]) != kRecordVersion) return corrupt("unknown version");
-  const std::string_view value = stored.substr(kRecordHeaderBytes);
-  if (get_little_endian<std::uint64_t>(stored, kChecksumOffset) !=
-      checksum_of(key, stored.substr(0, kChecksumOffset), value)) {
-    return corrupt("wrong checksum");
   }
   const RecordHead head = head_in(stored);
-  return RecordView{key, head.version, value, head.expires_ms};
+  return RecordView{key, head.version, stored.substr(kRecordHeaderBytes), head.expires_ms};
 }
 
 void fill_expiry(char* bytes, std::uint64_t at_ms) {

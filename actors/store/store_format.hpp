@@ -40,6 +40,8 @@ std::size_t value_size(std::string_view stored);
 /// Whether the key and header of a stored record are intact, judged without its value. False if it has no
 /// head check. Requires a whole header.
 bool passes_head_check(std::string_view key, std::string_view stored);
+/// Whether decode_record() would succeed.
+bool is_intact_record(std::string_view key, std::string_view stored);
 /// Views into `key` and `stored`. Errors: corrupt.
 Result<RecordView> decode_record(std::string_view key, std::string_view stored);
 
