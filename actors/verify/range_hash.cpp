@@ -1,11 +1,13 @@
 #include "actors/verify/range_hash.hpp"
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
 #include <xxhash.h>
 
 #include "messages/codec/little_endian.hpp"
+#include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/reserved/outcomes.hpp"
 
@@ -17,17 +19,30 @@ class RangeHasher {
  public:
   explicit RangeHasher(const Query& query) : query_(query), next_(query.from) { answer_.end = query.to; }
 
-  /// No key beyond damage can be trusted, so damage ends the comparison of this copy.
+  /// The store cannot scan past a damaged record. So the range ends with it, and the next one fails.
   Result<Answer> run(ShardCopy& copy, DiskWait* wait) {
     const auto scanned = copy.scan(
         query_.from, ShardCopy::Direction::up, [this](const RecordView& record) { return visit(record); },
-        [this](std::string_view key) { return pass(key); }, {}, wait);
-    if (!scanned) return scanned.error();
+        [this](std::string_view key) { return pass(key); },
+        [this](std::string_view key) { return wants(key); }, wait);
+    if (!scanned) {
+      if (scanned.error().code != Errc::corrupt || reading_.empty()) return scanned.error();
+      next_ = std::max(next_, reading_ + '\0');
+      if (next_ == query_.from) return scanned.error();
+      if (is_below(next_, query_.to)) answer_.end = next_;
+      answer_.damaged.push_back(std::move(reading_));
+    }
     answer_.at = copy.last();
     return std::move(answer_);
   }
 
  private:
+  /// The key itself may be damaged, and so have any length.
+  bool wants(std::string_view key) {
+    reading_ = key.substr(0, kMaxKeyBytes);
+    return true;
+  }
+
   bool visit(const RecordView& record) {
     if (record.key >= next_ && is_below(record.key, query_.to)) {
       // Each copy drops expired outcomes at its own checkpoints. Their bytes do not count either,
@@ -44,6 +59,7 @@ class RangeHasher {
 
   /// Counts a record or a deleted key. Returns whether the range goes on.
   bool pass(std::string_view key) {
+    reading_.clear();
     if (!is_below(key, query_.to)) return false;
     if (key >= next_) next_.assign(key).push_back('\0');
     if (++keys_ < kMaxRangeKeys && answer_.bytes < query_.max_bytes) return true;
@@ -53,7 +69,8 @@ class RangeHasher {
 
   const Query& query_;
   Answer answer_;
-  std::string next_;  // every key below it has been counted
+  std::string next_;     // every key below it has been counted
+  std::string reading_;  // the key whose checksum is being verified
   std::size_t keys_ = 0;
 };
 

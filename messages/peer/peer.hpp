@@ -262,7 +262,7 @@ struct DamageReport {
 struct SourceChecked {
   ShardId shard;
   std::uint64_t process = 0;  // the report's
-  Epoch epoch;                // that the sender leads
+  Epoch epoch;                // that the sender leads; 0: the sender is damaged too
   bool operator==(const SourceChecked&) const = default;
 };
 

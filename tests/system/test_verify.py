@@ -150,6 +150,8 @@ class Verify(SystemTest):
         [shard] = self.verify(cluster, 1)["shards"]
         for copy in shard["copies"]:
             self.assertEqual((copy["result"], "wrong checksum" in copy["damage"]), ("damaged", True))
+        primary = shard["copies"][0]["node"]
+        self.assertEqual(self.findings(shard)[primary], {key(100 if primary == "a" else 2000): "damaged"})
         self.assertEqual(shard["repair"], [])
         self.assertIn("distrikv salvage", cluster.cli("verify").stdout)
         replica = shard["copies"][1]["node"]
