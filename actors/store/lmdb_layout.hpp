@@ -34,6 +34,10 @@ inline constexpr std::size_t kMagicAt = 16;
 inline constexpr std::size_t kVersionAt = 20;
 inline constexpr std::size_t kPageBytesAt = 40;  // the first word of the tree of free pages
 inline constexpr std::size_t kFormatBytes = 44;  // enough to recognize the format
+inline constexpr std::size_t kFreeTreeAt = 40;
+inline constexpr std::size_t kNamesTreeAt = 88;
+inline constexpr std::size_t kLastPageAt = 136;
+inline constexpr std::size_t kTransactionAt = 144;
 // In a node.
 inline constexpr std::size_t kNodeFlagsAt = 4;
 inline constexpr std::uint16_t kOnOverflowPages = 1;  // a flag of a leaf's node
@@ -42,6 +46,7 @@ inline constexpr std::size_t kKeySizeAt = 6;
 inline constexpr std::size_t kNodeHeaderBytes = 8;
 // In the description of a tree.
 inline constexpr std::size_t kDepthAt = 6;
+inline constexpr std::size_t kEntriesAt = 32;
 inline constexpr std::size_t kRootAt = 40;
 inline constexpr std::size_t kTreeBytes = 48;
 

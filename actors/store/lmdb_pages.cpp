@@ -14,10 +14,6 @@ using namespace lmdb_layout;
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
 // In a meta page.
-constexpr std::size_t kFreeAt = 40;
-constexpr std::size_t kNamesAt = 88;
-constexpr std::size_t kLastPageAt = 136;
-constexpr std::size_t kTransactionAt = 144;
 constexpr std::size_t kMetaEnd = 152;
 
 LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
@@ -28,7 +24,7 @@ LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
   tree.branch_pages = u64(bytes, 8);
   tree.leaf_pages = u64(bytes, 16);
   tree.overflow_pages = u64(bytes, 24);
-  tree.entries = u64(bytes, 32);
+  tree.entries = u64(bytes, kEntriesAt);
   tree.root = u64(bytes, kRootAt);
   return tree;
 }
@@ -92,8 +88,8 @@ std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uin
   }
   page_bytes_ = size;
   Meta meta;
-  meta.free = decode_tree(std::string_view(*bytes).substr(kFreeAt), at + kFreeAt);
-  meta.names = decode_tree(std::string_view(*bytes).substr(kNamesAt), at + kNamesAt);
+  meta.free = decode_tree(std::string_view(*bytes).substr(kFreeTreeAt), at + kFreeTreeAt);
+  meta.names = decode_tree(std::string_view(*bytes).substr(kNamesTreeAt), at + kNamesTreeAt);
   meta.last_page = u64(*bytes, kLastPageAt);
   meta.transaction = u64(*bytes, kTransactionAt);
   if (meta.free.flags != kKeysAreNumbers || meta.names.flags != 0) return refuse("invalid flags");

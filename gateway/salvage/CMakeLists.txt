@@ -1,3 +1,3 @@
 dkv_library(dkv_salvage
-  SOURCES damaged_log.cpp damaged_store.cpp salvage.cpp shard_check.cpp store_snapshot.cpp
+  SOURCES damaged_log.cpp damaged_store.cpp salvage.cpp shard_check.cpp salvage_walker.cpp
   LINKS dkv_node dkv_log dkv_store dkv_runtime)

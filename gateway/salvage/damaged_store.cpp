@@ -4,16 +4,16 @@
 #include <utility>
 
 #include "actors/store/store_format.hpp"
-#include "gateway/salvage/store_snapshot.hpp"
+#include "gateway/salvage/salvage_walker.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// A snapshot, and what it says of itself.
+/// One committed state, and what it says of itself.
 struct Checkpoint {
-  StoreSnapshot snapshot;
-  std::optional<StoreSnapshot::Tree> records{};
+  SalvageWalker walker;
+  std::optional<SalvageWalker::Tree> records{};
   std::optional<Position> applied{};
   Position reached{};
   std::optional<Import> import{};
@@ -28,16 +28,16 @@ struct Checkpoint {
 };
 
 std::optional<Checkpoint> read_checkpoint(const File& file, std::uint64_t meta_page) {
-  auto snapshot = StoreSnapshot::open(file, meta_page);
-  if (!snapshot) return std::nullopt;
-  Checkpoint found{std::move(*snapshot)};
-  if (const auto meta = found.snapshot.find_tree("meta")) {
-    found.snapshot.walk(
+  auto walker = SalvageWalker::open(file, meta_page);
+  if (!walker) return std::nullopt;
+  Checkpoint found{std::move(*walker)};
+  if (const auto meta = found.walker.find_tree("meta")) {
+    found.walker.walk(
         *meta, {.accepts = [](std::string_view, std::string_view) { return true; },
                 .take = [&](std::string_view key, std::string_view value, bool) { found.learn(key, value); },
                 .gap = [] {}});
   }
-  found.records = found.snapshot.find_tree("records");
+  found.records = found.walker.find_tree("records");
   return found;
 }
 
@@ -48,11 +48,10 @@ std::optional<Checkpoint> choose_checkpoint(const File& file, Seq log_begin) {
   if (!newer || !older) return newer ? std::move(newer) : std::move(older);
   // Positions have checksums, and transaction numbers have none.
   const bool differ = newer->applied && older->applied && newer->applied != older->applied;
-  if (differ ? newer->applied < older->applied
-             : newer->snapshot.transaction() < older->snapshot.transaction())
+  if (differ ? newer->applied < older->applied : newer->walker.transaction() < older->walker.transaction())
     std::swap(newer, older);
   if (newer->is_described() || !older->is_described()) return newer;
-  if (older->applied->seq >= log_begin || (!newer->records && !newer->snapshot.knows_free_pages()))
+  if (older->applied->seq >= log_begin || (!newer->records && !newer->walker.knows_free_pages()))
     return older;
   return newer;
 }
@@ -86,7 +85,7 @@ StoreRemains read_damaged_store(const File& file, Seq log_begin,
   if (!checkpoint) return {.applied = std::nullopt, .reached = {}, .lost = {LostRange{}}};
   RangeTracker ranges;
   std::uint64_t count = 0;
-  const StoreSnapshot::Visitor visitor{
+  const SalvageWalker::Visitor visitor{
       .accepts = [](std::string_view key,
                     std::string_view value) { return decode_record(key, value).has_value(); },
       .take =
@@ -96,18 +95,18 @@ StoreRemains read_damaged_store(const File& file, Seq log_begin,
             take(*decode_record(key, value));
           },
       .gap = [&] { ranges.gap(); }};
-  checkpoint->records ? checkpoint->snapshot.walk(*checkpoint->records, visitor) : ranges.gap();
+  checkpoint->records ? checkpoint->walker.walk(*checkpoint->records, visitor) : ranges.gap();
   if (!ranges.lost().empty()) {
-    StoreSnapshot::Visitor all_trees = visitor;
+    SalvageWalker::Visitor all_trees = visitor;
     all_trees.accepts = [&](std::string_view key, std::string_view value) {
       if (visitor.accepts(key, value)) return true;
       checkpoint->learn(key, value);
       return false;
     };
-    checkpoint->snapshot.walk_unvisited(all_trees);
+    checkpoint->walker.walk_unvisited(all_trees);
   }
   if (checkpoint->records && count == checkpoint->records->entries) ranges.forget_gaps();
-  // The rest of an unfinished snapshot transfer never arrived.
+  // The rest of an unfinished walker transfer never arrived.
   if (checkpoint->import && !checkpoint->import->ended) ranges.gap();
   StoreRemains remains{
       .applied = checkpoint->applied, .reached = checkpoint->reached, .lost = std::move(ranges.lost())};

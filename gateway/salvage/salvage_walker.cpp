@@ -1,4 +1,4 @@
-#include "gateway/salvage/store_snapshot.hpp"
+#include "gateway/salvage/salvage_walker.hpp"
 
 #include <algorithm>
 #include <set>
@@ -10,18 +10,10 @@ namespace {
 
 namespace layout = lmdb_layout;
 
-// In a meta page.
-constexpr std::size_t kFreeTreeAt = 40;
-constexpr std::size_t kNamesTreeAt = 88;
-constexpr std::size_t kLastPageAt = 136;
-constexpr std::size_t kTransactionAt = 144;
-// In the description of a tree.
-constexpr std::size_t kEntriesAt = 32;
-
-StoreSnapshot::Tree tree_at(std::string_view bytes, std::size_t at) {
+SalvageWalker::Tree tree_at(std::string_view bytes, std::size_t at) {
   return {.root = layout::u64(bytes, at + layout::kRootAt),
           .depth = layout::u16(bytes, at + layout::kDepthAt),
-          .entries = layout::u64(bytes, at + kEntriesAt)};
+          .entries = layout::u64(bytes, at + layout::kEntriesAt)};
 }
 
 /// Empty unless all of it can be read.
@@ -41,25 +33,25 @@ std::optional<std::uint64_t> find_page_bytes(const File& file) {
 
 }  // namespace
 
-StoreSnapshot::StoreSnapshot(const File& file, std::uint64_t page_bytes)
+SalvageWalker::SalvageWalker(const File& file, std::uint64_t page_bytes)
     : file_(&file), page_bytes_(page_bytes), pages_(file.size() / page_bytes), visited_(pages_) {}
 
-std::optional<StoreSnapshot> StoreSnapshot::open(const File& file, std::uint64_t number) {
+std::optional<SalvageWalker> SalvageWalker::open(const File& file, std::uint64_t number) {
   const auto page_bytes = find_page_bytes(file);
   if (!page_bytes) return std::nullopt;
-  StoreSnapshot snapshot(file, *page_bytes);
-  const std::string meta = snapshot.read_page(number);
+  SalvageWalker walker(file, *page_bytes);
+  const std::string meta = walker.read_page(number);
   if (meta.empty() ||
       (layout::u16(meta, layout::kFlagsAt) != layout::kMetaPage && !layout::known_page_bytes(meta)))
     return std::nullopt;
-  snapshot.transaction_ = layout::u64(meta, kTransactionAt);
-  snapshot.names_ = tree_at(meta, kNamesTreeAt);
-  snapshot.last_page_ = layout::u64(meta, kLastPageAt);
-  snapshot.read_free_pages(tree_at(meta, kFreeTreeAt));
-  return snapshot;
+  walker.transaction_ = layout::u64(meta, layout::kTransactionAt);
+  walker.names_ = tree_at(meta, layout::kNamesTreeAt);
+  walker.last_page_ = layout::u64(meta, layout::kLastPageAt);
+  walker.read_free_pages(tree_at(meta, layout::kFreeTreeAt));
+  return walker;
 }
 
-void StoreSnapshot::read_free_pages(const Tree& tree) {
+void SalvageWalker::read_free_pages(const Tree& tree) {
   std::vector<bool> free(pages_);
   std::uint64_t entries = 0;
   std::uint64_t last_freed_by = transaction_;
@@ -87,18 +79,18 @@ void StoreSnapshot::read_free_pages(const Tree& tree) {
   if (knows_free_pages_) free_ = std::move(free);
 }
 
-std::string StoreSnapshot::read_at(std::uint64_t number) const {
+std::string SalvageWalker::read_at(std::uint64_t number) const {
   return number < pages_ ? read_exactly(*file_, number * page_bytes_, page_bytes_) : std::string();
 }
 
 /// Also finds a page that has changed places with another. Empty if there is none with this number.
-std::string StoreSnapshot::read_page(std::uint64_t number) const {
+std::string SalvageWalker::read_page(std::uint64_t number) const {
   std::string page = read_at(number);
   if (!page.empty() && layout::u64(page, 0) != number) page = read_at(layout::u64(page, 0));
   return !page.empty() && layout::u64(page, 0) == number ? page : std::string();
 }
 
-bool StoreSnapshot::fits(const std::string& page, std::uint64_t number, const Slot& slot) {
+bool SalvageWalker::fits(const std::string& page, std::uint64_t number, const Slot& slot) {
   return !page.empty() && !layout::check_header(page, number, slot.is_leaf) &&
          !layout::check_nodes(page, slot.order) && !layout::check_range(page, slot.range, slot.order);
 }
@@ -106,7 +98,7 @@ bool StoreSnapshot::fits(const std::string& page, std::uint64_t number, const Sl
 /// A branch leads to a page that the free list has, so one of the two is damaged. If the page fits, it may
 /// still be an old version, to which a flipped bit in the branch leads. The current version is then one bit
 /// away.
-bool StoreSnapshot::is_in_use_after_all(const std::string& page, std::uint64_t number, const Slot& slot) {
+bool SalvageWalker::is_in_use_after_all(const std::string& page, std::uint64_t number, const Slot& slot) {
   if (!fits(page, number, slot)) return false;
   knows_free_pages_ = false;
   for (std::uint64_t bit = 1; bit < 2 * pages_; bit *= 2) {
@@ -115,7 +107,7 @@ bool StoreSnapshot::is_in_use_after_all(const std::string& page, std::uint64_t n
   return true;
 }
 
-std::optional<StoreSnapshot::Tree> StoreSnapshot::find_tree(std::string_view name) {
+std::optional<SalvageWalker::Tree> SalvageWalker::find_tree(std::string_view name) {
   std::optional<Tree> found;
   visited_.assign(pages_, false);
   walk(names_, {.accepts = [](std::string_view,
@@ -128,13 +120,13 @@ std::optional<StoreSnapshot::Tree> StoreSnapshot::find_tree(std::string_view nam
   return found;
 }
 
-void StoreSnapshot::walk(const Tree& tree, const Visitor& visitor) {
+void SalvageWalker::walk(const Tree& tree, const Visitor& visitor) {
   if (tree.entries != 0 || tree.depth != 0) walk_page(tree.root, tree.depth, {}, visitor);
 }
 
 /// `levels` counts this page and those below it.
 // NOLINTNEXTLINE(misc-no-recursion): at most kMaxDepth deep
-void StoreSnapshot::walk_page(std::uint64_t number, std::uint16_t levels, const Slot& slot,
+void SalvageWalker::walk_page(std::uint64_t number, std::uint16_t levels, const Slot& slot,
                               const Visitor& visitor) {
   const Slot here{.is_leaf = levels == 1, .range = slot.range, .order = slot.order};
   const std::string page = levels == 0 || levels > layout::kMaxDepth ? std::string() : read_page(number);
@@ -158,7 +150,7 @@ void StoreSnapshot::walk_page(std::uint64_t number, std::uint16_t levels, const 
   }
 }
 
-void StoreSnapshot::walk_leaf(const std::string& page, bool is_sound, const Slot& slot,
+void SalvageWalker::walk_leaf(const std::string& page, bool is_sound, const Slot& slot,
                               const Visitor& visitor) {
   if (!is_sound) visitor.gap();
   std::set<std::string_view> keys;  // a damaged offset may lead to another entry
@@ -175,7 +167,7 @@ void StoreSnapshot::walk_leaf(const std::string& page, bool is_sound, const Slot
   }
 }
 
-std::optional<std::string> StoreSnapshot::intact_value(const std::string& page, std::size_t index,
+std::optional<std::string> SalvageWalker::intact_value(const std::string& page, std::size_t index,
                                                        const Visitor& visitor) {
   const std::string_view node = layout::node_at(page, index);
   // A deleted node may still stand in the page's free space.
@@ -197,14 +189,14 @@ std::optional<std::string> StoreSnapshot::intact_value(const std::string& page, 
 }
 
 /// Empty if it cannot be read.
-std::string StoreSnapshot::read_large_value(std::uint64_t first_page, std::uint64_t bytes) const {
+std::string SalvageWalker::read_large_value(std::uint64_t first_page, std::uint64_t bytes) const {
   const std::string page = read_page(first_page);
   if (page.empty()) return {};
   const std::string head = page.substr(layout::kPageHeaderBytes, bytes);
   return head + read_exactly(*file_, (first_page + 1) * page_bytes_, bytes - head.size());
 }
 
-void StoreSnapshot::walk_unvisited(const Visitor& visitor) {
+void SalvageWalker::walk_unvisited(const Visitor& visitor) {
   const Visitor unplaced{
       .accepts = visitor.accepts,
       .take = [&](std::string_view key, std::string_view value, bool) { visitor.take(key, value, false); },

@@ -1,5 +1,5 @@
-// One committed state of a damaged LMDB file, as one of its two meta pages describes it. LmdbPages stops at
-// what is wrong; this class reads around it. The top of actors/store/lmdb_pages.hpp has the format.
+// Walks one committed state of a damaged LMDB file, as one of its two meta pages describes it. LmdbPages
+// stops at what is wrong; this class reads around it. The top of actors/store/lmdb_pages.hpp has the format.
 //
 // Free pages hold old records with valid checksums, so nothing is taken from them. A page that an intact free
 // list lacks is in use, even if no readable branch leads to it.
@@ -17,7 +17,7 @@
 
 namespace dkv {
 
-class StoreSnapshot {
+class SalvageWalker {
  public:
   struct Tree {
     std::uint64_t root = 0;
@@ -34,7 +34,7 @@ class StoreSnapshot {
   };
 
   /// Nothing if meta page `number` is unreadable. `file` must outlive the result.
-  static std::optional<StoreSnapshot> open(const File& file, std::uint64_t number);
+  static std::optional<SalvageWalker> open(const File& file, std::uint64_t number);
 
   std::uint64_t transaction() const { return transaction_; }
   /// Nothing if the list of databases is damaged.
@@ -52,7 +52,7 @@ class StoreSnapshot {
     lmdb_layout::KeyOrder order = lmdb_layout::KeyOrder::bytes;
   };
 
-  StoreSnapshot(const File& file, std::uint64_t page_bytes);
+  SalvageWalker(const File& file, std::uint64_t page_bytes);
   void read_free_pages(const Tree& tree);
   std::string read_at(std::uint64_t number) const;
   std::string read_page(std::uint64_t number) const;
