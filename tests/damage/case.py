@@ -17,6 +17,7 @@ from templates import SCRUB, Template
 
 TIMEOUT_S = 3.0  # of one attempt
 CHECKPOINT_S = 1.0  # a lone damaged copy may be unable to write one
+FINAL_STATES = ("damaged", "failed", "empty", "replaced", "contradicted")  # of a lone copy that does not serve
 
 
 class Case:
@@ -109,8 +110,9 @@ class Case:
     def _serves_alone(self) -> bool:
         """Waits until the node serves, or has given up."""
         def is_decided() -> bool:
-            copy.update(self._copy_on("a"))
-            return copy.get("ready") or bool(copy.get("problem") and copy["state"] not in ("starting", "recovering")) or not self.cluster.running()
+            nonlocal copy
+            copy = self._copy_on("a")
+            return copy.get("ready") or copy.get("state") in FINAL_STATES or not self.cluster.running()
         copy: dict = {}
         if not self._wait(is_decided, self.patience_s):
             raise Failure("STUCK", f"the node neither serves nor says why: {copy}")
