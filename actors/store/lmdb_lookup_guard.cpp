@@ -13,7 +13,7 @@ constexpr std::size_t kMostSkippedKeys = 8;
 
 /// Both neighbors of the missing key are in its leaf. Then the branches above cannot have hidden it.
 bool is_inside_leaf(const Landing& miss) {
-  return miss.index > 0 && miss.index < lmdb_layout::node_count(miss.leaf);
+  return !miss.leaf.empty() && miss.index > 0 && miss.index < lmdb_layout::node_count(miss.leaf);
 }
 
 Reach check_hit(TreeChecker& checker, const Landing& hit) {
@@ -57,10 +57,10 @@ std::size_t LookupGuard::prefetch(const MappedTree& tree, std::span<const std::s
   last_recalled_ = 0;
   for (std::size_t i = 0; i < keys.size(); ++i) {
     key_starts_.push_back(keys_.append(keys[i]).size());
-    const Landing& landing = landings_[i];
+    Landing& landing = landings_[i];
     if (landing.leaf.empty()) continue;
     if (!landing.is_hit) {
-      prepare_miss(tree, keys[i], landing, check);
+      landing.is_true_miss = prepare_miss(tree, keys[i], landing, check);
     } else if (check != nullptr && i >= check->whole_records) {
       const std::string_view node = lmdb_layout::node_at(landing.leaf, landing.index);
       if (tree.large_value_of(node).size == 0) continue;
@@ -71,8 +71,8 @@ std::size_t LookupGuard::prefetch(const MappedTree& tree, std::span<const std::s
   return found;
 }
 
-/// Fetches the neighbors, or lists their pages if they lie outside the leaf.
-void LookupGuard::prepare_miss(const MappedTree& tree, std::string_view key, const Landing& landing,
+/// Fetches the neighbors, or lists their pages if they lie outside the leaf. True if that has checked them.
+bool LookupGuard::prepare_miss(const MappedTree& tree, std::string_view key, const Landing& landing,
                                const CacheCheck* check) {
   memo_.prefetch(tree.number_of(landing.leaf));
   bool needs_other_pages = !is_inside_leaf(landing);
@@ -81,9 +81,11 @@ void LookupGuard::prepare_miss(const MappedTree& tree, std::string_view key, con
     needs_other_pages = node.empty() || lmdb_layout::u16(node, lmdb_layout::kNodeFlagsAt) != 0;
     if (!needs_other_pages) fetch_bytes(node.substr(0, lmdb_layout::node_bytes(node, true)));
   }
-  if (!needs_other_pages || check == nullptr) return;
+  if (!needs_other_pages || check == nullptr) return false;
   TreeChecker checker(tree, memo_, &check->cache);
-  list_if_uncached(check_whole_path(checker, key), checker, *check);
+  const Reach reach = check_whole_path(checker, key);
+  list_if_uncached(reach, checker, *check);
+  return reach == Reach::found;
 }
 
 const Landing* LookupGuard::recall(std::string_view key) {
@@ -105,11 +107,11 @@ Result<void> LookupGuard::before_get(const MappedTree& tree, std::string_view ke
     prefetch_records(tree, {&key, 1}, nullptr, {&searched, 1});
     landing = &searched;
   }
+  if (landing->is_true_miss) return {};
   TreeChecker checker(tree, memo_);
-  const Reach reach = landing->is_hit ? check_hit(checker, *landing)
-                      : !landing->leaf.empty() && is_inside_leaf(*landing)
-                          ? check_miss_inside_leaf(checker, *landing)
-                          : check_whole_path(checker, key);
+  const Reach reach = landing->is_hit            ? check_hit(checker, *landing)
+                      : is_inside_leaf(*landing) ? check_miss_inside_leaf(checker, *landing)
+                                                 : check_whole_path(checker, key);
   if (reach == Reach::damaged) return checker.error();
   return {};
 }

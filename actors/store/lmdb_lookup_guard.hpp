@@ -32,7 +32,7 @@ class LookupGuard {
 
  private:
   const Landing* recall(std::string_view key);
-  void prepare_miss(const MappedTree& tree, std::string_view key, const Landing& landing,
+  bool prepare_miss(const MappedTree& tree, std::string_view key, const Landing& landing,
                     const CacheCheck* check);
 
   CheckMemo& memo_;

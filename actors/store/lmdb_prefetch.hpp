@@ -54,6 +54,7 @@ struct Landing {
   std::string_view leaf;  // empty: the search gave up, or the tree is empty
   std::size_t index = 0;  // of the first key that is not less
   bool is_hit = false;
+  bool is_true_miss = false;  // for the caller, once it has checked the neighbors
 };
 
 /// Returns how many of the keys it has found. `landings` is empty, or gets an element for each key.
