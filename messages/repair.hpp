@@ -1,11 +1,17 @@
-// What `distrikv verify --repair` reads from a replica's status.
+// What nodes and the CLI both say about the repair of a copy.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 namespace dkv {
 
 /// As MemberStatus::state: the replica will be rebuilt once its primary has passed a scrub.
 inline constexpr std::string_view kAwaitingRepair = "awaiting_repair";
+
+/// The command that saves a shard whose copies are all damaged.
+inline std::string salvage_advice(const std::string& shard, bool has_replicas) {
+  return "distrikv salvage DATA_DIR --shard " + shard + (has_replicas ? " --force" : "");
+}
 
 }  // namespace dkv

@@ -123,8 +123,8 @@ std::string Repair::next_step(bool has_successor) const {
   const ShardInfo& shard = *view_.shard;
   const std::string salvage =
       "so nothing is moved or deleted. Start a node that has a sound copy. If there is none, stop the "
-      "primary's node and run `distrikv salvage DATA_FOLDER --shard " +
-      shard.name + "` there";
+      "shard's nodes, and on the primary run: " +
+      salvage_advice(shard.name, !shard.replicas.empty());
   if (view_.is_registered_primary())
     return has_successor ? "A replica is taking over" : "No sound replica is in sync, " + salvage;
   const std::string& primary = view_.node_name(shard.primary);

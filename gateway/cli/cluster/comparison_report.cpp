@@ -9,6 +9,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/json_bytes.hpp"
+#include "messages/repair.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv::cli {
@@ -69,8 +70,8 @@ RepairAdvice advise_repair(const ShardFindings& shard, const GlobalOptions& opti
     return cluster_command("verify " + shard.name + " --repair " + copy.node, options);
   };
   if (std::ranges::all_of(shard.copies, &CopyFindings::is_damaged)) {
-    return {"Every copy is damaged. Stop " + primary.node +
-            " and run: distrikv salvage DATA_FOLDER --shard " + shard.name};
+    return {"Every copy is damaged. Stop the shard's nodes, and on " + primary.node +
+            " run: " + salvage_advice(shard.name, !replicas.empty())};
   }
   if (std::ranges::any_of(shard.copies, &CopyFindings::is_damaged)) {
     return {
