@@ -1,8 +1,9 @@
-"""Nodes on machines with little memory, a small address space or an old container runtime."""
+"""Nodes on machines with little memory, a small address space, a full copy-on-write disk or an old container runtime."""
 
 import contextlib
 import http.client
 import pathlib
+import subprocess
 import sys
 
 from nodes import Cluster, eventually
@@ -19,6 +20,13 @@ prctl = ctypes.CDLL(None).prctl
 assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
 assert prctl(SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
 os.execv(sys.argv[1], sys.argv[1:])
+"""
+
+# Runs a program with a small btrfs volume at the folder $1. The volume disappears with the program.
+ON_BTRFS = """
+PATH=$PATH:/usr/sbin
+mkdir -p "$1" && truncate -s 128M "$1.image" && mkfs.btrfs --quiet --mixed "$1.image" && mount -o loop "$1.image" "$1" &&
+shift && exec "$@"
 """
 
 
@@ -45,6 +53,28 @@ class MachineLimitsTest(SystemTest):
     def test_a_node_serves_and_sleeps_without_epoll_pwait2(self) -> None:
         cluster = self.one_node(sys.executable, "-c", WITHOUT_EPOLL_PWAIT2)
         eventually(lambda: is_asleep(cluster.processes["a"].pid), "no thread spins")
+
+    def test_a_node_survives_on_a_full_btrfs_volume(self) -> None:
+        cluster: Cluster = self.cluster({"s": ["a"]}, keepers=["a"], start=False)
+        launcher = ["unshare", "--mount", "sh", "-c", ON_BTRFS, "sh", str(cluster.data("a"))]
+        if subprocess.run([*launcher, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("mounting a btrfs volume needs root, loop devices and btrfs-progs")
+        pathlib.Path(f"{cluster.data('a')}.image").unlink()
+        setattr(cluster, "launcher", lambda node: launcher)
+        cluster.options = ["--idle-after", "0.1"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"v").status, 201)
+        eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total"), "the store has the key")
+        volume = f"/proc/{cluster.processes['a'].pid}/root{cluster.data('a')}"
+        for number, block in enumerate(["64k", "4k"] * 4):
+            subprocess.run(["dd", "if=/dev/zero", f"of={volume}/filler-{number}", f"bs={block}"], capture_output=True, check=False)
+            subprocess.run(["sync", "--file-system", volume], check=True)
+            self.assertEqual(cluster.http("a", "GET", "/v1/kv/missing").status, 404)
+        attributes = subprocess.check_output(["lsattr", f"{volume}/shard-s/store/lock.mdb"], text=True).split()[0]
+        self.assertIn("C", attributes, "a write to the mapped lock file may need space")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/large", bytes(8 << 20)).status, 507)
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv/k").status, 200)
 
     def test_idle_connections_release_their_buffers(self) -> None:
         cluster = self.one_node()

@@ -103,6 +103,8 @@ class Memory(SystemTest):
                                  (["--memory", "0.5GiB"], "a whole number"),
                                  (["--memory", "50%"], "a whole number"),
                                  (["--idle-after", "10s"], "a number of seconds"),
+                                 (["--scrub-interval", "7"], "such as 7d"),
+                                 (["--scrub-rate", "0"], "--scrub-rate"),
                                  (["--memory", "256MiB", "--memtable", "128MiB"], "lower --memtable")):
             done = subprocess.run([str(PROGRAMS / "distrikvd"), "--data", str(data), *options],
                                   capture_output=True, text=True, timeout=PATIENCE_S, check=False)
