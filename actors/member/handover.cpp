@@ -17,7 +17,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
   if (attempt_) return refuse("a handover is already in progress");
   if (to == NodeId{}) {
     const auto best = in_sync.best_successor(now);
-    if (!best) return refuse("the shard has no reachable in-sync replica to take over");
+    if (!best) return refuse("the shard has no reachable in-sync replica to take over, or only damaged ones");
     to = *best;
   }
   if (in_sync.is_damaged(to, now)) return refuse("the target node's replica is waiting for repair");

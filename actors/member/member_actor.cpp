@@ -87,6 +87,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
   replica_.reset();
   responder_.clear();
   sources_.begin_term();
+  view_.health->set_salvaged(false);
   surveyor_.cancel();
   surveyor_.mark_complete();
   view_.log(LogLevel::info,
@@ -307,6 +308,12 @@ bool MemberActor::handle(peer::SourceChecked& message, const Address& from, Time
 }
 
 void MemberActor::tick_repair(TimePoint now, Effects& out) {
+  if (replica_ && repair_.is_outdated_salvage() && !proposer_.pending()) {
+    view_.health->note_damage("it was salvaged while it was out of sync, so it may lack acknowledged writes",
+                              false);
+    replica_.reset();
+    store_.reset();
+  }
   sources_.tick(is_leading() && !term_.is_deposed() && in_sync_->is_serving(now), now, out);
   const bool was_leaving = repair_.is_leaving();
   const bool is_at_rest = !primary_ && !proposer_.pending() && !stop_.is_active();

@@ -19,6 +19,11 @@ class Repair {
   Result<void> request(Epoch epoch, Effects& out);
   /// Call after the view has changed.
   void on_topology() const;
+  /// The copy was salvaged, but the register trusts other folders. It must not replace them, so it is treated
+  /// like one that cannot be opened.
+  bool is_outdated_salvage() const {
+    return !view_.is_eligible() && !view_.shard->folders.empty() && view_.health->is_salvaged();
+  }
   void on_checked(NodeId from, const peer::SourceChecked& answer);
   /// Call before each lease grant, so that the primary never takes this copy for a sound one.
   void report(const Address& primary, TimePoint now, Effects& out);

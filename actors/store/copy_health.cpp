@@ -62,6 +62,16 @@ void CopyHealth::set_standing(bool is_in_sync, bool is_history_cut) {
   state_.is_history_cut = state_.is_history_cut || is_history_cut;
 }
 
+void CopyHealth::set_salvaged(bool is_salvaged) {
+  const std::lock_guard lock(mutex_);
+  state_.is_salvaged = is_salvaged;
+}
+
+bool CopyHealth::is_salvaged() const {
+  const std::lock_guard lock(mutex_);
+  return state_.is_salvaged;
+}
+
 CopyHealth::State CopyHealth::poll() {
   const std::lock_guard lock(mutex_);
   State state = state_;

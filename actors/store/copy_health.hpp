@@ -21,6 +21,7 @@ class CopyHealth {
     bool is_released = false;     // the member has given the copy up for good, so the node must rebuild it
     bool is_in_sync = false;      // the register trusts this folder
     bool is_history_cut = false;  // the shard may have lost writes that the node's earlier folders hold
+    bool is_salvaged = false;  // and has not led since. Its log claims to be the longest, whatever it lacks
   };
 
   /// `wake` is called when the node has something to do. It must not wait.
@@ -37,6 +38,11 @@ class CopyHealth {
   std::optional<std::string> obstacle() const;
   void release();
   void set_standing(bool is_in_sync, bool is_history_cut);
+
+  // For both.
+
+  void set_salvaged(bool is_salvaged);
+  bool is_salvaged() const;
 
   // For the node.
 

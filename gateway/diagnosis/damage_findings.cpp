@@ -29,13 +29,14 @@ RepairSources repair_sources(const ClusterView& view, const ShardInfo& shard) {
     if (!is_member(shard, node)) continue;
     const bool is_in_sync = node == shard.primary || view.sync_state(shard, node) == SyncState::in_sync;
     const MemberStatus* copy = view.member(node, shard.id);
+    const bool is_copying = copy != nullptr && compat::state_of(*copy) == compat::State::copying;
     if (copy == nullptr || compat::state_of(*copy) == compat::State::failed) {
       (is_in_sync ? sources.silent_in_sync : sources.silent_behind).push_back(answer.node->name);
     } else if (is_damaged(*copy)) {
       sources.damaged.push_back(answer.node);
-    } else if (compat::state_of(*copy) == compat::State::copying) {
-      continue;
-    } else if (is_in_sync && !waits_for_operator(*copy)) {
+    } else if (is_copying && copy->copied_records > 0) {
+      continue;  // until the first chunk, which a damaged primary refuses, the old copy is whole
+    } else if (is_in_sync && !is_copying && !waits_for_operator(*copy)) {
       sources.in_sync.push_back(answer.node->name);
     } else if (copy->durable > newest) {
       newest = copy->durable;

@@ -98,7 +98,7 @@ void add_memory_options(CLI::App& app, DaemonOptions& options) {
 void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
   scrub.interval = std::chrono::days(7);
   const auto take_interval = [&scrub](const std::string& text) {
-    const auto time = text == "0" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
+    const auto time = text == "0" || text == "0s" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
     if (!time || time->kind != Ttl::Kind::limited)
       throw CLI::ValidationError("--scrub-interval",
                                  "must be a whole number with s, m, h or d, such as 7d, or 0 for never");

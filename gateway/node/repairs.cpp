@@ -61,6 +61,8 @@ std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
     const std::string marker = data_.shard_paths(shard.name).log + "/" + kMarkerFile;
     std::error_code code;
     copy.has_marker = fs::exists(marker, code);
+    copy.is_salvaged = fs::exists(data_.shard_paths(shard.name).log + "/" + kSalvagedFile, code);
+    copy.health->set_salvaged(copy.is_salvaged);
     if (copy.has_marker) {
       const auto text = read_small_file(marker);
       copy.health->note_damage(text ? text->value_or("") : text.error().message);
@@ -93,6 +95,8 @@ void Repairs::write_markers() {
 
 /// A failure is retried. Until then only a restart would forget the damage.
 void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
+  if (copy.is_salvaged && !state.is_salvaged)
+    copy.is_salvaged = !PosixDisk(data_.shard_paths(copy.name).log).remove(kSalvagedFile);
   if (!state.needs_marker || copy.has_marker || copy.is_volatile) return;
   const std::string marker = data_.shard_paths(copy.name).log + "/" + kMarkerFile;
   copy.has_marker = write_small_file(marker, state.damage + "\n").has_value();

@@ -28,6 +28,8 @@ class Repairs {
   static constexpr const char* kMarkerFile = "damaged";
   /// The marker's name in a folder that only an operator may delete.
   static constexpr const char* kKeptMarkerFile = "damaged.kept";
+  /// In a shard's folder: it was salvaged, the shard has other copies, and it has not led since.
+  static constexpr const char* kSalvagedFile = "salvaged";
 
   struct Actions {
     /// Ends the copy's actors, and calls forget(). The caller of tend() starts the copy again.
@@ -56,7 +58,8 @@ class Repairs {
     std::shared_ptr<CopyHealth> health;
     std::vector<std::filesystem::path> old_folders{};  // set aside, and with the marker
     bool has_marker = false;
-    bool is_blocked = false;  // by an obstacle, which has been logged
+    bool is_salvaged = false;  // it has that file
+    bool is_blocked = false;   // by an obstacle, which has been logged
   };
 
   void mark(Copy& copy, const CopyHealth::State& state) const;

@@ -13,6 +13,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb_store.hpp"
 #include "gateway/node/clock_files.hpp"
+#include "gateway/node/repairs.hpp"
 #include "gateway/node/small_file.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
@@ -170,6 +171,9 @@ Result<void> build_replica(const SalvageJob& job, ShardId shard, const std::stri
   if (auto built = build_store(job, shard, folder + "/store", result); !built) return built;
   if (auto built = build_log(shard, folder, result.position); !built) return built;
   if (auto copied = copy_small_files(job, folder); !copied) return copied;
+  if (job.shard == nullptr || !job.shard->replicas.empty()) {
+    if (auto marked = write_small_file(folder + "/" + Repairs::kSalvagedFile, ""); !marked) return marked;
+  }
   return write_small_file(folder + "/" + kSalvageReport, job.describe(result));
 }
 

@@ -159,7 +159,37 @@ class Salvage(test_damaged_files.DamageTest):
         self.paste(cluster, report["lost_ranges"][0]["restore"])
         self.succeeds(cluster.cli("verify"))
         eventually(lambda: cluster.http("b", "GET", "/v1/kv/it's/1500?read=replica").body == b"value-1500", "b is refilled")
+        eventually(lambda: not (cluster.data("a") / "shard-s1/salvaged").exists(), "a counts as an ordinary copy")
         self.expect_whole(cluster, records)
+
+    def test_a_replica_that_was_salvaged_out_of_sync_replaces_nothing(self) -> None:
+        for stops_primary in (False, True):
+            with self.subTest(stops_primary=stops_primary):
+                cluster, records = self.filled({"s1": ["a", "b"]}, NO_OLD_LOG)
+                cluster.stop("b")
+                self.store(cluster, {"later": "kept"})
+                self.damage_value(cluster, "b", b"value-1500")
+                self.succeeds(cluster.cli("salvage", str(cluster.data("b")), "--force"))
+                if stops_primary:
+                    cluster.stop("a")
+                cluster.start("b", *("a",)[:stops_primary])
+                eventually(lambda: "rebuilding this copy" in cluster.log("b"), "b is rebuilt from a")
+                cluster.wait_healthy()
+                self.succeeds(cluster.cli("verify"))
+                self.assertEqual(self.exported(cluster), records | {"later": "kept"})
+
+    def test_filling_a_range_brings_no_deleted_key_of_another_shard_back(self) -> None:
+        cluster = self.started({"s1": ["a"], "s2": ["a"]}, "a", NO_OLD_LOG)
+        self.store(cluster, RECORDS)
+        self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
+        self.succeeds(cluster.cli("del-all", "--prefix", "it"))
+        restore = ("restore", str(cluster.folder / "backup"), "--prefix", "", "--yes", "--shard")
+        self.assertEqual(cluster.cli(*restore, "s3").returncode, 2)
+        self.succeeds(cluster.cli(*restore, "s1"))
+        counts = [shard["keys"] for shard in json.loads(self.succeeds(cluster.cli("verify", "--json")))["shards"]]
+        self.assertEqual((counts[0] > 0, counts[1]), (True, 0))
+        self.succeeds(cluster.cli(*restore, "s2"))
+        self.assertEqual(self.exported(cluster), RECORDS)
 
     def test_a_sound_replica_only_loses_its_marker(self) -> None:
         cluster = self.started(ONE_NODE, "a", [])

@@ -75,8 +75,8 @@ RepairAdvice advise_repair(const ShardFindings& shard, const GlobalOptions& opti
   }
   if (std::ranges::any_of(shard.copies, &CopyFindings::is_damaged)) {
     return {
-        "A damaged copy is rebuilt automatically once another has passed a scrub; nodes of older releases "
-        "must be upgraded first. Follow the repair with distrikv status, then verify again."};
+        "A damaged copy is normally rebuilt automatically from a sound in-sync one. distrikv status shows "
+        "the repair, or what prevents it. Then verify again."};
   }
   if (!primary.problem.empty()) return {"Verify again when the primary can be read."};
   if (outvote_primary(replicas)) {

@@ -62,14 +62,19 @@ std::string utc_now() {
 /// Words the result. Its commands name the present time, because later backups lack the lost keys.
 class SalvageReport {
  public:
-  std::string text(const std::string& name, const Salvaged& result) const {
-    std::string text = "shard " + name + ": salvaged " + std::to_string(result.records) +
+  explicit SalvageReport(const std::string& shard)
+      : shard_(shard), restore_("distrikv restore BACKUP_DIR --at " + utc_now() + " --shard " + shard) {}
+
+  std::string text(const Salvaged& result) const {
+    std::string text = "shard " + shard_ + ": salvaged " + std::to_string(result.records) +
                        " records. The damaged files are in " + result.originals + "\n";
     if (result.lost_ranges.empty() && result.lost_events.empty() && !result.has_lost_reserved)
       return text + "  Nothing was lost.\n";
     if (!result.lost_ranges.empty()) text += ranges_text(result.lost_ranges);
     if (result.has_lost_reserved)
-      text += "  Content types and the results of idempotent writes may be lost.\n";
+      text +=
+          "  Content types and the results of idempotent writes may be lost. restore --overwrite brings "
+          "types back.\n";
     for (const LostEvents& events : result.lost_events) {
       text += "  The writes after position " + to_string(events.after) +
               (events.upto ? " up to " + to_string(*events.upto) + " are lost.\n" : " may be lost.\n");
@@ -78,9 +83,8 @@ class SalvageReport {
     return text +
            "  So any key of this shard may be missing or out of date, and deleted keys may be back. If you "
            "have\n"
-           "  a backup with those writes, start the node and run this before clients write again. In all "
-           "shards,\n"
-           "  it also undoes the changes since that backup, but it deletes no key:\n    " +
+           "  a backup with those writes, start the node and run this before clients write again. It also\n"
+           "  undoes the shard's changes since that backup, but it deletes no key:\n    " +
            overwrite_command() + "\n";
   }
 
@@ -122,12 +126,16 @@ class SalvageReport {
       text += "  and in " + std::to_string(ranges.size() - kMostPrintedRanges) + " more ranges\n";
       commands = "    " + restore_ + restore_options({ranges.front().after, ranges.back().before}) + "\n";
     }
-    return text + "  Start the node, and fill them from a backup. Existing keys are kept:\n" + commands;
+    return text +
+           "  Start the node, and fill them from a backup before clients write again. Existing keys are "
+           "kept:\n" +
+           commands;
   }
 
   std::string overwrite_command() const { return restore_ + " --prefix '' --overwrite"; }
 
-  std::string restore_ = "distrikv restore BACKUP_DIR --at " + utc_now();
+  std::string shard_;
+  std::string restore_;
 };
 
 class SalvageCommand final : public Command {
@@ -224,18 +232,17 @@ class SalvageCommand final : public Command {
   }
 
   Result<void> rebuild(const DataFolder& data, const ShardReport& report) {
-    const SalvageReport words;
+    const SalvageReport words(report.name);
     ProgressMeter meter("Salvaging", ProgressMeter::Unit::bytes);
-    const auto result =
-        salvage({.data = data,
-                 .report = report,
-                 .shard = saved_shard(report.name),
-                 .node = saved_.node.value_or(NodeId{}),
-                 .progress = [&](std::uint64_t bytes) { meter.add(bytes); },
-                 .describe = [&](const Salvaged& one) { return words.text(report.name, one); }});
+    const auto result = salvage({.data = data,
+                                 .report = report,
+                                 .shard = saved_shard(report.name),
+                                 .node = saved_.node.value_or(NodeId{}),
+                                 .progress = [&](std::uint64_t bytes) { meter.add(bytes); },
+                                 .describe = [&](const Salvaged& one) { return words.text(one); }});
     meter.clear();
     if (!result) return result.error();
-    tell(report.name, words.json(*result), words.text(report.name, *result));
+    tell(report.name, words.json(*result), words.text(*result));
     return {};
   }
 
@@ -258,6 +265,7 @@ class SalvageCommand final : public Command {
       shards_.emplace_back(Json{{"name", name}}).update(json);
     } else {
       std::fputs(text.c_str(), stdout);
+      std::fflush(stdout);  // the next shard may be interrupted
     }
   }
 

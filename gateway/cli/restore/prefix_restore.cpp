@@ -48,10 +48,13 @@ bool holds_record(const OperationResult& found, const Operation& put) {
 
 /// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
 /// key has not changed since.
-Result<void> compare_batch(const RestoreJob& job, RecordBatch& batch, KeyComparison& comparison) {
+Result<void> compare_batch(const RestoreJob& job, const Topology& target, RecordBatch& batch,
+                           KeyComparison& comparison) {
   const RestoreSettings& settings = job.settings;
+  const ShardInfo* shard = target.find_shard(settings.shard);
   std::erase_if(batch.puts, [&](const Operation& put) {
-    return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before);
+    return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before) ||
+           (shard != nullptr && !target.owns(shard->id, put.key));
   });
   CallOptions call;
   call.most_value_bytes = kMaxValueBytes;  // the other keys are read in the next round
@@ -114,7 +117,7 @@ class PrefixRestore {
  private:
   /// Restoring all keys completes an interrupted full restore, which must not be resumed later.
   int finish() {
-    if (prefix_.empty() && settings_.after.empty() && settings_.before.empty()) {
+    if (prefix_.empty() && !settings_.is_narrowed()) {
       const auto removed = job_.client.remove(kRestoreMarkerKey);
       if (!removed && removed.error().code != Errc::not_found)
         warn("cannot delete the key " + std::string(kRestoreMarkerKey) + ": " + removed.error().message);
@@ -137,6 +140,8 @@ class PrefixRestore {
     const auto target = job_.client.topology();
     if (!target) return target.error();
     target_ = *target;
+    if (!settings_.shard.empty() && target_->find_shard(settings_.shard) == nullptr)
+      return Error{Errc::bad_request, "the cluster has no shard " + printable(settings_.shard)};
     if (auto verified = verify_for_restore(settings_, *point_); !verified) return verified;
     ProgressMeter meter("Comparing", ProgressMeter::Unit::records);
     if (prefix_.empty()) meter.set_total(point_->base_records());
@@ -146,7 +151,7 @@ class PrefixRestore {
       const auto batch = stream.take(std::chrono::seconds(1));
       if (!batch) return batch.error();
       if (*batch == nullptr) continue;
-      if (auto compared = compare_batch(job_, **batch, found_); !compared) return compared;
+      if (auto compared = compare_batch(job_, *target_, **batch, found_); !compared) return compared;
       meter.add((*batch)->count);
       rate.wait((*batch)->bytes.size());
     }
@@ -157,6 +162,7 @@ class PrefixRestore {
     std::string which = prefix_.empty() ? "" : " that start with " + printable(prefix_);
     if (!settings_.after.empty()) which += ", after " + printable(settings_.after);
     if (!settings_.before.empty()) which += ", before " + printable(settings_.before);
+    if (!settings_.shard.empty()) which += ", of shard " + settings_.shard;
     std::string text =
         "Found " + std::to_string(total()) + " keys" + which + " in " + describe_point(point_->info());
     text +=
@@ -188,7 +194,7 @@ class PrefixRestore {
     KeyComparison current;
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
-      auto compared = compare_batch(job_, batch, current);
+      auto compared = compare_batch(job_, *target_, batch, current);
       if (!settings_.overwrites)
         std::erase_if(batch.puts,
                       [](const Operation& put) { return put.condition.kind != Condition::Kind::missing; });

@@ -48,6 +48,8 @@ class RestoreCommand final : public Command {
         .not_empty();
     usage.option("--before", "KEY", settings_.before, "With --prefix, only the keys before this one")
         .not_empty();
+    usage.option("--shard", "NAME", settings_.shard, "With --prefix, only the keys that this shard has now")
+        .not_empty();
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
     usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
     usage.flag("--dry-run", settings_.is_dry_run, "Verify and compare, but write nothing");
@@ -63,9 +65,10 @@ class RestoreCommand final : public Command {
     if (settings_.overwrites && !settings_.prefix)
       return report({Errc::bad_request, "--overwrite needs --prefix; use --prefix '' for all keys"},
                     options.json);
-    if ((!settings_.after.empty() || !settings_.before.empty()) && !settings_.prefix)
-      return report({Errc::bad_request, "--after and --before need --prefix; use --prefix '' for all keys"},
-                    options.json);
+    if (settings_.is_narrowed() && !settings_.prefix)
+      return report(
+          {Errc::bad_request, "--after, --before and --shard need --prefix; use --prefix '' for all keys"},
+          options.json);
     if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
     auto connection = client_options(options);
     if (!connection) return report(connection.error(), options.json);

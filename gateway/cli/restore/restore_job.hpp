@@ -21,12 +21,15 @@ struct RestoreSettings {
   std::optional<std::string> prefix;
   std::string after;   // with `prefix`: only keys above this one
   std::string before;  // and below this one, unless it is empty
+  std::string shard;   // and of this shard of the cluster, unless it is empty
   std::string scratch_folder;
   bool overwrites = false;
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
   RateLimit rate;
+
+  bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
 };
 
 struct RestoreJob {

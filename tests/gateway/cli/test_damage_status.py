@@ -40,6 +40,8 @@ class DamageStatusTest(ScriptedTest):
     def test_a_sound_copy_that_is_behind_leaves_a_choice(self):
         self.cluster.damage = {"alpha": DAMAGE, "beta": DAMAGE}
         self.status(0, SALVAGE, "lose the writes that it lacks, stop alpha and run: distrikv promote city --to gamma --force")
+        self.cluster.said = {"gamma": (False, "copying", "")}  # it waits for a snapshot that the primary refuses
+        self.status(0, "distrikv promote city --to gamma --force", without=("no copy is sound",))
 
     def test_a_node_that_may_hold_the_last_sound_copy_is_neither_removed_nor_emptied(self):
         self.cluster.damage = {"alpha": DAMAGE}
