@@ -75,7 +75,7 @@ std::optional<PageFault> check_nodes(std::string_view page, KeyOrder order) {
   return std::nullopt;
 }
 
-std::optional<PageFault> check_range(std::string_view page, const KeyRange& range, KeyOrder order) {
+std::optional<PageFault> check_range(std::string_view page, const KeyBounds& range, KeyOrder order) {
   const std::size_t first = first_with_key(page);
   const std::size_t last = node_count(page) - 1;
   if (range.low && is_before(key_of(node_at(page, first)), *range.low, order))

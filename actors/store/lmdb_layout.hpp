@@ -114,7 +114,7 @@ struct PageFault {
 };
 
 /// The keys that a page may hold, according to the branches above it: from `low` on, and below `high`.
-struct KeyRange {
+struct KeyBounds {
   std::optional<std::string_view> low;
   std::optional<std::string_view> high;
 };
@@ -127,7 +127,7 @@ std::optional<PageFault> check_header(std::string_view page, std::uint64_t numbe
 /// Checks that its nodes fill its used space, and that their keys are in order. Requires a sound header.
 std::optional<PageFault> check_nodes(std::string_view page, KeyOrder order = KeyOrder::bytes);
 /// Checks its first and last key. Requires a sound header.
-std::optional<PageFault> check_range(std::string_view page, const KeyRange& range,
+std::optional<PageFault> check_range(std::string_view page, const KeyBounds& range,
                                      KeyOrder order = KeyOrder::bytes);
 
 /// A build of LMDB. Its pages use the machine's word size and byte order.

@@ -97,7 +97,7 @@ class LmdbPages {
     std::uint64_t number = 0;
     std::string bytes;
   };
-  using Range = lmdb_layout::KeyRange;
+  using Range = lmdb_layout::KeyBounds;
   struct Walk;
 
   std::optional<Meta> read_meta(std::uint64_t page, std::uint64_t page_bytes);

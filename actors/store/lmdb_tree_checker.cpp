@@ -41,7 +41,7 @@ Reach TreeChecker::require(const ByteRange& range) {
   return Reach::uncached;
 }
 
-Reach TreeChecker::check_page(std::uint32_t number, bool is_leaf, const layout::KeyRange& range,
+Reach TreeChecker::check_page(std::uint32_t number, bool is_leaf, const layout::KeyBounds& range,
                               std::string_view& page) {
   const ByteRange place = tree_.range_of(number);
   if (place.size == 0)

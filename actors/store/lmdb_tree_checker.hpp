@@ -48,7 +48,7 @@ class TreeChecker {
       : tree_(tree), memo_(memo), cache_(cache) {}
 
   /// That the tree may use this page, and that its header and layout are sound. On success it sets `page`.
-  Reach check_page(std::uint32_t number, bool is_leaf, const lmdb_layout::KeyRange& range,
+  Reach check_page(std::uint32_t number, bool is_leaf, const lmdb_layout::KeyBounds& range,
                    std::string_view& page);
   /// The first half of that, for a page that has been read already. It suffices for a key that is found.
   Reach check_header(std::string_view page, bool is_leaf);

@@ -22,8 +22,8 @@ double TreePath::progress(bool is_up) const {
 }
 
 /// Of the page below the first `size` levels.
-lmdb_layout::KeyRange TreePath::range_below(std::size_t size) const {
-  lmdb_layout::KeyRange range;
+lmdb_layout::KeyBounds TreePath::range_below(std::size_t size) const {
+  lmdb_layout::KeyBounds range;
   for (std::size_t i = size; i-- > 0 && !(range.low && range.high);) {
     const std::size_t index = levels_[i].index;
     const auto key_at = [&](std::size_t at) {
@@ -38,7 +38,7 @@ lmdb_layout::KeyRange TreePath::range_below(std::size_t size) const {
 Reach TreePath::enter(bool is_up) {
   std::string_view page;
   const bool is_leaf = size_ + 1 == checker_->tree().depth;
-  const lmdb_layout::KeyRange range = range_below(size_);
+  const lmdb_layout::KeyBounds range = range_below(size_);
   const Reach reach = checker_->check_page(number_below(), is_leaf, range, page);
   if (reach != Reach::found) return reach;
   leaf_high_ = range.high;
@@ -90,7 +90,7 @@ Reach TreePath::find(std::string_view key) {
   // The page above may lead to the next leaf too.
   size_ -= is_at_leaf() ? 1U : size_;
   if (size_ > 0) {
-    const lmdb_layout::KeyRange range = range_below(size_ - 1);
+    const lmdb_layout::KeyBounds range = range_below(size_ - 1);
     if ((range.low && key < *range.low) || (range.high && key >= *range.high)) size_ = 0;
   }
   for (bool is_entered = size_ > 0;; is_entered = false) {

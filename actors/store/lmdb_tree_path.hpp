@@ -56,7 +56,7 @@ class TreePath {
     return {levels_[level].page, checker_->tree().page_bytes};
   }
   std::uint32_t number_below() const;
-  lmdb_layout::KeyRange range_below(std::size_t size) const;
+  lmdb_layout::KeyBounds range_below(std::size_t size) const;
   Reach enter(bool is_up);
   Reach check_stop() const;
   bool advance_in_leaf(std::string_view key);

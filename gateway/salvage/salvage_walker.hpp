@@ -48,7 +48,7 @@ class SalvageWalker {
  private:
   struct Slot {
     bool is_leaf = false;
-    lmdb_layout::KeyRange range;
+    lmdb_layout::KeyBounds range;
     lmdb_layout::KeyOrder order = lmdb_layout::KeyOrder::bytes;
   };
 

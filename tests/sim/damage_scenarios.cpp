@@ -35,7 +35,7 @@ void expect_cold_read(FailoverCluster& cluster, NodeId node, Errc expected) {
 }
 
 /// Enough for several checkpoints, after which the log no longer reaches back.
-void write_much(FailoverCluster& cluster, NodeId primary) {
+void write_padding(FailoverCluster& cluster, NodeId primary) {
   const std::string value(500, 'x');
   for (int i = 0; i < 100; ++i) {
     answer_of(cluster, primary, {OpCode::put, "padding-" + std::to_string(i % 20), value});
@@ -47,16 +47,16 @@ void write_much(FailoverCluster& cluster, NodeId primary) {
 void store_cold_key(FailoverCluster& cluster) {
   settle(cluster);
   answer_of(cluster, kA, {OpCode::put, "cold", "value"});
-  write_much(cluster, kA);
+  write_padding(cluster, kA);
 }
 
-MemberStatus status_at(FailoverCluster& cluster, NodeId node) {
+MemberStatus member_status_at(FailoverCluster& cluster, NodeId node) {
   return status_of(*cluster.member(node, kShard), cluster.world().now_at(node));
 }
 
 void expect_problem(FailoverCluster& cluster, NodeId node, const std::string& words) {
   cluster.run_until("node " + std::to_string(node.value) + " reports: " + words, 3s,
-                    [&] { return status_at(cluster, node).problem.find(words) != std::string::npos; });
+                    [&] { return member_status_at(cluster, node).problem.find(words) != std::string::npos; });
 }
 
 void await_repair(FailoverCluster& cluster, NodeId node) {
@@ -120,7 +120,7 @@ void damaged_replica_is_the_last_resort(FailoverCluster& cluster) {
   expect_no_rebuild_for(cluster, 5s);
   cluster.crash(kA);
   wait_for_leader(cluster, kB);
-  write_much(cluster, kB);  // A must still be able to catch up from the log
+  write_padding(cluster, kB);  // A must still be able to catch up from the log
   cluster.world().start(kA);
   wait_for_leader(cluster, kA);
   cluster.world().set_repair_obstacle(kB, "");
@@ -131,7 +131,7 @@ void damaged_primary_sends_no_snapshot(FailoverCluster& cluster) {
   store_cold_key(cluster);
   cluster.crash(kB);
   cluster.run_for(2s);
-  write_much(cluster, kA);
+  write_padding(cluster, kA);
   cluster.damage(kA, kShard, {"padding-5", "padding-6"});
   cluster.world().tell({kA, Role::checkpoint, kShard}, {kA, Role::member, kShard},
                        StoreDamaged{SimStore::damage_error()});
@@ -206,7 +206,7 @@ void lone_copy_serves_without_checkpoints(FailoverCluster& cluster) {
   if (last.code != Errc::corrupt || last.message.find("damaged") == std::string::npos)
     cluster.violated("the refusal of writes does not name the damage: " + last.message);
   expect_cold_read(cluster, kA, Errc::ok);
-  if (status_at(cluster, kA).ready) cluster.violated("a copy that refuses writes is ready");
+  if (member_status_at(cluster, kA).ready) cluster.violated("a copy that refuses writes is ready");
   if (cluster.world().generation(kA) != generation) cluster.violated("the node exited");
   if (cluster.world().alarms().size() > 10) cluster.violated("the log is flooded");
   restart_without_damage(cluster, kA);

@@ -85,7 +85,7 @@ TEST(ZmqWorld, KeepsTheOrderBetweenTwoActorsOfDifferentThreads) {
   };
   Script log;
   log.on_message = [](Envelope envelope, TimePoint, Effects& out) {
-    out.send(kMember, numbered(number_of(envelope)));
+    if (std::holds_alternative<Durable>(envelope.message)) out.send(kMember, numbered(number_of(envelope)));
   };
   test.spawn(kMainThread, kMember, std::move(member));
   test.spawn("log", kLog, std::move(log));

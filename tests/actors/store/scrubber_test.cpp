@@ -66,7 +66,7 @@ TEST_F(Scrubbing, RunsOncePerIntervalAcrossRestarts) {
   pass(1h);
   EXPECT_EQ(store_.direct_steps, 100);
   const std::uint64_t scrubbed_ms = measures_->scrubbed_ms.value();
-  EXPECT_EQ(scrubbed_ms, in_ms(1000h + 109s));
+  EXPECT_EQ(scrubbed_ms, dkv::in_ms(1000h + 109s));
   measures_->scrubbed_ms.set(0);
   restart();
   EXPECT_EQ(measures_->scrubbed_ms.value(), scrubbed_ms);
@@ -93,7 +93,7 @@ TEST_F(Scrubbing, TheShardsOfANodeShareTheRate) {
 }
 
 TEST_F(Scrubbing, APassFromTheFutureDoesNotDelayTheNext) {
-  store_.saved.completed_ms = in_ms(9000h);
+  store_.saved.completed_ms = dkv::in_ms(9000h);
   restart();
   EXPECT_EQ(measures_->scrubbed_ms.value(), 0U);
   pass(1h);

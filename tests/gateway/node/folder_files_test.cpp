@@ -14,7 +14,7 @@
 namespace dkv {
 namespace {
 
-class FolderFiles : public testing::Test {
+class FolderFiles : public ::testing::Test {
  protected:
   static constexpr const char* kClock = "shard-s/clock";
   static constexpr const char* kIncarnation = "shard-s/incarnation";

@@ -16,7 +16,7 @@ namespace {
 using Records = std::map<std::string, std::string, std::less<>>;
 
 /// A store whose free pages hold old versions of its leaves and large values.
-class DamagedStore : public testing::Test {
+class DamagedStore : public ::testing::Test {
  protected:
   static constexpr std::uint64_t kLast = 6;
 
