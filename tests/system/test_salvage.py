@@ -182,7 +182,7 @@ class Salvage(test_damaged_files.DamageTest):
         cluster = self.started({"s1": ["a"], "s2": ["a"]}, "a", NO_OLD_LOG)
         self.store(cluster, RECORDS)
         self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
-        self.succeeds(cluster.cli("del-all", "--prefix", "it"))
+        self.succeeds(cluster.cli("del-all", "it"))
         restore = ("restore", str(cluster.folder / "backup"), "--prefix", "", "--yes", "--shard")
         self.assertEqual(cluster.cli(*restore, "s3").returncode, 2)
         self.succeeds(cluster.cli(*restore, "s1"))
