@@ -54,7 +54,7 @@ Result<void> compare_batch(const RestoreJob& job, const Topology& target, Record
   const ShardInfo* shard = target.find_shard(settings.shard);
   std::erase_if(batch.puts, [&](const Operation& put) {
     return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before) ||
-           (shard != nullptr && !target.owns(shard->id, put.key));
+           (shard != nullptr && target.owner_of(put.key) != shard->id);
   });
   CallOptions call;
   call.most_value_bytes = kMaxValueBytes;  // the other keys are read in the next round
