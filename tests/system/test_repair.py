@@ -143,7 +143,8 @@ class Repair(SystemTest):
                    "b says why it waits")
         self.assertEqual(cluster.http("b", "GET", "/readyz").status, 503)
         self.assertEqual(old_folders(cluster, "b"), [])
-        self.assertNotEqual(cluster.cli("failover", "s", "--to", "b").returncode, 0)
+        eventually(lambda: cluster.log("a").count("so that b can be rebuilt") == 4, "a has received the report")
+        self.assertIn("waiting for repair", cluster.cli("failover", "s", "--to", "b").stderr)
         (cluster.data("b") / "repairs").unlink()
         self.await_repair(cluster, "b")
 
