@@ -83,8 +83,10 @@ void repair_small_files(const DataFolder& data, const std::function<void(const s
     if (read->state == State::sound || read->state == State::lost) continue;
     const auto written = write_protected(path, *read->text);
     const std::string outcome = written ? "repaired" : "not repaired yet: " + written.error().message;
-    if (read->state == State::damaged) warn(path + " was damaged; its copy is used. The file is " + outcome);
-    if (read->state == State::copy_damaged) warn(copy_name(path) + " was damaged. The file is " + outcome);
+    std::string damage;
+    if (read->state == State::damaged) damage = path + " was damaged; its copy is used. The file is ";
+    if (read->state == State::copy_damaged) damage = copy_name(path) + " was damaged. The file is ";
+    if (!damage.empty()) warn(damage + outcome);
   }
 }
 
