@@ -116,8 +116,9 @@ TEST_F(SmallMemtables, AReplicaTakesOverFromAPrimaryThatCannotReadItsStore) {
   std::filesystem::resize_file(cluster_.data(failing) / "shard-delhi" / "store" / "data.mdb", 8192);
   expect_all("kept ");
   EXPECT_EQ(primary(), heir);
-  EXPECT_EQ(cluster_.process(failing).wait(10s), 1);
-  EXPECT_TRUE(has_logged(failing, "cannot read " + (cluster_.data(failing) / "shard-delhi").string()));
+  EXPECT_TRUE(eventually(30s, [&] { return has_logged(failing, "the rebuilt copy is in sync"); }));
+  EXPECT_TRUE(has_logged(failing, "this copy is damaged"));
+  expect_all("kept ");
 }
 
 }  // namespace
