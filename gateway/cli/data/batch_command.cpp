@@ -12,6 +12,25 @@ namespace dkv::cli {
 
 namespace {
 
+/// Over rpc, each operation is authorized alone, and perhaps by another node. So that one forbidden operation
+/// refuses the whole batch as it does over HTTP, this first sends operations that need the same rights and
+/// change nothing.
+Result<void> check_rights(Client& client, const rpc::Request& batch) {
+  constexpr Condition kNeverHolds{Condition::Kind::version, {Epoch{UINT64_MAX}, Seq{UINT64_MAX}}};
+  std::vector<Operation> probes;
+  for (const Operation& operation : batch.operations) {
+    probes.push_back(writes(operation) ? Operation{OpCode::remove, operation.key, {}, false, kNeverHolds}
+                                       : Operation{OpCode::get, operation.key, {}});
+  }
+  CallOptions call(batch.read);
+  call.ack = batch.ack;
+  call.most_value_bytes = 0;
+  for (const OperationResult& result : client.execute(probes, call)) {
+    if (result.code == Errc::forbidden) return Error{result.code, result.message + "; nothing was written"};
+  }
+  return {};
+}
+
 class BatchCommand final : public Command {
  public:
   Help help() const override {
@@ -38,6 +57,10 @@ class BatchCommand final : public Command {
     auto request = http::read_batch(*text);
     if (!request) return report(request.error(), options.json);
     return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+      if (!credentials_path(options).empty()) {
+        if (const auto allowed = check_rights(client, *request); !allowed)
+          return report(allowed.error(), options.json);
+      }
       http::set_once(*request, call.once);
       const auto results = client.execute_request(*request, call.session);
       std::fputs(http::batch_json(request->operations, results).c_str(), stdout);
