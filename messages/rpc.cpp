@@ -358,12 +358,12 @@ void pack_maintenance(Packer& out, const Request& request) {
 }
 
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
-std::size_t detail_fields(bool whole, bool second, bool third) {
-  return !whole ? 0 : third ? 3 : second ? 2 : 1;
+std::size_t detail_fields(bool whole, bool second, bool third, bool fourth) {
+  return !whole ? 0 : third && fourth ? 4 : third ? 3 : second ? 2 : 1;
 }
 
-void pack_detail(Packer& out, bool whole, bool second, bool third) {
-  const std::size_t fields = detail_fields(whole, second, third);
+void pack_detail(Packer& out, bool whole, bool second, bool third, bool fourth = false) {
+  const std::size_t fields = detail_fields(whole, second, third, fourth);
   out.array(fields);
   for (std::size_t i = 0; i < fields; ++i) out.boolean(i != 1 || second);
 }
@@ -375,7 +375,8 @@ void read_detail(Unpacker& in, Request& request) {
   bool& second = is_status ? request.with_usage : request.reads_extended_format;
   second = fields >= 2 && in.boolean();
   request.with_disk = is_status && fields >= 3 && in.boolean();
-  if (fields != detail_fields(request.whole, second, request.with_disk)) in.fail();
+  request.with_trust = is_status && fields >= 4 && in.boolean();
+  if (fields != detail_fields(request.whole, second, request.with_disk, request.with_trust)) in.fail();
 }
 
 void read_release(Unpacker& in, Request& request) {
@@ -424,7 +425,7 @@ std::string encode(const Request& request) {
       pack_detail(out, request.whole, request.reads_extended_format, false);
       break;
     case Type::status:
-      pack_detail(out, request.whole, request.with_usage, request.with_disk);
+      pack_detail(out, request.whole, request.with_usage, request.with_disk, request.with_trust);
       break;
     default:
       out.array(0);

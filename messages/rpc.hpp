@@ -160,6 +160,8 @@ struct Request {
   bool with_usage = false;
   /// Of the status: with its `disk`. Requires `whole`. Older releases refuse such a request.
   bool with_disk = false;
+  /// Of the status: with the `trust` of its `security`. Requires `with_disk`. Older releases refuse it.
+  bool with_trust = false;
   /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`. Older releases
   /// refuse such a request.
   bool reads_extended_format = false;

@@ -84,12 +84,20 @@ struct KeeperStatus {
   bool operator==(const KeeperStatus&) const = default;
 };
 
+/// What the nodes of a secure cluster must agree on, and when an operator must act.
+struct TrustStatus {
+  std::vector<std::string> node_keys;  // the public keys that the node trusts, in Z85
+  std::int64_t renewal_due = 0;        // Unix time from which the certificate's expiry is a problem
+  bool operator==(const TrustStatus&) const = default;
+};
+
 struct SecurityStatus {
   std::string mode;                      // "off", or the value of --security
   std::vector<std::string> open_ports;   // that serve callers without credentials
   std::int64_t certificate_expires = 0;  // Unix time; 0: the node has no certificate
   std::string certificate_pem{};         // its chain, so that a caller can check it against the caller's CA
   std::vector<std::string> problems{};   // with its credentials, each with what to do
+  std::optional<TrustStatus> trust{};    // over rpc, only with Request::with_trust
   bool operator==(const SecurityStatus&) const = default;
 };
 

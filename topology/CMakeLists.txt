@@ -1,6 +1,7 @@
 dkv_library(dkv_topology
   SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp plan.cpp shard_plan.cpp
           user_plan.cpp access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
+          access/tls.cpp
   LINKS dkv_messages
   USES PkgConfig::xxhash PkgConfig::tomlplusplus PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 # nlohmann/json is slow to compile, and this file seldom changes.

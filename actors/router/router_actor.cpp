@@ -249,6 +249,7 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   gathering.status.topology_change = topology_->change;
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
   if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
+  if (message.request.whole && message.request.with_trust) gathering.status.security->trust.emplace();
   if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
   if (message.request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   const std::uint64_t token = next_token_++;

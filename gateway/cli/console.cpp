@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "topology/access/keys.hpp"
+
 namespace dkv::cli {
 
 Result<std::string> read_stdin(std::size_t most_bytes) {
@@ -43,8 +45,9 @@ int exit_code_of(Errc code) {
 
 int report(const Error& error, bool json) {
   const std::string code(name_of(error.code));
-  std::fprintf(stderr, "distrikv: %s: %s\n", code.c_str(), error.message.c_str());
-  if (json) print({{"error", {{"code", code}, {"message", error.message}}}});
+  const std::string message = without_tokens(error.message);
+  std::fprintf(stderr, "distrikv: %s: %s\n", code.c_str(), message.c_str());
+  if (json) print({{"error", {{"code", code}, {"message", message}}}});
   return exit_code_of(error.code);
 }
 

@@ -8,6 +8,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/help_formatter.hpp"
+#include "topology/access/keys.hpp"
 
 namespace dkv::cli {
 
@@ -94,7 +95,7 @@ int report_no_command(const CLI::App& app, const CLI::App& at) {
   }
   const std::string whose = &at == &app ? "" : " of " + at.get_name();
   std::fprintf(stderr, "distrikv: %s; the commands%s are %s\nRun with --help for more information.\n",
-               problem.c_str(), whose.c_str(), commands.c_str());
+               without_tokens(problem).c_str(), whose.c_str(), commands.c_str());
   return kUsage;
 }
 
@@ -135,7 +136,8 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
     // (It may have been given, and taken for an option that there is.)
     if (!command->parse_order().empty() && !command->get_options(is_missing).empty()) problem += kBehind;
   }
-  std::fprintf(stderr, "distrikv: %s\nRun with --help for more information.\n", problem.c_str());
+  std::fprintf(stderr, "distrikv: %s\nRun with --help for more information.\n",
+               without_tokens(problem).c_str());
   return kUsage;
 }
 

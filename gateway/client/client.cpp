@@ -27,12 +27,13 @@ Result<Body> body_of(Result<rpc::Reply> answer) {
   return Error{Errc::internal, "the node sent an unexpected reply"};
 }
 
-rpc::Request status_request(bool whole, bool with_usage, bool with_disk) {
+rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool with_trust = false) {
   rpc::Request request;
   request.type = rpc::Type::status;
   request.whole = whole;
   request.with_usage = with_usage;
   request.with_disk = with_disk;
+  request.with_trust = with_trust;
   return request;
 }
 
@@ -46,7 +47,9 @@ std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
   for (auto& answer : dispatcher.ask_each(std::move(questions), Clock::now() + deadline))
     statuses.push_back(body_of<NodeStatus>(std::move(answer)));
   if (!request.whole) return statuses;
-  (request.with_disk ? request.with_disk : request.with_usage ? request.with_usage : request.whole) = false;
+  for (bool* detail : {&request.with_trust, &request.with_disk, &request.with_usage, &request.whole}) {
+    if (std::exchange(*detail, false)) break;
+  }
   // Without credentials, the security status alone is of no use.
   request.whole = request.whole && (request.with_usage || dispatcher.has_credentials());
   for (std::size_t i = 0; i < statuses.size(); ++i) {
@@ -247,7 +250,8 @@ std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::st
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
-  return ask_for_status(*dispatcher_, endpoints, status_request(true, true, true), deadline_);
+  return ask_for_status(*dispatcher_, endpoints,
+                        status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
 }
 
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {

@@ -156,7 +156,7 @@ class Client {
   std::vector<Result<NodeStatus>> status(std::span<const std::string> endpoints);
   /// Like status(), with `disk` and each member's `damage` from the nodes whose release reports them.
   std::vector<Result<NodeStatus>> status_with_disk(std::span<const std::string> endpoints);
-  /// Like status_with_disk(), with `usage` too.
+  /// Like status_with_disk(), with `usage` too, and with `trust` if the client has credentials.
   std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.

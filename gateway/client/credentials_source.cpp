@@ -32,18 +32,18 @@ std::string CredentialsSource::why_secure_port_fails(const std::string& endpoint
     return endpoint +
            " requires credentials; set DISTRIKV_CREDENTIALS to the path of a credentials file, or pass them "
            "as an option";
-  return with_problem("the server key of " + endpoint + " is not in " + path_);
+  return with_problem("the server key of " + endpoint + " is not in " + path());
 }
 
 std::string CredentialsSource::why_open_port_fails(const std::string& endpoint) const {
   return with_problem(endpoint + " is not secured; connect without credentials, or set allow_open in " +
-                      path_);
+                      path());
 }
 
 std::string CredentialsSource::why_login_fails(const std::string& endpoint) const {
   if (!credentials_) return why_secure_port_fails(endpoint);
   const std::string secret = credentials_->token.empty() ? "node key" : "token";
-  return with_problem(endpoint + " refused the " + secret + " in " + path_ + ": it is wrong or revoked");
+  return with_problem(endpoint + " refused the " + secret + " in " + path() + ": it is wrong or revoked");
 }
 
 std::string CredentialsSource::with_problem(const std::string& text) const {

@@ -18,7 +18,8 @@ class CredentialsSource {
   CredentialsSource(const std::optional<std::string>& path, bool allow_open);
 
   bool is_configured() const { return !path_.empty(); }
-  const std::string& path() const { return path_; }
+  /// For messages.
+  std::string path() const { return printable_path(path_); }
   /// Null if none are configured, or if the file has never been readable.
   const ClientCredentials* get() const { return credentials_ ? &*credentials_ : nullptr; }
   /// Whether a port that is not secured may be used.

@@ -1,40 +1,17 @@
 #include "gateway/client/http_requester.hpp"
 
-#include <openssl/err.h>
-#include <openssl/ssl.h>
-
-#include "topology/access/pem.hpp"
+#include "topology/access/tls.hpp"
 
 namespace dkv::client {
-
-namespace {
-
-/// False if `ca` holds no certificate.
-bool trust(SSL_CTX* context, const std::string& ca) {
-  if (ca.empty()) return SSL_CTX_set_default_verify_paths(context) == 1;
-  bool has_any = false;
-  for (const pem::Certificate& certificate : pem::certificates(ca))
-    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get()) == 1 || has_any;
-  return has_any;
-}
-
-}  // namespace
 
 Result<SSL_CTX*> HttpRequester::tls_context() {
   if (credentials_.get() == nullptr) return Error{Errc::unauthenticated, credentials_.problem()};
   if (context_ && context_generation_ == credentials_.generation()) return context_.get();
-  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  if (!context) return Error{Errc::unavailable, "OpenSSL cannot create a TLS context"};
-  SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
-  // As in curl, an intermediate CA can be the trusted one.
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
-  const bool has_ca = trust(context.get(), credentials_.get()->ca_pem);
-  ERR_clear_error();
-  if (!has_ca) {
+  auto context = tls::client_context(credentials_.get()->ca_pem);
+  if (!context)
     return Error{Errc::unauthenticated,
-                 "credentials: " + credentials_.path() + ": \"ca\" holds no certificate in PEM format"};
-  }
-  context_ = std::move(context);
+                 "credentials: " + credentials_.path() + ": " + context.error().message};
+  context_ = std::move(*context);
   context_generation_ = credentials_.generation();
   return context_.get();
 }

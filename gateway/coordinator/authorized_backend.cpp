@@ -55,6 +55,7 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
                                                     std::chrono::milliseconds timeout) const {
   if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
     return allowed.error();
+  if (access_ != nullptr) access_->log_range_delete(caller_, address_, whole_range(range));
   return dkv::delete_range(backend_, range, ack, session, timeout);
 }
 

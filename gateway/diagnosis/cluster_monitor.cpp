@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gateway/diagnosis/report.hpp"
+#include "topology/access/credentials.hpp"
 
 namespace dkv {
 
@@ -73,7 +74,9 @@ Result<std::string> ClusterMonitor::query() {
   const auto view = look_at_cluster(*client_, StatusDetail::usage);
   if (!view) return Error{Errc::unavailable, "cannot query the cluster: " + view.error().message};
   Diagnosis diagnosis = diagnose(*view, report_clock_ms());
-  const SecurityFindings security = inspect_security(*view, "", std::time(nullptr));
+  const auto own = read_client_credentials(options_.credentials.value_or(""));
+  const SecurityFindings security =
+      inspect_security(*view, own ? own->ca_pem : "", std::time(nullptr), node_);
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
   auto json = report_json(*view, diagnosis, security);
   json["seen_by"] = node_;

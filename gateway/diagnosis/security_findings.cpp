@@ -4,9 +4,10 @@
 #include <array>
 #include <ctime>
 #include <map>
+#include <set>
 
-#include "topology/access/credentials.hpp"
-#include "topology/access/expiry.hpp"
+#include "topology/access/keys.hpp"
+#include "topology/access/tls.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv {
@@ -27,6 +28,42 @@ std::string expiry_problem(const std::string& node, std::int64_t expires, std::i
          ". Renew it with distrikv credentials issue DIR --node " + node +
          ", and copy cert.pem and key.pem to the node. If the date stays, its CA expires: see distrikv "
          "credentials rotate --help";
+}
+
+/// Why a caller that trusts `ca_pem` rejects the node's certificate, apart from its own dates. Empty if not.
+std::string issuer_problem(const SecurityStatus& status, const std::string& ca_pem, std::int64_t now) {
+  if (ca_pem.empty() || status.certificate_pem.empty()) return {};
+  if (!tls::is_issued_by(status.certificate_pem, ca_pem)) return "is not from a CA";
+  const bool has_expired = tls::validity_of(status.certificate_pem, ca_pem, now).expires <= now;
+  return has_expired && status.certificate_expires > now ? "is from a CA that has expired" : "";
+}
+
+std::string issuer_advice(const std::string& ca_node) {
+  if (!ca_node.empty())
+    return " in the ca.pem of " + ca_node +
+           ", so HTTPS to it fails with that file. Copy each node's current folder to it.";
+  return " in your credentials, so HTTPS to it fails. Copy the node's current folder to it, or run distrikv "
+         "credentials refresh for your file.";
+}
+
+/// Empty if all nodes that report their keys trust the same ones. The order changes during a rotation.
+std::string node_keys_problem(const ClusterView& view) {
+  std::map<std::set<std::string>, std::vector<std::string>> nodes_by_keys;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status || !answer.status->security || !answer.status->security->trust) continue;
+    std::set<std::string> keys;
+    for (const std::string& key : answer.status->security->trust->node_keys)
+      keys.insert(to_hex(hash_token(key).substr(0, 4)));
+    if (!keys.empty()) nodes_by_keys[keys].push_back(answer.node->name);
+  }
+  if (nodes_by_keys.size() < 2) return {};
+  std::string groups;
+  for (const auto& [keys, nodes] : nodes_by_keys) {
+    groups += (groups.empty() ? "" : "; ") + list(nodes) + (nodes.size() == 1 ? " trusts " : " trust ") +
+              (keys.size() == 1 ? "key " : "keys ") + list({keys.begin(), keys.end()});
+  }
+  return "the nodes trust different node keys: " + groups +
+         ". A key that any node trusts gives an admin's rights. Copy the current node.key to every node.";
 }
 
 bool has_outside_address(const NodeInfo& node) {
@@ -58,7 +95,8 @@ std::string open_nodes_warning(const SecurityStatus& status, const std::vector<s
 
 }  // namespace
 
-SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now) {
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now,
+                                  const std::string& ca_node) {
   SecurityFindings findings;
   std::map<std::string, std::pair<SecurityStatus, std::vector<std::string>>> by_mode;
   std::int64_t first_expiry = INT64_MAX;
@@ -70,21 +108,19 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
     by_mode[status.mode].second.push_back(answer.node->name);
     for (const std::string& problem : status.problems)
       findings.problems.push_back(answer.node->name + ": " + problem + '.');
-    if (!ca_pem.empty() && !status.certificate_pem.empty() && !is_issued_by(status.certificate_pem, ca_pem)) {
-      findings.problems.push_back(
-          "the certificate of " + answer.node->name +
-          " is not from a CA in your credentials, so HTTPS to it fails. Copy the node's "
-          "current folder to it, or run distrikv credentials refresh for your file.");
-    }
+    if (const std::string problem = issuer_problem(status, ca_pem, now); !problem.empty())
+      findings.problems.push_back("the certificate of " + answer.node->name + ' ' + problem +
+                                  issuer_advice(ca_node));
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
-    if (expires <= now + kExpiryWarningSeconds)
+    if (now >= (status.trust ? status.trust->renewal_due : expires - kExpiryWarningSeconds))
       findings.problems.push_back(expiry_problem(answer.node->name, expires, now));
     if (expires >= first_expiry) continue;
     first_expiry = expires;
     findings.summary = "Certificates are valid until " + date_of(expires) + "; that of " + answer.node->name +
                        " expires first.";
   }
+  if (std::string keys = node_keys_problem(view); !keys.empty()) findings.problems.push_back(std::move(keys));
   if (first_expiry <= now) findings.summary.clear();
   if (by_mode.size() == 1 && by_mode.contains("off")) {
     if (const std::string exposure = exposure_of(view); !exposure.empty()) {

@@ -16,7 +16,9 @@ struct SecurityFindings {
   std::string summary;                // empty for a cluster without certificates
 };
 
-/// `ca_pem`: what the caller trusts, or empty. `now` is a Unix time.
-SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now);
+/// `ca_pem`: what the caller trusts, or empty. `ca_node`: the node whose file that is; empty: it is from a
+/// user's credentials. `now` is a Unix time.
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now,
+                                  const std::string& ca_node = {});
 
 }  // namespace dkv

@@ -6,14 +6,22 @@
 #include <spdlog/spdlog.h>
 #include <utility>
 
+#include "topology/access/keys.hpp"
+
 namespace dkv {
 namespace {
 
 bool logs_as_json = false;
+std::shared_ptr<spdlog::logger> audit_logger;
 
 /// Bytes that are not UTF-8 become U+FFFD.
 std::string json_log_message(std::string_view text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::string log_message(std::string_view text) {
+  const std::string shown = without_tokens(std::string(text));
+  return logs_as_json ? json_log_message(shown) : single_line(shown);
 }
 
 }  // namespace
@@ -23,6 +31,7 @@ void set_up_logging(const std::string& level, bool as_json) {
   const std::string time = "%Y-%m-%dT%H:%M:%S.%e%z";
   auto logger = spdlog::stderr_logger_mt("distrikvd");
   logger->set_pattern(as_json ? R"({"time":")" + time + R"(","level":"%l","message":%v})" : time + " %l %v");
+  audit_logger = logger->clone("audit");
   logger->set_level(spdlog::level::from_str(level));
   spdlog::set_default_logger(std::move(logger));
 }
@@ -35,7 +44,7 @@ std::string single_line(std::string_view text) {
 }
 
 void log_line(LogLevel level, std::string_view text) {
-  const std::string line = logs_as_json ? json_log_message(text) : single_line(text);
+  const std::string line = log_message(text);
   switch (level) {
     case LogLevel::info:
       return spdlog::info("{}", line);
@@ -45,5 +54,7 @@ void log_line(LogLevel level, std::string_view text) {
       return spdlog::error("{}", line);
   }
 }
+
+void log_audit_line(std::string_view text) { audit_logger->info("{}", log_message(text)); }
 
 }  // namespace dkv

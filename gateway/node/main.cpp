@@ -173,7 +173,8 @@ int run(DaemonOptions& options) {
   // Before --join can add the node to a cluster.
   if (auto usable = DataFolder::check(options.data, options.node, std::nullopt); !usable)
     return fail(usable.error(), kNotOurs);
-  auto security = NodeSecurity::load(options.credentials, security_mode(options.security), log_line);
+  auto security =
+      NodeSecurity::load(options.credentials, security_mode(options.security), log_line, log_audit_line);
   if (!security) return fail(security.error(), kUsage);
   TopologyPtr discovered;
   std::optional<int> code;

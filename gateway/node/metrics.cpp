@@ -242,6 +242,12 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
               "When the HTTPS certificate or its CA expires, in seconds since the Unix epoch.");
   if (const std::int64_t expires = levels.security.certificate_expires; expires > 0)
     page.sample("", static_cast<std::uint64_t>(expires));
+  page.family("distrikv_certificate_renewal_timestamp_seconds", "gauge",
+              "When the renewal of that certificate or CA is overdue, in seconds since the Unix epoch.");
+  if (const auto& trust = levels.security.trust; trust && trust->renewal_due > 0)
+    page.sample("", static_cast<std::uint64_t>(trust->renewal_due));
+  one("distrikv_access_refusals_total", "counter",
+      "Connections and requests that were refused for their credentials or rights.", levels.access_refusals);
   one("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.",
       levels.disk_free_bytes);
   one("distrikv_disk_bytes", "gauge", "Size of the data folder's file system.", levels.disk_bytes);

@@ -28,6 +28,7 @@ struct NodeLevels {
   double processor_seconds = 0;
   double start_time = 0;  // in seconds since 1970
   SecurityStatus security{};
+  std::uint64_t access_refusals = 0;
 };
 
 /// Those of this process, and of the shards' folders in `data`.

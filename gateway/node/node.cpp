@@ -379,6 +379,7 @@ class Node::Impl {
     NodeLevels levels = levels_of(data_);
     levels.start_time = began_;
     levels.security = setup_.security.status();
+    if (const auto& access = setup_.security.access()) levels.access_refusals = access->refusals();
     levels.http_connections = http_->open().connections;
     levels.http_streams = http_->open().streams;
     return metrics_page(status.value_or(NodeStatus{}), *options_.measures, levels);

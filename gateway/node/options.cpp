@@ -11,6 +11,7 @@
 #include "gateway/node/settings.hpp"
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"
+#include "topology/access/keys.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/zones.hpp"
 
@@ -248,6 +249,9 @@ OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
         !fits && options.memory.is_explicit)
       throw CLI::ValidationError(fits.error().message);
   } catch (const CLI::ParseError& error) {
+    app.failure_message([](const CLI::App* failed, const CLI::Error& why) {
+      return without_tokens(CLI::FailureMessage::simple(failed, why));
+    });
     return app.exit(error) == 0 ? OptionsOutcome::answered : OptionsOutcome::invalid;
   }
   return OptionsOutcome::run;

@@ -19,8 +19,10 @@ class NodeSecurity {
  public:
   using Log = std::function<void(LogLevel, std::string_view)>;
 
-  /// An empty `folder` gives an open node. Errors: those of read_node_credentials().
-  static Result<NodeSecurity> load(const std::string& folder, SecurityMode mode, Log log);
+  /// An empty `folder` gives an open node. `audit` takes the lines that no log level may drop.
+  /// Errors: those of read_node_credentials().
+  static Result<NodeSecurity> load(const std::string& folder, SecurityMode mode, Log log,
+                                   std::function<void(std::string_view)> audit);
 
   /// Null on an open node.
   const std::shared_ptr<AccessControl>& access() const { return access_; }
@@ -47,6 +49,9 @@ class NodeSecurity {
 
  private:
   NodeSecurity(std::string folder, Log log) : folder_(std::move(folder)), log_(std::move(log)) {}
+  /// Replaces those parts of `credentials` whose files are usable, and says what is wrong with the others.
+  Result<void> take_usable_files(NodeCredentials& credentials);
+  void recheck_when_valid(const NodeCredentials& credentials);
   void report_problems();
   void warn_of_expiry();
 
@@ -58,6 +63,7 @@ class NodeSecurity {
   std::string file_stamps_;    // at the last reload
   std::string pending_error_;  // in the files as they are
   std::string file_error_;     // the same, once it has lasted
+  std::int64_t recheck_at_ = INT64_MAX;  // Unix time at which a certificate becomes valid
   std::chrono::steady_clock::time_point expiry_warning_at_{};
 };
 

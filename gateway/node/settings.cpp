@@ -76,7 +76,7 @@ std::string position_in_config(const std::string& path, const toml::source_regio
   return path + ":" + std::to_string(region.begin.line);
 }
 
-toml::table parse_config_file(const std::string& path) {
+toml::table parse_config_file(CLI::App& app, const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text(kMaxConfigBytes + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
@@ -91,8 +91,11 @@ toml::table parse_config_file(const std::string& path) {
     const std::size_t number = error.source().begin.line;
     const auto lines = CLI::detail::split(text, '\n');
     const std::string line = number >= 1 && number <= lines.size() ? lines[number - 1].substr(0, 80) : "";
+    // Any other line may be a secret: the wrong file was named, or its contents were pasted.
+    const CLI::Option* option = find_setting(app, CLI::detail::trim_copy(line.substr(0, line.find('='))));
+    const bool is_shown = option != nullptr && option->get_name() != "--credentials";
     refuse_setting(position_in_config(path, error.source()),
-                   CLI::detail::trim_copy(line) + ": " + std::string(error.description()) +
+                   (is_shown ? CLI::detail::trim_copy(line) + ": " : "") + std::string(error.description()) +
                        ". The file must be TOML in UTF-8, with lines such as: log-level = \"info\"");
   }
 }
@@ -122,7 +125,7 @@ std::vector<std::string> setting_texts(const toml::node& value, const CLI::Optio
 
 void apply_config_file(CLI::App& app, const std::string& path) {
   std::map<const CLI::Option*, std::string> spellings;
-  const toml::table table = parse_config_file(path);
+  const toml::table table = parse_config_file(app, path);
   for (const auto& [key, value] : table) {
     const std::string name(key.str());
     const std::string where = position_in_config(path, key.source()).append(": ").append(name);

@@ -147,9 +147,25 @@ KeeperStatus read_keeper(Unpacker& in) {
   return keeper;
 }
 
+void pack_trust(Packer& out, const TrustStatus& trust) {
+  out.array(2).array(trust.node_keys.size());
+  for (const std::string& key : trust.node_keys) out.text(key);
+  out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(trust.renewal_due, 0)));
+}
+
+TrustStatus read_trust(Unpacker& in) {
+  TrustStatus trust;
+  in.array(2);
+  const std::size_t keys = in.array();
+  for (std::size_t i = 0; i < keys && in.ok(); ++i) trust.node_keys.emplace_back(in.bytes(kCurveKeyBytes));
+  trust.renewal_due = static_cast<std::int64_t>(in.uint(INT64_MAX));
+  return trust;
+}
+
 SecurityStatus read_security(Unpacker& in) {
   SecurityStatus security;
-  in.array(5);
+  const std::size_t fields = in.array();
+  if (fields != 5 && fields != 6) in.fail();
   security.mode = std::string(in.bytes(kMaxWireNameBytes));
   const std::size_t ports = in.array();
   if (ports > kNodeAddresses) in.fail();
@@ -160,6 +176,7 @@ SecurityStatus read_security(Unpacker& in) {
   const std::size_t problems = in.array();
   for (std::size_t i = 0; i < problems && in.ok(); ++i)
     security.problems.emplace_back(in.bytes(kMaxRequestBytes));
+  if (fields == 6) security.trust = read_trust(in);
   return security;
 }
 
@@ -175,11 +192,13 @@ void pack_status(Packer& out, const NodeStatus& status) {
   out.array(status.members.size());
   for (const MemberStatus& member : status.members) pack_member(out, member);
   if (!status.security) return;
-  out.array(5).text(status.security->mode).array(status.security->open_ports.size());
+  out.array(status.security->trust ? 6 : 5);
+  out.text(status.security->mode).array(status.security->open_ports.size());
   for (const std::string& port : status.security->open_ports) out.text(port);
   out.uint(static_cast<std::uint64_t>(std::max<std::int64_t>(status.security->certificate_expires, 0)));
   out.bytes(status.security->certificate_pem).array(status.security->problems.size());
   for (const std::string& problem : status.security->problems) out.text(problem);
+  if (status.security->trust) pack_trust(out, *status.security->trust);
   if (status.usage) pack_usage(out, *status.usage, status.members);
   if (!status.disk) return;
   if (!status.usage) out.array(0);

@@ -87,11 +87,13 @@ groups:
         annotations:
           summary: "The scrub of shard {{ $labels.shard }} on {{ $labels.instance }} is overdue."
 
+      # Older releases report only the expiry.
       - alert: DistrikvCertificateExpires
-        expr: distrikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: |
+          (distrikv_certificate_renewal_timestamp_seconds or distrikv_certificate_expiry_timestamp_seconds - 30 * 86400) < time()
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} or its CA has less than 30 days left."
+          summary: "The certificate of {{ $labels.instance }} or its CA expires soon."
 
       # The lowest age that any copy reports. Nodes forget it when they restart, so the last week's samples count too.
       - alert: DistrikvBackupIsOld

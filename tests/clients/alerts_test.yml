@@ -82,7 +82,8 @@ tests:
       - {series: 'distrikv_open_ports{job="distrikv", instance="a"}', values: 5x60}
       - {series: 'distrikv_open_ports{job="distrikv", instance="b"}', values: 0x60}
       - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="a"}', values: 2592600x60}
-      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 9000000x60}
+      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 1000000x60}
+      - {series: 'distrikv_certificate_renewal_timestamp_seconds{job="distrikv", instance="b"}', values: 700000x60}
     alert_rule_test:
       - alertname: DistrikvDiskAlmostFull
         eval_time: 5m
@@ -104,7 +105,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "The certificate of a or its CA has less than 30 days left."}
+            exp_annotations: {summary: "The certificate of a or its CA expires soon."}
 
   - name: the newest backup of a shard counts, also after its nodes have restarted
     interval: 1m

@@ -437,6 +437,7 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
     request.whole = meaning.value("whole", false);
     request.with_usage = meaning.value("with_usage", false);
     request.with_disk = meaning.value("with_disk", false);
+    request.with_trust = meaning.value("with_trust", false);
     return request;
   }
   request.read = read_mode_of(meaning);

@@ -147,6 +147,8 @@ class SecureClients(SystemTest):
                            check=True, capture_output=True)
             trusting = self.variant(cluster, "d", ca=(cluster.folder / "cert.pem").read_text())
             (cluster.folder / "cert.pem").replace(folder / "cert.pem")
+            cluster.stop("a")  # a running node refuses such a certificate, but one that starts has no other
+            cluster.start("a")
             served = (folder / "cert.pem").read_text()
             eventually(lambda: ssl.get_server_certificate((cluster.hosts["a"], 8080)) == served, "a has the certificate")
             self.assert_watch_fails(cluster, trusting, cause)

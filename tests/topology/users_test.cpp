@@ -103,9 +103,10 @@ TEST_F(Authentication, TheFirstTokenIsAnAdminOnlyOnceTheClusterIsKnownToHaveNoUs
   EXPECT_TRUE(is_node(*access_.by_key(node_key_.public_key)));
 }
 
-TEST_F(Authentication, TheAuditLogIsBoundedAndEscapesItsArguments) {
+TEST_F(Authentication, TheAuditLogBoundsRefusalsAndEscapesItsArguments) {
   for (int i = 0; i < 1'000; ++i) access_.log_refusal("rpc", "127.0.0.1", "wrong key");
   EXPECT_LE(lines_.size(), 40U);
+  EXPECT_EQ(access_.refusals(), 1'000U);
   rpc::Control command{rpc::ControlAction::add_user, "", ""};
   command.user = user_named("app", UserRole::user, {{"a\n\"", Access::write}});
   access_.log_command(*access_.by_token("token of admin"), "127.0.0.1", command);
@@ -124,8 +125,8 @@ TEST_F(Authentication, TheAuditLogHasEachBackupAndCompactionOnce) {
     access_.log_maintenance(admin, "127.0.0.1", {ShardId{1}, rpc::Service::compact, "\x91\x07"}, "s");
   EXPECT_EQ(lines_.size(), 3U);
   EXPECT_EQ(lines_.back(), R"(audit: user admin at 127.0.0.1 sent: compact "s")");
-  for (std::uint64_t run = 0; run < 1'000; ++run) ask(run);
-  EXPECT_LE(lines_.size(), 40U);
+  for (std::uint64_t run = 2; run < 102; ++run) ask(run);
+  EXPECT_EQ(lines_.size(), 103U);
 }
 
 TEST(ClientIds, BelongToTheirUser) {

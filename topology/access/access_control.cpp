@@ -37,6 +37,15 @@ std::string quoted_for_log(std::string_view text) {
   return quoted + '"';
 }
 
+std::string audit_line_of(const Caller& caller, std::string_view address, const std::string& command) {
+  const std::string who = caller == nullptr ? "an unauthenticated caller"
+                          : is_node(caller) ? "a holder of the node key"
+                                            : "user " + caller->name;
+  return "audit: " + who + " at " + std::string(address) + " sent: " + command;
+}
+
+}  // namespace
+
 std::string command_line_of(const rpc::Control& command) {
   std::string line(kCommandNames.at(static_cast<std::size_t>(command.action) - 1));
   const auto add = [&](const std::string& argument) {
@@ -56,21 +65,12 @@ std::string command_line_of(const rpc::Control& command) {
   return line;
 }
 
-std::string audit_line_of(const Caller& caller, std::string_view address, const std::string& command) {
-  const std::string who = caller == nullptr ? "an unauthenticated caller"
-                          : is_node(caller) ? "a holder of the node key"
-                                            : "user " + caller->name;
-  return "audit: " + who + " at " + std::string(address) + " sent: " + command;
-}
-
-}  // namespace
-
 std::string_view name_of(SecurityMode mode) {
   return mode == SecurityMode::allow ? "allow" : mode == SecurityMode::prefer ? "prefer" : "require";
 }
 
 AccessControl::AccessControl(SecurityMode mode, NodeCredentials credentials, Log log)
-    : mode_(mode), log_(std::move(log)) {
+    : mode_(mode), log_(log ? std::move(log) : [](bool, const std::string&) {}) {
   set_credentials(std::move(credentials));
 }
 
@@ -149,18 +149,33 @@ Result<Caller> AccessControl::refresh(const Caller& caller) const {
 }
 
 void AccessControl::log_refusal(std::string_view port, std::string_view address, std::string_view why) {
-  log(refusals_, true,
-      std::string("audit: refused ")
-          .append(address)
-          .append(" on the ")
-          .append(port)
-          .append(" port: ")
-          .append(why));
+  ++refusals_;
+  std::size_t suppressed = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    LogBudget& budget = refusal_budget_;
+    const auto now = std::chrono::steady_clock::now();
+    if (now >= budget.renewed + kAuditPeriod) budget = {now, 0, budget.suppressed};
+    if (++budget.lines > kAuditLinesPerPeriod) {
+      ++budget.suppressed;
+      return;
+    }
+    suppressed = std::exchange(budget.suppressed, 0);
+  }
+  std::string line("audit: refused ");
+  line.append(address).append(" on the ").append(port).append(" port: ").append(why);
+  if (suppressed > 0) line += " (" + std::to_string(suppressed) + " similar messages suppressed)";
+  log_(true, line);
 }
 
 void AccessControl::log_command(const Caller& caller, std::string_view address, const rpc::Control& command) {
   if (command.only_tells || command.action == rpc::ControlAction::await_moves) return;
-  log(commands_, false, audit_line_of(caller, address, command_line_of(command)));
+  log_(false, audit_line_of(caller, address, command_line_of(command)));
+}
+
+void AccessControl::log_range_delete(const Caller& caller, std::string_view address, const KeyRange& range) {
+  const std::string end = range.high.empty() ? "the end" : quoted_for_log(range.high);
+  log_(false, audit_line_of(caller, address, "delete keys from " + quoted_for_log(range.low) + " to " + end));
 }
 
 void AccessControl::log_maintenance(const Caller& caller, std::string_view address,
@@ -191,22 +206,7 @@ void AccessControl::log_once(std::uint64_t run, const std::string& line) {
     if (logged_runs_.size() == kAuditedRuns) logged_runs_.pop_front();
     logged_runs_.emplace_back(run, line);
   }
-  log(maintenance_, false, line);
-}
-
-void AccessControl::log(LogBudget& budget, bool is_refusal, std::string line) {
-  {
-    const std::lock_guard lock(mutex_);
-    const auto now = std::chrono::steady_clock::now();
-    if (now >= budget.renewed + kAuditPeriod) budget = {now, 0, budget.suppressed};
-    if (++budget.lines > kAuditLinesPerPeriod) {
-      ++budget.suppressed;
-      return;
-    }
-    if (const std::size_t suppressed = std::exchange(budget.suppressed, 0))
-      line += " (" + std::to_string(suppressed) + " similar messages suppressed)";
-  }
-  if (log_) log_(is_refusal, line);
+  log_(false, line);
 }
 
 void AccessControl::set_problems(std::vector<std::string> problems) {
@@ -218,9 +218,11 @@ SecurityStatus AccessControl::status() const {
   const std::lock_guard lock(mutex_);
   SecurityStatus status{std::string(name_of(mode_)),
                         {},
-                        credentials_->certificate_expires,
+                        credentials_->validity.expires,
                         credentials_->certificate_pem,
                         problems_};
+  status.trust = TrustStatus{{}, credentials_->validity.renewal_due};
+  for (const KeyPair& key : credentials_->keys) status.trust->node_keys.push_back(key.public_key);
   if (mode_ == SecurityMode::allow) status.open_ports = open_node_status().open_ports;
   return status;
 }

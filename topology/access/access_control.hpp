@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "messages/rpc.hpp"
+#include "messages/scan.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -29,10 +30,13 @@ enum class SecurityMode : std::uint8_t {
 
 std::string_view name_of(SecurityMode mode);
 
+/// As the audit log shows it, such as: user add "shop" write "cart/".
+std::string command_line_of(const rpc::Control& command);
+
 /// All functions are thread-safe.
 class AccessControl {
  public:
-  /// Takes a line for the audit log. `is_refusal`: it is a warning.
+  /// Takes a line for the audit log. `is_refusal`: it is a warning. No other line may be dropped.
   using Log = std::function<void(bool is_refusal, const std::string& line)>;
 
   AccessControl(SecurityMode mode, NodeCredentials credentials, Log log);
@@ -59,9 +63,14 @@ class AccessControl {
   /// The present state of a caller that was authenticated earlier. Null stays null.
   Result<Caller> refresh(const Caller& caller) const;
 
-  /// The audit log. Each function writes at most 20 lines in 10 s, and counts the rest.
+  /// Strangers can cause refusals, so the audit log gets at most 20 in 10 s. The rest are counted.
   void log_refusal(std::string_view port, std::string_view address, std::string_view why);
+  /// Since the node started, whether or not they were logged.
+  std::uint64_t refusals() const { return refusals_.load(); }
+
+  /// These take only authorized requests, and log each.
   void log_command(const Caller& caller, std::string_view address, const rpc::Control& command);
+  void log_range_delete(const Caller& caller, std::string_view address, const KeyRange& range);
   /// Logs the first request of each backup, repair and compaction. `shard` is its name.
   void log_maintenance(const Caller& caller, std::string_view address, const rpc::Maintenance& request,
                        std::string_view shard);
@@ -83,11 +92,11 @@ class AccessControl {
   Result<Caller> find(const Callers& callers, std::string_view secret, const char* refusal) const;
   /// Logs `line` unless this run of the command has logged it.
   void log_once(std::uint64_t run, const std::string& line);
-  void log(LogBudget& budget, bool is_refusal, std::string line);
 
   const SecurityMode mode_;
   const Log log_;
   std::atomic<std::uint64_t> generation_{0};
+  std::atomic<std::uint64_t> refusals_{0};
   mutable std::mutex mutex_;
   std::shared_ptr<const NodeCredentials> credentials_;
   std::vector<User> users_;
@@ -95,9 +104,7 @@ class AccessControl {
   bool is_current_ = false;
   Callers by_token_hash_;
   Callers by_public_key_;
-  LogBudget refusals_;
-  LogBudget commands_;
-  LogBudget maintenance_;
+  LogBudget refusal_budget_;
   std::deque<std::pair<std::uint64_t, std::string>> logged_runs_;  // with their lines, the newest last
 };
 

@@ -8,20 +8,21 @@
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <openssl/err.h>
-#include <openssl/x509v3.h>
 #include <sstream>
 
 #include "topology/access/pem.hpp"
+#include "topology/access/tls.hpp"
 
 namespace dkv {
 
 namespace {
 
 constexpr std::size_t kMaxCredentialsBytes = std::size_t{1} << 20;
+/// Less than the shortest token, whose first characters may happen to name a folder.
+constexpr std::size_t kMaxShownMissingBytes = 24;
 
 Error invalid_file(const std::string& path, const std::string& why) {
-  return {Errc::bad_request, "credentials: " + path + ": " + why};
+  return {Errc::bad_request, "credentials: " + printable_path(path) + ": " + why};
 }
 
 std::string file_in(const std::string& folder, const char* name) {
@@ -44,44 +45,10 @@ std::vector<std::string> words_of(const std::string& text) {
   return words;
 }
 
-std::int64_t expiry_of(const pem::Certificate& certificate) {
-  std::tm time{};
-  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &time) == 1 ? ::timegm(&time) : 0;
-}
-
 /// A node does not need the CA, so a missing file is no error.
 std::string optional_ca(const std::string& folder) {
   const auto text = read_credentials_file(file_in(folder, kCaFile));
-  return text ? *text : std::string();
-}
-
-Result<void> read_certificate(const std::string& folder, NodeCredentials& credentials) {
-  const std::string certificate_path = file_in(folder, kCertificateFile);
-  const std::string key_path = file_in(folder, kPrivateKeyFile);
-  auto certificate_pem = read_credentials_file(certificate_path);
-  if (!certificate_pem) return certificate_pem.error();
-  auto key_pem = read_secret_file(key_path);
-  if (!key_pem) return key_pem.error();
-  if (const auto intact = pem::check_certificates(*certificate_pem); !intact)
-    return invalid_file(certificate_path, intact.error().message);
-  const auto chain = pem::certificates(*certificate_pem);
-  const auto key = pem::private_key(*key_pem);
-  if (!key) return invalid_file(key_path, key.error().message);
-  const bool matches = X509_check_private_key(chain.front().get(), key->get()) == 1;
-  ERR_clear_error();
-  if (!matches) return invalid_file(key_path, "it is not the key of the first certificate in cert.pem");
-
-  std::int64_t expires = INT64_MAX;
-  for (const pem::Certificate& one : chain) expires = std::min(expires, expiry_of(one));
-  for (const pem::Certificate& ca : pem::certificates(optional_ca(folder))) {
-    if (X509_check_issued(ca.get(), chain.back().get()) == X509_V_OK)
-      expires = std::min(expires, expiry_of(ca));
-  }
-  ERR_clear_error();
-  credentials.certificate_pem = std::move(*certificate_pem);
-  credentials.private_key_pem = std::move(*key_pem);
-  credentials.certificate_expires = expires;
-  return {};
+  return text ? pem::only_certificates(*text) : std::string();
 }
 
 Result<User> read_first_admin(const std::string& path) {
@@ -147,6 +114,20 @@ Result<void> read_field(const std::string& name, const nlohmann::json& value, Cl
 
 }  // namespace
 
+std::string printable_path(const std::string& path) {
+  std::error_code ignored;
+  if (std::filesystem::exists(path, ignored)) return path;
+  std::size_t known = 0;  // the length of the folders that exist
+  for (std::size_t slash = path.find('/'); slash != std::string::npos; slash = path.find('/', slash + 1)) {
+    if (!std::filesystem::exists(path.substr(0, slash + 1), ignored)) break;
+    known = slash + 1;
+  }
+  const bool is_file_name = (path.ends_with(".json") || path.ends_with(".pem") || path.ends_with(".token")) &&
+                            path.find_first_of("{\n") == std::string::npos;
+  if (is_file_name || path.size() - known <= kMaxShownMissingBytes) return path;
+  return path.substr(0, known) + "(hidden: expected a path, but this may be a secret)";
+}
+
 Result<std::string> read_credentials_file(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
   if (!file) return invalid_file(path, std::strerror(errno));
@@ -184,44 +165,45 @@ Result<std::vector<KeyPair>> read_node_keys(const std::string& path) {
   return keys;
 }
 
-Result<NodeCredentials> read_node_credentials(const std::string& folder) {
-  if (holds_all_nodes(folder)) return invalid_file(folder, "a node needs its own subfolder, nodes/NAME");
-  NodeCredentials credentials;
+Result<void> read_keys_of_node(const std::string& folder, NodeCredentials& into) {
   auto keys = read_node_keys(file_in(folder, kNodeKeyFile));
   if (!keys) return keys.error();
-  credentials.keys = std::move(*keys);
   auto admin = read_first_admin(file_in(folder, kFirstAdminFile));
   if (!admin) return admin.error();
-  credentials.first_admin = std::move(*admin);
-  if (auto read = read_certificate(folder, credentials); !read) return read.error();
+  into.keys = std::move(*keys);
+  into.first_admin = std::move(*admin);
+  return {};
+}
+
+Result<void> read_certificate_of_node(const std::string& folder, NodeCredentials& into) {
+  const std::string certificate_path = file_in(folder, kCertificateFile);
+  const std::string key_path = file_in(folder, kPrivateKeyFile);
+  const auto certificate_pem = read_credentials_file(certificate_path);
+  if (!certificate_pem) return certificate_pem.error();
+  const auto key_pem = read_secret_file(key_path);
+  if (!key_pem) return key_pem.error();
+  if (const auto intact = pem::check_certificates(*certificate_pem); !intact)
+    return invalid_file(certificate_path, intact.error().message);
+  auto identity = tls::identity_of(*certificate_pem, *key_pem);
+  if (!identity) return invalid_file(key_path, identity.error().message);
+  if (const auto usable = tls::server_context(*identity); !usable)
+    return invalid_file(certificate_path, usable.error().message);
+  into.certificate_pem = std::move(identity->certificates);
+  into.private_key_pem = std::move(identity->key);
+  into.ca_pem = optional_ca(folder);
+  into.validity = tls::validity_of(into.certificate_pem, into.ca_pem, std::time(nullptr));
+  return {};
+}
+
+Result<NodeCredentials> read_node_credentials(const std::string& folder) {
+  std::error_code failure;
+  if (!std::filesystem::is_directory(folder, failure))
+    return invalid_file(folder, failure ? failure.message() : "expected a node's folder, not a file");
+  if (holds_all_nodes(folder)) return invalid_file(folder, "a node needs its own subfolder, nodes/NAME");
+  NodeCredentials credentials;
+  if (auto read = read_keys_of_node(folder, credentials); !read) return read.error();
+  if (auto read = read_certificate_of_node(folder, credentials); !read) return read.error();
   return credentials;
-}
-
-bool certifies_host(const std::string& chain_pem, const std::string& host) {
-  const auto chain = pem::certificates(chain_pem);
-  const bool certifies =
-      !chain.empty() && (X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1 ||
-                         X509_check_host(chain.front().get(), host.data(), host.size(), 0, nullptr) == 1);
-  ERR_clear_error();
-  return certifies;
-}
-
-bool is_issued_by(const std::string& chain_pem, const std::string& ca_pem) {
-  const auto chain = pem::certificates(chain_pem);
-  const auto free_list = [](STACK_OF(X509) * list) { sk_X509_free(list); };
-  const std::unique_ptr<STACK_OF(X509), decltype(free_list)> untrusted(sk_X509_new_null(), free_list);
-  const std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> trusted(X509_STORE_new(), X509_STORE_free);
-  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> check(X509_STORE_CTX_new(),
-                                                                              X509_STORE_CTX_free);
-  if (chain.empty() || !untrusted || !trusted || !check) return false;
-  for (const pem::Certificate& one : chain) sk_X509_push(untrusted.get(), one.get());
-  for (const pem::Certificate& ca : pem::certificates(ca_pem)) X509_STORE_add_cert(trusted.get(), ca.get());
-  X509_STORE_set_flags(trusted.get(), X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_PARTIAL_CHAIN);
-  const bool is_issued =
-      X509_STORE_CTX_init(check.get(), trusted.get(), chain.front().get(), untrusted.get()) == 1 &&
-      X509_verify_cert(check.get()) == 1;
-  ERR_clear_error();
-  return is_issued;
 }
 
 Result<ClientCredentials> read_client_credentials(const std::string& path) {
@@ -245,7 +227,7 @@ Result<ClientCredentials> read_client_credentials(const std::string& path) {
 
 std::string format_client_credentials(const ClientCredentials& credentials) {
   nlohmann::json fields{{"token", credentials.token}, {"server_keys", credentials.server_keys}};
-  if (!credentials.ca_pem.empty()) fields["ca"] = credentials.ca_pem;
+  if (!credentials.ca_pem.empty()) fields["ca"] = pem::only_certificates(credentials.ca_pem);
   if (credentials.allow_open) fields["allow_open"] = true;
   return fields.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + '\n';
 }

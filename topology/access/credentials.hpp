@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "topology/access/expiry.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv {
@@ -28,19 +29,19 @@ struct NodeCredentials {
   std::vector<KeyPair> keys;
   /// The only user until a command changes the users.
   User first_admin;
-  std::string certificate_pem;  // the node's certificate, then any intermediate ones
+  std::string certificate_pem;  // the node's certificate, then any intermediate ones, and nothing else
   std::string private_key_pem;
-  std::int64_t certificate_expires = 0;  // Unix time: the earliest of the chain and of the CA that signed it
+  std::string ca_pem{};  // only certificates; empty: the system's CAs
+  Validity validity{};   // of the certificate and its CAs together
   bool operator==(const NodeCredentials&) const = default;
 };
 
 /// Also checks that the private key belongs to the certificate, and that other users cannot read secrets.
 Result<NodeCredentials> read_node_credentials(const std::string& folder);
 
-/// Whether the first certificate in `chain_pem` is valid for this address or host name.
-bool certifies_host(const std::string& chain_pem, const std::string& host);
-/// Whether a client that trusts `ca_pem` accepts the chain, apart from its names and dates.
-bool is_issued_by(const std::string& chain_pem, const std::string& ca_pem);
+/// The two halves of read_node_credentials(), which a running node replaces independently.
+Result<void> read_keys_of_node(const std::string& folder, NodeCredentials& into);
+Result<void> read_certificate_of_node(const std::string& folder, NodeCredentials& into);
 
 struct ClientCredentials {
   std::string token;  // empty for a node's folder, which cannot log in over HTTP
@@ -54,13 +55,17 @@ struct ClientCredentials {
 /// `path` is a credentials file, or a node's folder, which gives an admin's rights over ZeroMQ.
 Result<ClientCredentials> read_client_credentials(const std::string& path);
 
-/// The text of a credentials file.
+/// The text of a credentials file. Of `ca_pem`, it has only the certificates.
 std::string format_client_credentials(const ClientCredentials& credentials);
 /// The text of kFirstAdminFile.
 std::string format_first_admin(std::string_view token);
 /// The keys in a file like kNodeKeyFile, and the text of such a file.
 Result<std::vector<KeyPair>> read_node_keys(const std::string& path);
 std::string format_node_keys(const std::vector<KeyPair>& keys);
+
+/// `path` for a message. If it names no file, it may be a secret that was given in place of its file. Then
+/// only the folders that exist are shown.
+std::string printable_path(const std::string& path);
 
 /// A text file of at most 1 MiB that is not blank. Drops a byte order mark, and turns a lone CR into LF.
 Result<std::string> read_credentials_file(const std::string& path);

@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t kRawKeyBytes = 32;
 constexpr std::size_t kMinTokenBytes = 32;
 constexpr std::size_t kMaxTokenBytes = 256;
+constexpr std::string_view kTokenPrefix = "dkv_";
 
 using Z85Buffer = std::array<char, kCurveKeyBytes + 1>;
 
@@ -42,7 +43,7 @@ KeyPair key_of_bytes(const std::string& secret) {
 
 }  // namespace
 
-std::string new_token() { return "dkv_" + to_hex(random_key_bytes()); }
+std::string new_token() { return std::string(kTokenPrefix) + to_hex(random_key_bytes()); }
 
 Result<void> check_token(std::string_view token) {
   const auto is_allowed = [](char c) {
@@ -53,6 +54,15 @@ Result<void> check_token(std::string_view token) {
       std::all_of(token.begin(), token.end(), is_allowed))
     return {};
   return Error{Errc::bad_request, "a token must have 32 to 256 characters: letters, digits and -._~+/="};
+}
+
+std::string without_tokens(std::string text) {
+  for (std::size_t at = text.find(kTokenPrefix); at != std::string::npos; at = text.find(kTokenPrefix, at)) {
+    at += kTokenPrefix.size();
+    const std::size_t digits = std::min(text.find_first_not_of("0123456789abcdef", at), text.size()) - at;
+    if (digits >= kMinTokenBytes) text.replace(at, digits, "(hidden)");
+  }
+  return text;
 }
 
 std::string hash_token(std::string_view token) { return sha256(token); }

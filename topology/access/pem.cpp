@@ -14,6 +14,15 @@ std::unique_ptr<BIO, decltype(&BIO_free)> pem_input(const std::string& text) {
 /// Without this callback, OpenSSL would prompt on the terminal.
 int refuse_passphrase(char*, int, int, void*) { return -1; }
 
+template <class Write>
+std::string written_by(const Write& write) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> sink(BIO_new(BIO_s_mem()), BIO_free);
+  DKV_ASSERT(sink && write(sink.get()) == 1);
+  char* data = nullptr;
+  const auto size = static_cast<std::size_t>(BIO_get_mem_data(sink.get(), &data));
+  return {data, size};
+}
+
 }  // namespace
 
 std::vector<Certificate> certificates(const std::string& text) {
@@ -46,6 +55,24 @@ Result<PrivateKey> private_key(const std::string& text) {
   ERR_clear_error();
   if (!key) return Error{Errc::bad_request, "expected a private key in PEM format without a passphrase"};
   return key;
+}
+
+std::string text_of(X509* certificate) {
+  return written_by([&](BIO* sink) { return PEM_write_bio_X509(sink, certificate); });
+}
+
+std::string text_of(EVP_PKEY* key) {
+  return written_by(
+      [&](BIO* sink) { return PEM_write_bio_PrivateKey(sink, key, nullptr, nullptr, 0, nullptr, nullptr); });
+}
+
+std::string only_certificates(const std::string& text) {
+  std::string kept;
+  for (const Certificate& certificate : certificates(text)) {
+    const std::string one = text_of(certificate.get());
+    if (kept.find(one) == std::string::npos) kept += one;
+  }
+  return kept;
 }
 
 }  // namespace dkv::pem

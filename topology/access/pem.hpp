@@ -1,4 +1,5 @@
-// Reads certificates and private keys from PEM text, with OpenSSL. No function leaves an error in its queue.
+// Reads and writes certificates and private keys as PEM text, with OpenSSL. No function leaves an error in
+// its queue.
 #pragma once
 
 #include <memory>
@@ -19,5 +20,10 @@ std::vector<Certificate> certificates(const std::string& text);
 Result<void> check_certificates(const std::string& text);
 /// Never asks for a passphrase. Errors: bad_request.
 Result<PrivateKey> private_key(const std::string& text);
+
+std::string text_of(X509* certificate);
+std::string text_of(EVP_PKEY* key);
+/// Each certificate in `text` once, in a standard form. Drops everything else, such as a private key.
+std::string only_certificates(const std::string& text);
 
 }  // namespace dkv::pem

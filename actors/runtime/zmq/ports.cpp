@@ -74,7 +74,11 @@ void Ports::reply(ClientReply&& reply) {
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);
   if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
-    if (status->security && shared_.options.access) status->security = shared_.options.access->status();
+    if (status->security && shared_.options.access) {
+      const bool with_trust = status->security->trust.has_value();
+      status->security = shared_.options.access->status();
+      if (!with_trust) status->security->trust.reset();
+    }
     if (status->usage) {
       status->usage = node_usage_of(measures, boot_now() - started_at_);
       status->usage->is_exposed =

@@ -105,7 +105,7 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
   }
   TypedPlaces typed = join_types(request->operations);
   if (shared_.options.access) {
-    if (auto known = identify(body, *request); !known)
+    if (auto known = identify(routing_id_of(address), body, *request); !known)
       return refuse(std::move(address), request_id, known.error());
   }
   if (auto refusal = scans_.check(routing_id_of(address), *request))
@@ -119,24 +119,27 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
                      ClientRequest{std::move(origin), std::move(*request)}});
 }
 
-Result<void> RpcDoor::identify(const zmq::message_t& body, rpc::Request& request) {
+Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t& body,
+                               rpc::Request& request) {
   AccessControl& access = *shared_.options.access;
-  const auto refused = [&](const Error& error) {
-    access.log_refusal("rpc", peer_address_of(body), error.message);
-    return error;
-  };
   if (guard_ != nullptr) {
     auto caller = access.by_key(public_key_of(body));
-    if (!caller) return refused(caller.error());
+    if (!caller) {
+      access.log_refusal("rpc", peer_address_of(body), caller.error().message);
+      return caller.error();
+    }
     request.caller = std::move(*caller);
     request.client_id = scoped_client_id(request.caller, request.client_id);
   }
-  if (request.type == rpc::Type::control)
-    access.log_command(request.caller, peer_address_of(body), *request.control);
   if (const auto allowed = authorize(request.caller, request); !allowed) {
-    refused(allowed.error());
+    const std::string command = request.control ? ": " + command_line_of(*request.control) : "";
+    access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
     if (!access.is_current())
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
+  } else if (request.type == rpc::Type::control) {
+    access.log_command(request.caller, peer_address_of(body), *request.control);
+  } else if (const auto range = range_deletes_.observe(routing_id, request)) {
+    access.log_range_delete(request.caller, peer_address_of(body), *range);
   } else if (request.type == rpc::Type::maintenance) {
     const auto known = shard_names_.find(request.maintenance->shard);
     access.log_maintenance(

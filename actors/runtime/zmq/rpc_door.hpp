@@ -10,6 +10,7 @@
 
 #include "actors/runtime/zmq/message_reader.hpp"
 #include "actors/runtime/zmq/port_guard.hpp"
+#include "actors/runtime/zmq/range_deletes.hpp"
 #include "actors/runtime/zmq/reply_budget.hpp"
 #include "actors/runtime/zmq/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -48,7 +49,7 @@ class RpcDoor {
   void take_request(std::string address, zmq::message_t& body, TimePoint now, std::vector<Envelope>& arrived);
   /// On a node with credentials: sets the request's caller, scopes its client id, and writes the audit log.
   /// The router authorizes the request.
-  Result<void> identify(const zmq::message_t& body, rpc::Request& request);
+  Result<void> identify(std::string_view routing_id, const zmq::message_t& body, rpc::Request& request);
   /// Whether a reply must be dropped because another client may have its routing id by now.
   bool has_left(std::string_view routing_id, std::string_view& rest_of_address);
   void refuse(std::string address, std::uint64_t request_id, Error error);
@@ -60,6 +61,7 @@ class RpcDoor {
   PortGuard* guard_;  // null if the port is open
   MessageReader reader_;
   std::map<ShardId, std::string> shard_names_;  // for the audit log
+  RangeDeletes range_deletes_;                  // likewise
   ReplyBudget budget_;
   std::vector<QueuedReply> replies_;
   ScanGuard scans_;

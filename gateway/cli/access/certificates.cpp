@@ -1,10 +1,10 @@
 #include "gateway/cli/access/certificates.hpp"
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <array>
 #include <memory>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "topology/access/keys.hpp"
@@ -22,39 +22,17 @@ constexpr int kSerialBits = 127;
 constexpr std::size_t kMaxCommonNameBytes = 64;
 
 struct OpenSslFree {
-  void operator()(BIO* object) const { BIO_free(object); }
   void operator()(BIGNUM* object) const { BN_free(object); }
   void operator()(EVP_PKEY* object) const { EVP_PKEY_free(object); }
   void operator()(GENERAL_NAMES* object) const { GENERAL_NAMES_free(object); }
-  void operator()(STACK_OF(X509) * object) const { sk_X509_free(object); }
   void operator()(X509* object) const { X509_free(object); }
   void operator()(X509_EXTENSION* object) const { X509_EXTENSION_free(object); }
-  void operator()(X509_STORE* object) const { X509_STORE_free(object); }
-  void operator()(X509_STORE_CTX* object) const { X509_STORE_CTX_free(object); }
 };
 template <class Object>
 using Owned = std::unique_ptr<Object, OpenSslFree>;
 
 /// In the syntax of x509v3_config(5).
 using Extensions = std::vector<std::pair<int, std::string>>;
-
-template <class Write>
-std::string written_by(const Write& write) {
-  const Owned<BIO> sink(BIO_new(BIO_s_mem()));
-  DKV_ASSERT(sink && write(sink.get()) == 1);
-  char* data = nullptr;
-  const auto size = static_cast<std::size_t>(BIO_get_mem_data(sink.get(), &data));
-  return {data, size};
-}
-
-std::string pem_of(X509* certificate) {
-  return written_by([&](BIO* sink) { return PEM_write_bio_X509(sink, certificate); });
-}
-
-std::string pem_of(EVP_PKEY* key) {
-  return written_by(
-      [&](BIO* sink) { return PEM_write_bio_PrivateKey(sink, key, nullptr, nullptr, 0, nullptr, nullptr); });
-}
 
 bool set_subject(X509* certificate, const std::string& name, EVP_PKEY* key, int days) {
   const Owned<BIGNUM> serial(BN_new());
@@ -100,24 +78,7 @@ Result<Identity> make_identity(const std::string& name, int days, Extensions ext
     return Error{Errc::bad_request, std::string("cannot make a certificate: ") +
                                         (reason != nullptr ? reason : "OpenSSL failed")};
   }
-  return Identity{pem_of(certificate.get()), pem_of(key.get())};
-}
-
-/// Returns an X509_V_ code. REQUIRES: `chain` is not empty.
-int verify_chain(const std::vector<pem::Certificate>& chain, const std::string& ca, unsigned long flags) {
-  const Owned<X509_STORE> store(X509_STORE_new());
-  const Owned<STACK_OF(X509)> intermediates(sk_X509_new_null());
-  const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
-  DKV_ASSERT(store && intermediates && context);
-  if (ca.empty()) X509_STORE_set_default_paths(store.get());
-  for (const auto& trusted : pem::certificates(ca)) X509_STORE_add_cert(store.get(), trusted.get());
-  for (const auto& link : chain) sk_X509_push(intermediates.get(), link.get());
-  DKV_ASSERT(X509_STORE_CTX_init(context.get(), store.get(), chain.front().get(), intermediates.get()) == 1);
-  X509_STORE_CTX_set_purpose(context.get(), X509_PURPOSE_SSL_SERVER);
-  X509_STORE_CTX_set_flags(context.get(), flags);
-  if (X509_verify_cert(context.get()) == 1) return X509_V_OK;
-  const int code = X509_STORE_CTX_get_error(context.get());
-  return code == X509_V_OK ? X509_V_ERR_UNSPECIFIED : code;
+  return Identity{pem::text_of(certificate.get()), pem::text_of(key.get())};
 }
 
 /// Empty for a name that is neither an address nor a DNS name.
@@ -150,7 +111,7 @@ Result<Identity> find_authority(const std::string& certificates, const std::stri
   if (!parsed) return parsed.error();
   for (const auto& candidate : pem::certificates(certificates)) {
     if (X509_check_private_key(candidate.get(), parsed->get()) == 1)
-      return Identity{pem_of(candidate.get()), key};
+      return Identity{pem::text_of(candidate.get()), key};
   }
   return Error{Errc::bad_request, "it is not the key of any of the CA certificates"};
 }
@@ -195,31 +156,11 @@ bool covers_host(const std::string& certificates, const std::string& host) {
                          nullptr) == 1;
 }
 
-Result<void> verify_identity(const Identity& identity, const std::string& ca) {
-  const auto chain = pem::certificates(identity.certificates);
-  if (chain.empty()) return Error{Errc::bad_request, "expected a certificate in PEM format"};
-  const auto key = pem::private_key(identity.key);
-  if (!key) return key.error();
-  if (X509_check_private_key(chain.front().get(), key->get()) != 1)
-    return Error{Errc::bad_request, "the private key does not belong to the first certificate"};
-  const int code = verify_chain(chain, ca, 0);
-  if (code == X509_V_OK) return {};
-  return Error{Errc::bad_request,
-               std::string("clients that trust ") + (ca.empty() ? "the system's CAs" : "the CA file") +
-                   " would reject the certificate: " + X509_verify_cert_error_string(code)};
-}
-
-bool is_issued_by(const std::string& certificates, const std::string& ca) {
-  const auto chain = pem::certificates(certificates);
-  return !chain.empty() && verify_chain(chain, ca, X509_V_FLAG_NO_CHECK_TIME) == X509_V_OK;
-}
-
-std::string only_certificates(const std::string& text) {
-  std::string kept;
-  for (const auto& certificate : pem::certificates(text)) {
-    if (const std::string one = pem_of(certificate.get()); kept.find(one) == std::string::npos) kept += one;
-  }
-  return kept;
+bool holds_usable_ca(const std::string& certificates) {
+  return std::ranges::any_of(pem::certificates(certificates), [](const pem::Certificate& one) {
+    return (X509_check_ca(one.get()) != 0 || X509_self_signed(one.get(), 0) == 1) &&
+           X509_cmp_current_time(X509_get0_notAfter(one.get())) > 0;
+  });
 }
 
 }  // namespace dkv::cli

@@ -1,4 +1,4 @@
-// Makes and checks X.509 certificates with OpenSSL. All certificates and keys are PEM text. Errors are
+// Makes X.509 certificates with OpenSSL. All certificates and keys are PEM text. Errors are
 // bad_request.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "messages/result.hpp"
+#include "topology/access/tls.hpp"
 
 namespace dkv::cli {
 
@@ -14,10 +14,7 @@ namespace dkv::cli {
 inline constexpr std::uint32_t kMaxCertificateDays = 820;
 inline constexpr std::uint32_t kDefaultCertificateDays = 730;
 
-struct Identity {
-  std::string certificates;  // the key's own, then any intermediate ones
-  std::string key;
-};
+using tls::Identity;
 
 /// A self-signed CA with a P-256 key and a unique name, valid for ten years.
 Result<Identity> new_authority();
@@ -35,14 +32,7 @@ std::vector<std::string> hosts_of(const std::string& certificates);
 /// Whether a client that connects to `host` accepts the names of the first certificate.
 bool covers_host(const std::string& certificates, const std::string& host);
 
-/// Checks that the key fits, and that a client which trusts `ca` accepts the chain today. An empty `ca`
-/// stands for the system's CAs.
-Result<void> verify_identity(const Identity& identity, const std::string& ca);
-
-/// Whether the chain leads to one of the certificates in `ca`, whatever their dates.
-bool is_issued_by(const std::string& certificates, const std::string& ca);
-
-/// Each certificate in `text` once, in a standard form. Drops everything else, such as a private key.
-std::string only_certificates(const std::string& text);
+/// Whether any of the certificates can issue others, or is its own issuer, and has not expired.
+bool holds_usable_ca(const std::string& certificates);
 
 }  // namespace dkv::cli

@@ -124,10 +124,12 @@ class CredentialsRotateCommand final : public CredentialsCommand {
     declare_folder(usage, path_);
     usage.choice("WHAT", is_ca_, {{"ca", true}, {"node-key", false}}, "What to replace").required();
     usage
-        .choice(
-            "STEP", step_,
-            {{"add", RotationStep::add}, {"switch", RotationStep::switch_to}, {"drop", RotationStep::drop}},
-            "Trust the new one too; use it; trust only the new one")
+        .choice("STEP", step_,
+                {{"add", RotationStep::add},
+                 {"switch", RotationStep::switch_to},
+                 {"drop", RotationStep::drop},
+                 {"cancel", RotationStep::cancel}},
+                "Trust the new one too; use it; trust only the new one; undo add")
         .required();
     usage.option("--ca", "FILE", ca_file_, "With ca add: your own new CA (default: create one)").not_empty();
     declare_source(usage, source_);
@@ -141,7 +143,7 @@ class CredentialsRotateCommand final : public CredentialsCommand {
         .details =
             "Run the steps add, switch and drop in this order. Each updates the node folders and the "
             "credentials files in DIR, and prints what to copy and restart before the next. A step is safe "
-            "to repeat.",
+            "to repeat. Until switch, cancel ends the rotation.",
         .examples =
             "distrikv credentials rotate secrets ca add\n"
             "distrikv credentials rotate secrets node-key switch\n"};

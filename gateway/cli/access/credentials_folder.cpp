@@ -18,7 +18,10 @@ constexpr int kMaxClientFileDepth = 2;
 /// The lock lasts as long as the result.
 Result<std::shared_ptr<void>> lock_folder(const Path& path) {
   DIR* folder = ::opendir(path.c_str());
-  if (folder == nullptr) return file_error(path, std::strerror(errno));
+  if (folder == nullptr) {
+    const std::string why = std::strerror(errno);
+    return file_error(printable_path(path), why);
+  }
   std::shared_ptr<void> lock(folder, [](DIR* open) { ::closedir(open); });
   if (::flock(::dirfd(folder), LOCK_EX) != 0) return file_error(path, std::strerror(errno));
   return lock;
@@ -43,7 +46,7 @@ Result<std::string> read_certificates(const Path& path) {
   if (!text) return text.error();
   if (const auto intact = pem::check_certificates(*text); !intact)
     return file_error(path, intact.error().message);
-  return only_certificates(*text);
+  return pem::only_certificates(*text);
 }
 
 Result<std::string> read_token(const Path& path) {
@@ -59,13 +62,14 @@ Result<std::string> read_token(const Path& path) {
 Result<Identity> read_own_identity(const Path& own_folder, const std::string& node, const std::string& ca) {
   const bool is_shared = !is_present(own_folder / node) && is_present(own_folder / kCertificateFile);
   const Path folder = is_shared ? own_folder : own_folder / node;
-  auto certificates = read_certificates(folder / kCertificateFile);
+  const auto certificates = read_certificates(folder / kCertificateFile);
   if (!certificates) return certificates.error();
-  auto key = read_credentials_file(folder / kPrivateKeyFile);
+  const auto key = read_credentials_file(folder / kPrivateKeyFile);
   if (!key) return key.error();
-  Identity identity{std::move(*certificates), std::move(*key)};
-  if (const auto valid = verify_identity(identity, ca); !valid)
-    return file_error(folder, valid.error().message);
+  auto identity = tls::identity_of(*certificates, *key);
+  if (!identity) return file_error(folder / kPrivateKeyFile, identity.error().message);
+  if (const auto valid = tls::try_handshake(*identity, ca); !valid)
+    return file_error(folder, valid.error().message + (ca.empty() ? " (they trust the system's CAs)" : ""));
   return identity;
 }
 
@@ -141,7 +145,7 @@ Result<Identity> CredentialsFolder::certificate_for(const std::string& node,
   if (!authority) return file_error(key_path, authority.error().message);
   auto identity = issue_certificate(*authority, node, hosts, source.days);
   if (!identity) return identity;
-  if (const auto valid = verify_identity(*identity, ca_); !valid)
+  if (const auto valid = tls::try_handshake(*identity, ca_); !valid)
     return file_error(path_ / kCaFile, valid.error().message);
   return identity;
 }

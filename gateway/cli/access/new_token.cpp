@@ -8,6 +8,7 @@
 #include "gateway/cli/access/token_copies.hpp"
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/console.hpp"
+#include "topology/access/pem.hpp"
 
 namespace dkv::cli {
 
@@ -92,6 +93,9 @@ class TokenFile {
                    "--out needs --credentials, from which it copies the CA and the node keys"};
     auto in_use = read_client_credentials(credentials_path(options_));
     if (!in_use) return in_use.error();
+    // Without the field, the new file would trust the system's CAs.
+    if (!in_use->ca_pem.empty() && pem::only_certificates(in_use->ca_pem).empty())
+      return file_error(credentials_path(options_), "\"ca\" holds no certificate in PEM format");
     credentials_ = std::move(*in_use);
     credentials_.allow_open |= options_.allow_open;
     if (auto read = read_replaced_file(); !read) return read;
@@ -153,7 +157,7 @@ class TokenFile {
         return staged;
       is_staged_ = true;
     }
-    return registry->change(command_, pending_);
+    return registry->change(command_);
   }
 
   Error give_up(const Error& error) const {

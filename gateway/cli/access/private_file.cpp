@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
+#include <map>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -86,6 +87,13 @@ Result<void> move_into_place(const Path& staged, const Path& path, bool is_secre
 }
 
 Result<void> replace_files(const std::vector<FileContents>& files) {
+  std::map<Path, const FileContents*> by_target;
+  for (const FileContents& file : files) {
+    const FileContents& first = *by_target.emplace(link_target(file.path), &file).first->second;
+    if (first.text != file.text)
+      return file_error(file.path, "it is the same file as " + first.path.string() +
+                                       ", but they must differ. Replace the link with a copy");
+  }
   std::vector<std::pair<Path, const FileContents*>> staged;
   Result<void> outcome;
   for (const FileContents& file : files) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "topology/access/pem.hpp"
 
 namespace dkv::cli {
 
@@ -10,6 +11,7 @@ namespace {
 
 constexpr const char* kNextCaFile = "next-ca.pem";
 constexpr const char* kNextCaKeyFile = "next-ca.key";
+constexpr const char* kPreviousCaFile = "previous-ca.pem";
 constexpr const char* kNextNodeKeyFile = "next-node.key";
 
 using Files = std::vector<FileContents>;
@@ -64,7 +66,7 @@ Result<void> distribute_ca(const CredentialsFolder& folder, const std::string& c
 /// Whether the node's certificate is from this CA.
 bool uses_ca(const Path& node_folder, const std::string& ca) {
   const auto certificates = read_certificates(node_folder / kCertificateFile);
-  return certificates && is_issued_by(*certificates, ca);
+  return certificates && tls::is_issued_by(*certificates, ca);
 }
 
 std::size_t nodes_using_ca(const CredentialsFolder& folder, const std::string& ca) {
@@ -80,16 +82,21 @@ Result<std::string> prepare_next_ca(const CredentialsFolder& folder, const std::
     auto next = read_certificates(path);
     if (!next) return next;
     if (!own->empty() && *own != *next)
-      return out_of_order(folder, "a rotation to another CA is in progress", "ca switch");
+      return Error{Errc::bad_request, "a rotation to another CA is in progress. Finish it, or run: " +
+                                          rotate_command(folder, "ca cancel")};
     if (own->empty() && nodes_using_ca(folder, *next) > 0)
       return out_of_order(folder, "the nodes have already switched to a new CA", "ca drop");
     return next;
   }
+  if (!own->empty() && !holds_usable_ca(*own))
+    return file_error(ca_file, "it holds no CA certificate, or only expired ones");
   const Result<Identity> next = own->empty() ? new_authority() : Identity{*own, ""};
   if (!next) return next.error();
   const Path key_path = folder.path() / kNextCaKeyFile;
   Result<void> stored = next->key.empty() ? remove_file(key_path) : replace_files({{key_path, next->key}});
-  if (stored) stored = replace_files({{path, next->certificates, false}});
+  if (stored)
+    stored = replace_files(
+        {{folder.path() / kPreviousCaFile, folder.ca(), false}, {path, next->certificates, false}});
   if (!stored) return stored.error();
   return next->certificates;
 }
@@ -97,7 +104,8 @@ Result<std::string> prepare_next_ca(const CredentialsFolder& folder, const std::
 Result<std::string> add_ca(const CredentialsFolder& folder, const std::string& ca_file) {
   const auto next = prepare_next_ca(folder, ca_file);
   if (!next) return next.error();
-  if (auto done = distribute_ca(folder, only_certificates(folder.ca() + *next)); !done) return done.error();
+  if (auto done = distribute_ca(folder, pem::only_certificates(folder.ca() + *next)); !done)
+    return done.error();
   const bool has_key = is_present(folder.path() / kNextCaKeyFile);
   return "Step 1 of 3: the old and the new CA are both trusted. No restart is needed.\n" +
          copy_to_nodes(folder, kCaFile) + "\n- Copy " + (folder.path() / kCaFile).string() +
@@ -115,7 +123,7 @@ Result<void> adopt_next_ca_key(const CredentialsFolder& folder) {
 
 Result<std::string> switch_ca(const CredentialsFolder& folder, const std::string& next,
                               const CertificateSource& source) {
-  if (only_certificates(folder.ca() + next) != folder.ca())
+  if (pem::only_certificates(folder.ca() + next) != folder.ca())
     return out_of_order(folder, "the first step was interrupted", "ca add");
   const bool signs = source.own_folder.empty();
   if (signs &&
@@ -137,6 +145,35 @@ Result<std::string> switch_ca(const CredentialsFolder& folder, const std::string
          "\nWhen every node has them, run: " + rotate_command(folder, "ca drop");
 }
 
+Result<void> end_ca_rotation(const CredentialsFolder& folder) {
+  for (const char* name : {kNextCaKeyFile, kPreviousCaFile, kNextCaFile}) {
+    if (auto removed = remove_file(folder.path() / name); !removed) return removed;
+  }
+  return {};
+}
+
+/// What clients trusted before `add`. Older releases did not record it.
+std::string previous_ca(const CredentialsFolder& folder, const std::string& next) {
+  if (auto recorded = read_certificates(folder.path() / kPreviousCaFile)) return std::move(*recorded);
+  return pem::only_certificates(next + folder.ca()).substr(next.size());
+}
+
+Result<std::string> cancel_ca(const CredentialsFolder& folder, const std::string& next) {
+  std::string previous = previous_ca(folder, next);
+  if (previous.empty()) previous = folder.ca();  // `add` has added nothing
+  const auto key = read_credentials_file(folder.path() / kCaKeyFile);
+  const bool signs_with_next = key && find_authority(next, *key) && !find_authority(previous, *key);
+  if (signs_with_next || nodes_using_ca(folder, previous) < folder.nodes().size())
+    return Error{Errc::bad_request,
+                 "the switch to the new CA has begun. Finish this rotation, and then start another one"};
+  Result<void> done = distribute_ca(folder, previous);
+  if (done) done = end_ca_rotation(folder);
+  if (!done) return done.error();
+  return "The rotation is cancelled: only the old CA is trusted.\n" + copy_to_nodes(folder, kCaFile) +
+         "\n- Copy " + (folder.path() / kCaFile).string() + " to all HTTP clients.\n" +
+         update_clients(folder) + "You can then start again.";
+}
+
 Result<std::string> drop_ca(const CredentialsFolder& folder, const std::string& next) {
   if (nodes_using_ca(folder, next) < folder.nodes().size())
     return out_of_order(folder, "some certificates are still from the old CA", "ca switch");
@@ -145,8 +182,7 @@ Result<std::string> drop_ca(const CredentialsFolder& folder, const std::string& 
   const auto key = read_credentials_file(folder.path() / kCaKeyFile);
   if (done && key && find_authority(folder.ca(), *key) && !find_authority(next, *key))
     done = remove_file(folder.path() / kCaKeyFile);
-  if (done) done = remove_file(folder.path() / kNextCaKeyFile);
-  if (done) done = remove_file(folder.path() / kNextCaFile);
+  if (done) done = end_ca_rotation(folder);
   if (!done) return done.error();
   return "Step 3 of 3: only the new CA is trusted. No restart is needed.\n" + copy_to_nodes(folder, kCaFile) +
          "\n- Copy " + (folder.path() / kCaFile).string() + " to all HTTP clients.\n" +
@@ -210,9 +246,22 @@ Result<std::string> drop_node_key(const CredentialsFolder& folder, const KeyPair
          "The rotation is then complete.";
 }
 
-/// A repeated `drop` cannot be told from one without a rotation, so both succeed.
+Result<std::string> cancel_node_key(const CredentialsFolder& folder, const KeyPair& next) {
+  if (nodes_using_key(folder, next) > 0)
+    return Error{Errc::bad_request,
+                 "the switch to the new key has begun. Finish this rotation, and then start another one"};
+  std::vector<KeyPair> keys = folder.node_keys();
+  std::erase(keys, next);
+  Result<void> done = distribute_keys(folder, keys);
+  if (done) done = remove_file(folder.path() / kNextNodeKeyFile);
+  if (!done) return done.error();
+  return "The rotation is cancelled: only the old node key is trusted.\n" +
+         copy_to_nodes(folder, kNodeKeyFile) + '\n' + update_clients(folder) + "You can then start again.";
+}
+
+/// A repeated `drop` or `cancel` cannot be told from one without a rotation, so both succeed.
 Result<std::string> without_rotation(const CredentialsFolder& folder, RotationStep step, const char* add) {
-  if (step != RotationStep::drop) return out_of_order(folder, "no rotation is in progress", add);
+  if (step == RotationStep::switch_to) return out_of_order(folder, "no rotation is in progress", add);
   return "No rotation is in progress, so nothing was changed. To start one, run: " +
          rotate_command(folder, add);
 }
@@ -229,6 +278,7 @@ Result<std::string> rotate_ca(const CredentialsFolder& folder, RotationStep step
   if (!is_present(folder.path() / kNextCaFile)) return without_rotation(folder, step, "ca add");
   const auto next = read_certificates(folder.path() / kNextCaFile);
   if (!next) return next.error();
+  if (step == RotationStep::cancel) return cancel_ca(folder, *next);
   return step == RotationStep::drop ? drop_ca(folder, *next) : switch_ca(folder, *next, source);
 }
 
@@ -244,6 +294,7 @@ Result<std::string> rotate_node_key(const CredentialsFolder& folder, RotationSte
   const auto next = read_node_keys(path);
   if (!next) return next.error();
   if (step == RotationStep::add) return add_node_key(folder, next->front());
+  if (step == RotationStep::cancel) return cancel_node_key(folder, next->front());
   return step == RotationStep::drop ? drop_node_key(folder, next->front())
                                     : switch_node_key(folder, next->front());
 }

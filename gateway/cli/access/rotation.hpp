@@ -17,6 +17,7 @@ enum class RotationStep : std::uint8_t {
   add,        ///< trust the new one too
   switch_to,  ///< use the new one
   drop,       ///< trust only the new one
+  cancel,     ///< undo `add`
 };
 
 /// `ca_file`: for `add`, the operator's own new CA; empty: make one. `source`: for `switch_to`.

@@ -1,4 +1,4 @@
-// The server's TLS settings and its current certificate.
+// The server's current certificate. topology/access/tls.hpp has the TLS settings.
 #pragma once
 
 #include <memory>
@@ -6,15 +6,12 @@
 #include <string>
 
 #include "topology/access/access_control.hpp"
-
-struct ssl_ctx_st;
-struct ssl_st;
+#include "topology/access/tls.hpp"
 
 namespace dkv::http {
 
 struct FreeTls {
   void operator()(ssl_st* session) const;
-  void operator()(ssl_ctx_st* context) const;
 };
 using TlsSession = std::unique_ptr<ssl_st, FreeTls>;
 
@@ -35,10 +32,7 @@ class TlsContext {
   AccessControl& access_;
   std::mutex mutex_;
   std::shared_ptr<const NodeCredentials> loaded_;
-  std::unique_ptr<ssl_ctx_st, FreeTls> context_;
+  tls::Context context_;
 };
-
-/// The reason for this thread's last OpenSSL failure, or "". Clears the thread's errors.
-std::string take_tls_error();
 
 }  // namespace dkv::http

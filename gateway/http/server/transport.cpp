@@ -69,7 +69,7 @@ Transport::Status Transport::shake_hands(TlsContext& context, std::string& probl
   ERR_clear_error();
   const int result = SSL_accept(session_.get());
   const Status status = result == 1 ? Status::done : status_after(result);
-  problem = take_tls_error();
+  problem = tls::take_error();
   if (status == Status::done) {
     // Nothing answers the client's last message. With Nagle's algorithm, it would wait 40 ms for the ACK.
     const int on = 1;

@@ -142,9 +142,8 @@ TEST_F(SecureRpc, RefusalsAreTemporaryUntilTheUsersAreCurrent) {
 TEST_F(SecureRpc, CommandsAreLoggedEvenIfDenied) {
   RawSocket alice = connect("alice");
   alice.send({rpc::encode(failover())});
-  EXPECT_TRUE(node_.audits("user alice at 127."));
-  EXPECT_TRUE(node_.audits("sent: failover \"north\""));
-  EXPECT_TRUE(node_.audits("does not have the role admin"));
+  EXPECT_TRUE(
+      node_.audits("user alice does not have the role admin, which this request needs: failover \"north\""));
 }
 
 TEST_F(SecureRpc, AReplyDoesNotReachTheNextHolderOfARoutingId) {

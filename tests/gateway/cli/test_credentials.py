@@ -125,6 +125,49 @@ class CredentialsTest(unittest.TestCase):
                 self.assertIn(cause, said)
                 self.assertNotIn(token, said)
 
+    def test_no_error_quotes_a_secret_that_was_given_in_the_wrong_place(self):
+        def said(program, *arguments, **variables):
+            done = subprocess.run([os.path.join(os.path.dirname(PROGRAM), program), *arguments], cwd=self.root, timeout=60,
+                                  env={**os.environ, **variables}, capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 2, done.stderr)
+            return done.stdout + done.stderr
+
+        token, key_file = self.admin()["token"], self.folder / "nodes/a/node.key"
+        own_token, node_key = "/k3J9+aQ/x7Lm2Zp0Rt5Vw8Yb1Nc4Hd=", key_file.read_text().strip()
+        for given, secret in (token, token), (own_token, own_token), (node_key, node_key), (json.dumps(self.admin()), token):
+            with self.assertRaises(distrikv.Unauthenticated) as raised:
+                distrikv.Client("127.0.0.2:7001", credentials=given)
+            for text in (str(raised.exception), said("distrikvd", "--data", "data", DISTRIKVD_CREDENTIALS=given),
+                         said("distrikv", "--node=127.0.0.2:1", "--timeout=0.05", "get", "k", DISTRIKV_CREDENTIALS=given),
+                         said("distrikv", "credentials", "new", "x", "--topology", self.topology, f"--token-file={given}")):
+                self.assertIn("expected a path", text)
+                self.assertNotIn(secret[-20:], text)
+        self.assertNotIn(node_key[:20], said("distrikvd", "--config", key_file))
+        for command in (("distrikvd", "--config", self.folder / "admin.token"), ("distrikvd", "--data=data", f"--token={token}"),
+                        ("distrikv", f"--token={token}", "status"), ("distrikv", f"--node=https://admin:{token}@a", "status")):
+            self.assertNotIn(token[:30], said(*command))
+        self.assertIn("missing/folder/of/a/long/name.json", self.credentials(
+            "refresh", self.folder, self.root / "missing/folder/of/a/long/name.json", code=2))
+
+    def test_a_rotation_can_be_cancelled_until_the_switch(self):
+        before, wrong = contents(self.folder), self.new("wrong") / "ca.pem"
+        self.assertIn("no CA certificate", self.rotate("ca", "add", "--ca", self.folder / "nodes/a/cert.pem", code=2))
+        with_old = self.root / "with-old.pem"
+        with_old.write_text((self.folder / "ca.pem").read_text() + wrong.read_text())
+        for what, options in ("ca", ("--ca", wrong)), ("ca", ("--ca", with_old)), ("ca", ()), ("node-key", ()):
+            self.rotate(what, "add", *options)
+            self.rotate(what, "cancel")
+            self.assertEqual(contents(self.folder), before)
+        self.rotate("ca", "add", "--ca", wrong)
+        (self.folder / "previous-ca.pem").unlink()  # as an older release leaves the folder
+        self.assertIn("ca cancel", self.rotate("ca", "add", "--ca", with_old, code=2))
+        self.rotate("ca", "cancel")
+        self.assertEqual(contents(self.folder), before)
+        for what in "ca", "node-key":
+            self.rotate(what, "add")
+            self.rotate(what, "switch")
+            self.assertIn("has begun", self.rotate(what, "cancel", code=2))
+
     def test_issue_adds_a_node_and_renews_with_the_same_names(self):
         self.assertIn("--host", self.credentials("issue", self.folder, "--node", "c", code=2))
         self.credentials("issue", self.folder, "--node", "../c", "--host", "127.0.0.4", code=2)

@@ -38,7 +38,7 @@ NodeCredentials test_credentials(const std::string& common_name) {
   credentials.certificate_pem = pem_of([&](BIO* bio) { PEM_write_bio_X509(bio, certificate.get()); });
   credentials.private_key_pem = pem_of(
       [&](BIO* bio) { PEM_write_bio_PrivateKey(bio, key.get(), nullptr, nullptr, 0, nullptr, nullptr); });
-  credentials.certificate_expires = 4'000'000'000;
+  credentials.validity.expires = 4'000'000'000;
   return credentials;
 }
 
