@@ -85,4 +85,36 @@ Result<Step> next_user_step(const Topology& topology, const rpc::Control& comman
   return checked(topology, std::move(change));
 }
 
+std::vector<std::string> writable_read_grants(User user, const rpc::Control& command) {
+  if (command.action != rpc::ControlAction::add_user && command.action != rpc::ControlAction::grant)
+    return {};
+  const User& given = command.user;
+  add_grants(user, given.grants);
+  user.role = std::max(user.role, given.role);
+  const auto may_write = [](const User& one, const std::string& prefix) {
+    return one.role == UserRole::admin || std::ranges::any_of(one.grants, [&](const Grant& grant) {
+             return grant.access == Access::write && prefix.starts_with(grant.prefix);
+           });
+  };
+  std::vector<std::string> prefixes;
+  const auto collect = [&](const User& reader, const User& writer) {
+    for (const Grant& grant : reader.grants) {
+      if (grant.access == Access::read && may_write(writer, grant.prefix) &&
+          std::ranges::find(prefixes, grant.prefix) == prefixes.end())
+        prefixes.push_back(grant.prefix);
+    }
+  };
+  collect(given, user);
+  collect(user, given);
+  return prefixes;
+}
+
+std::string unconfirmed_user_change(const std::vector<std::string>& nodes) {
+  std::string names;
+  for (const std::string& node : nodes) names += (names.empty() ? "" : ", ") + node;
+  return (nodes.size() == 1 ? "node " + names + " has" : "nodes " + names + " have") +
+         " not confirmed the change. A node keeps the old tokens and grants until it reaches the keepers; "
+         "stop it if that cannot wait";
+}
+
 }  // namespace dkv

@@ -9,4 +9,11 @@ namespace dkv {
 /// Errors: not_found (the user), bad_request.
 Result<Step> next_user_step(const Topology& topology, const rpc::Control& command, const User& first_admin);
 
+/// Grants only add rights. Returns the prefixes of read grants that look like restrictions but are none,
+/// because `user` may write there after the command. Only those that the command concerns.
+std::vector<std::string> writable_read_grants(User user, const rpc::Control& command);
+
+/// The warning after a user command that these nodes may not have received.
+std::string unconfirmed_user_change(const std::vector<std::string>& nodes);
+
 }  // namespace dkv

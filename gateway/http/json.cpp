@@ -218,11 +218,13 @@ std::string users_json(const std::vector<User>& users) {
   return text(json);
 }
 
-std::string token_json(std::string_view name, std::string_view token, const Error* failure) {
+std::string token_json(std::string_view name, std::string_view token, const Error* failure,
+                       const std::vector<std::string>& warnings) {
   constexpr const char* kAdvice = ". Keep the token: to retry, send it as the body of the same request";
   Json json = failure ? error(name_of(failure->code), failure->message + kAdvice) : Json::object();
   json["name"] = name;
   json["token"] = token;
+  if (!warnings.empty()) json["warnings"] = warnings;
   return text(json);
 }
 

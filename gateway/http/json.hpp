@@ -21,7 +21,8 @@ std::string not_ready_json(const NodeStatus& status);
 std::string user_json(const User& user);
 std::string users_json(const std::vector<User>& users);
 /// `failure`: the token may or may not have taken effect.
-std::string token_json(std::string_view name, std::string_view token, const Error* failure = nullptr);
+std::string token_json(std::string_view name, std::string_view token, const Error* failure = nullptr,
+                       const std::vector<std::string>& warnings = {});
 std::string status_json(const NodeStatus& status);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);

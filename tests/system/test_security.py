@@ -1,10 +1,12 @@
 """Secure clusters as operators run them: rights over rpc, restarts, lost tokens, and the way from an open cluster."""
 
 import json
+import re
 import shutil
 import threading
 
 import distrikv
+import msgpack
 import zmq
 from distrikv import protocol
 from nodes import PATIENCE_S, eventually, log_in, request
@@ -141,10 +143,11 @@ class SecurityTest(SystemTest):
         outdated = shutil.copytree(cluster.node_credentials("b"), cluster.folder / "outdated")
         for step in "add", "switch", "drop":
             cluster.manage_credentials("rotate", "ca", step)
+        cluster.wait_healthy()
         install(outdated, "b")
-        expect_status("the certificate of b is not from a CA in your credentials")
+        expect_status("cert.pem: it is not from a CA in ca.pem; the previous credentials remain in use")
         install(cluster.node_credentials("a"), "b")
-        expect_status(f"b: its certificate is not valid for {cluster.hosts['b']}")
+        expect_status(f"cert.pem: it is not valid for {cluster.hosts['b']}; the previous credentials remain in use")
         cluster.manage_credentials("issue", "--node", "b", "--host", cluster.hosts["b"])
         for step in "add", "switch":
             cluster.manage_credentials("rotate", "node-key", step)
@@ -161,6 +164,59 @@ class SecurityTest(SystemTest):
         for node, advice in ("b", "start it with --credentials"), ("c", "distrikv credentials issue"):
             self.assertEqual(cluster.processes[node].wait(PATIENCE_S), 2)
             self.assertIn(advice, cluster.log(node))
+
+    def test_status_and_the_dashboard_name_a_node_that_missed_a_rotation(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False, secure=True)
+        folder = cluster.node_credentials("b")
+        for step in "add", "switch":
+            cluster.manage_credentials("rotate", "node-key", step)
+        outdated = shutil.copytree(folder, cluster.folder / "outdated")
+        cluster.manage_credentials("rotate", "node-key", "drop")
+        for step in "add", "switch", "drop":
+            cluster.manage_credentials("rotate", "ca", step)
+        current_key = (folder / "node.key").read_text()
+        shutil.copytree(outdated, folder, dirs_exist_ok=True)
+        cluster.start("a", "b")
+
+        def reports():
+            dashboard = cluster.http("a", "GET", "/v1/cluster").body.decode()
+            return dashboard, cluster.cli("status").stdout
+
+        for text in "the certificate of b is not from a CA", "a trusts key ", "b trusts keys ":
+            eventually(lambda: all(text in report for report in reports()), f"both say: {text}")
+        (folder / "cert.pem").write_text("damaged")
+        (folder / "node.key").write_text(current_key)
+        eventually(lambda: "different node keys" not in cluster.cli("status").stdout, "b drops the key despite its cert.pem")
+
+        cluster.kill("b")
+        self.assertIn("node b has not confirmed", cluster.cli("user", "add", "app", "--timeout=1").stderr)
+        eventually(lambda: b"node b has not confirmed" in cluster.http("a", "POST", "/v1/users/app/grant?read=k").body,
+                   "the HTTP API names the node")
+
+    def test_the_audit_log_has_every_command_and_range_delete_at_any_log_level(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"], start=False, secure=True)
+        cluster.options = ["--log-level", "warning"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        app = self.add_user(cluster, "app", "--write=app/")
+        socket = self.rpc_socket(cluster, app)
+        for number in range(1, 25):
+            socket.send(msgpack.packb([1, 4, number, 0, 0, [1, "s1", ""]]))
+            self.assertEqual(msgpack.unpackb(socket.recv())[3][0], FORBIDDEN)
+        self.assertEqual(cluster.metric("a", "distrikv_access_refusals_total"), 24)
+        for number in range(25):
+            answer = cluster.http("a", "POST", f"/v1/users/user{number}?write=a/&read=a/b")
+            self.assertIn("restricts nothing", answer.json()["warnings"][0])
+        with distrikv.Client(cluster.rpc("a"), PATIENCE_S, credentials=app) as client:
+            client.execute([distrikv.put(f"app/{way}/{number}", "v") for way in ("python", "cli", "http") for number in range(3)])
+            client.delete("app/cli/0")
+            client.delete_all("app/python/")
+        self.succeeds(cluster.cli("del-all", "app/cli/", credentials=app))
+        self.assertEqual(cluster.http("a", "DELETE", "/v1/kv?prefix=app/http/", credentials=app).status, 200)
+        log = cluster.log("a")
+        self.assertEqual(log.count('sent: user add "user'), 25)
+        self.assertEqual(re.findall(r"user app at \S+ sent: (.*)", log),
+                         [f'delete keys from "app/{way}/" to "app/{way}0"' for way in ("python", "cli", "http")])
 
     def test_an_open_cluster_becomes_secure_without_an_error(self):
         cluster = self.cluster()

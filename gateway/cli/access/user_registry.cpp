@@ -6,8 +6,10 @@
 #include <thread>
 
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/data/printable.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
+#include "topology/user_plan.hpp"
 
 namespace dkv::cli {
 
@@ -75,7 +77,11 @@ Result<void> UserRegistry::read_users() {
   const auto topology = observer_.topology();
   if (!topology) return topology.error();
   std::vector<std::string> all;
-  for (const NodeInfo& node : (*topology)->nodes) all.push_back(node.rpc);
+  names_.clear();
+  for (const NodeInfo& node : (*topology)->nodes) {
+    all.push_back(node.rpc);
+    names_.emplace(node.rpc, node.name);
+  }
   const auto statuses = observer_.status(all);
   if (auto admitted = check_admitted(statuses); !admitted) return admitted;
   std::multimap<std::pair<bool, std::uint64_t>, std::string> ranked;
@@ -113,19 +119,16 @@ Result<void> UserRegistry::rehearse(rpc::Control command) {
   return sent;
 }
 
-Result<void> UserRegistry::change(const rpc::Control& command, const std::string& new_credentials) {
+Result<void> UserRegistry::change(const rpc::Control& command) {
   if (auto sent = send(command); !sent) return sent;
   const auto subject = find(command.user.name);
   const bool ends_own_token = subject && !own_hash_.empty() && subject->token_hash == own_hash_ &&
                               (command.action == rpc::ControlAction::rotate_token ||
                                command.action == rpc::ControlAction::remove_user);
-  if (!ends_own_token) {
-    await_nodes(observer_);
-  } else if (!new_credentials.empty()) {
-    ClientOptions options = with_deadline(options_, kObserverDeadline);
-    options.credentials = new_credentials;
-    Client renewed(std::move(options));
-    await_nodes(renewed);
+  if (const auto behind = await_nodes(ends_own_token); !behind.empty()) warn(unconfirmed_user_change(behind));
+  for (const std::string& prefix : writable_read_grants(subject ? *subject : User{}, command)) {
+    warn("the read grant on " + (prefix.empty() ? "all keys" : printable(prefix)) +
+         " restricts nothing: user " + command.user.name + " may also write there. Grants only add rights");
   }
   return {};
 }
@@ -148,19 +151,35 @@ Result<void> UserRegistry::send(const rpc::Control& command) {
 }
 
 /// So that the next command sees the change at any node.
-void UserRegistry::await_nodes(Client& client) const {
+std::vector<std::string> UserRegistry::await_nodes(bool ends_own_token) {
   const auto until = Steady::now() + kSpreadsWithin;
-  while (Steady::now() < until) {
-    std::uint64_t oldest = UINT64_MAX;
-    std::uint64_t newest = 0;
-    for (const auto& status : client.status(endpoints_)) {
-      if (!status || status->isolated) continue;
-      oldest = std::min(oldest, status->topology_version);
-      newest = std::max(newest, status->topology_version);
+  std::map<std::string, std::string> behind = names_;
+  std::vector<std::string> awaited = endpoints_;
+  std::uint64_t newest = 0;
+  bool ends_own_rights = ends_own_token;
+  while (!awaited.empty() && Steady::now() < until) {
+    const auto statuses = observer_.status(awaited);
+    for (const auto& status : statuses) {
+      if (status) newest = std::max(newest, status->topology_version);
+      ends_own_rights = ends_own_rights || (!status && status.error().code == Errc::forbidden);
     }
-    if (oldest >= newest) return;
-    std::this_thread::sleep_for(kRetryPause);
+    std::vector<std::string> still_awaited;
+    for (std::size_t i = 0; i < statuses.size(); ++i) {
+      const auto& status = statuses[i];
+      if (status ? !ends_own_rights && status->topology_version == newest
+                 : ends_own_rights && !is_transient(status.error())) {
+        behind.erase(awaited[i]);
+      } else if (status && !status->isolated) {
+        still_awaited.push_back(awaited[i]);
+      }
+    }
+    awaited = std::move(still_awaited);
+    if (!awaited.empty()) std::this_thread::sleep_for(kRetryPause);
   }
+  std::vector<std::string> names;
+  names.reserve(behind.size());
+  for (const auto& [endpoint, name] : behind) names.push_back(name);
+  return names;
 }
 
 }  // namespace dkv::cli

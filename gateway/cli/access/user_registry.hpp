@@ -1,6 +1,7 @@
 // Reads and changes the users of a running cluster.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -23,22 +24,25 @@ class UserRegistry {
   /// Returns the refusal that the command would get, and changes nothing.
   Result<void> rehearse(rpc::Control command);
 
-  /// Carries out the command, then waits briefly until the reachable nodes know of it. Errors:
-  /// unknown_outcome if any attempt may have taken effect; otherwise the refusal.
-  /// `new_credentials`: a file with the token that the command sets, in case it replaces the caller's own.
-  Result<void> change(const rpc::Control& command, const std::string& new_credentials = {});
+  /// Carries out the command, then waits briefly until the reachable nodes know of it. Warns of nodes that
+  /// may not, and of read grants that restrict nothing. Errors: unknown_outcome if any attempt may have taken
+  /// effect; otherwise the refusal.
+  Result<void> change(const rpc::Control& command);
 
  private:
   explicit UserRegistry(const ClientOptions& options);
   Result<void> read_users();
   Result<void> send(const rpc::Control& command);
-  void await_nodes(Client& client) const;
+  /// Returns the nodes that have not shown the change. `ends_own_token`: those that have it refuse the
+  /// caller.
+  std::vector<std::string> await_nodes(bool ends_own_token);
 
   ClientOptions options_;
   std::string own_hash_;  // of the caller's token, if it has one
   Client observer_;
   Client commander_;
   std::vector<std::string> endpoints_;  // of the nodes that answered, best first
+  std::map<std::string, std::string> names_;  // of all nodes, by endpoint
   std::vector<User> users_;
 };
 

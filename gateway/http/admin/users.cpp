@@ -1,9 +1,11 @@
 #include "gateway/http/admin/users.hpp"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "topology/user_plan.hpp"
 
 namespace dkv::http {
 
@@ -120,16 +122,39 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
 }
 
 /// A misspelt prefix would leave the access in place.
-std::string unmatched_revocations(const rpc::Control& command, const std::vector<User>& before) {
-  const User* user = user_named(before, command.user.name);
-  if (command.action != ControlAction::revoke || user == nullptr) return {};
+bool has_unmatched_revocation(const rpc::Control& command, const User& before) {
   const auto matches_none = [&](const Grant& revoked) {
-    return std::none_of(user->grants.begin(), user->grants.end(),
+    return std::none_of(before.grants.begin(), before.grants.end(),
                         [&](const Grant& grant) { return grant.prefix.starts_with(revoked.prefix); });
   };
-  return std::any_of(command.user.grants.begin(), command.user.grants.end(), matches_none)
-             ? "warning: a prefix matched none of the user's grants\n"
-             : "";
+  return command.action == ControlAction::revoke &&
+         std::any_of(command.user.grants.begin(), command.user.grants.end(), matches_none);
+}
+
+/// The nodes that get no topology changes, as far as this one can tell.
+std::vector<std::string> cut_off_nodes(const Context& context) {
+  const auto report = context.backend.cluster_report();
+  if (!report) return {};
+  std::vector<std::string> names;
+  for (const auto& node : nlohmann::json::parse(*report).value("nodes", nlohmann::json::array())) {
+    if (!node.contains("status") || node["status"].value("isolated", false))
+      names.push_back(node.value("name", ""));
+  }
+  return names;
+}
+
+std::vector<std::string> user_warnings(const Context& context, const rpc::Control& command,
+                                       const std::vector<User>& users) {
+  const User* before = user_named(users, command.user.name);
+  std::vector<std::string> warnings;
+  if (before != nullptr && has_unmatched_revocation(command, *before))
+    warnings.emplace_back("a prefix matched none of the user's grants");
+  if (!writable_read_grants(before != nullptr ? *before : User{}, command).empty())
+    warnings.emplace_back(
+        "a read grant restricts nothing: the user may also write there. Grants only add rights");
+  if (const auto nodes = cut_off_nodes(context); !nodes.empty())
+    warnings.push_back(unconfirmed_user_change(nodes));
+  return warnings;
 }
 
 Answer user_failure(const UserCommand& command, const Error& error) {
@@ -171,9 +196,13 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   const ControlAction action = command->control.action;
   const std::string& name = command->control.user.name;
   if (action == ControlAction::remove_user && user_named(*before, name) == nullptr) return missing_user(name);
-  if (command->token.empty())
-    return plain(200, done->text + "\n" + unmatched_revocations(command->control, *before));
-  Answer answer = json_answer(token_json(name, command->token));
+  const auto warnings = user_warnings(context, command->control, *before);
+  if (command->token.empty()) {
+    std::string text = done->text + '\n';
+    for (const std::string& warning : warnings) text += "warning: " + warning + '\n';
+    return plain(200, text);
+  }
+  Answer answer = json_answer(token_json(name, command->token, nullptr, warnings));
   if (action == ControlAction::add_user) answer.status = 201;
   return answer;
 }

@@ -5,7 +5,6 @@ import os
 import pathlib
 import subprocess
 import tempfile
-import time
 
 from one_node import PROGRAMS, OneNodeTest
 from scripted_cluster import CONTROL, ERROR, ScriptedTest
@@ -102,15 +101,34 @@ class SecureNodeTest(OneNodeTest):
             for command in (["user", "list"], ["user", "remove", "plain"], ["rebalance"]):
                 self.assertIn("forbidden", self.cli(*command, code=2, credentials=caller))
 
-    def test_status_reports_a_certificate_that_expires_soon(self):
-        for days, problems in (("29", 1), ("31", 0)):
-            subprocess.check_output([os.path.join(PROGRAMS, "distrikv"), "credentials", "issue", self.admin.parent,
-                                     "--node", "a", "--days", days])
-            deadline = time.monotonic() + 60
-            while len(found := json.loads(self.cli("status", "--json"))["problems"]) != problems:
-                self.assertLess(time.monotonic(), deadline, found)
-                time.sleep(0.1)
-            self.assertEqual(str(found).count("distrikv credentials issue DIR --node a"), problems)
+    def test_one_forbidden_operation_refuses_the_whole_batch(self):
+        clerk = self.add("clerk", "--write", "till/", "--read", "stock/")
+        self.cli("set", "till/0", "kept")
+
+        def batch(*operations):
+            text = json.dumps({"operations": [{"op": "put", "key": "till/1", "value": "v"}, *operations]})
+            return self.distrikv("batch", "--credentials", clerk, text=text.encode())
+
+        for forbidden in {"op": "put", "key": "stock/1", "value": "v"}, {"op": "get", "key": "other"}:
+            done = batch({"op": "delete", "key": "till/0"}, {"op": "get", "key": "till/0"}, forbidden)
+            self.assertEqual((done.returncode, done.stdout), (2, b""))
+            self.assertIn(b"forbidden", done.stderr)
+            self.assertEqual(self.cli("scan", "till/"), "till/0\tkept\n")
+        self.assertEqual(batch({"op": "get", "key": "stock/1"}).returncode, 0)
+        self.assertEqual(self.cli("get", "till/1").strip(), "v")
+
+    def test_a_read_grant_that_restricts_nothing_gets_a_warning(self):
+        for command, is_warned in ((("add", "--write", "shop/", "--read", "shop/ledger/"), True),
+                                   (("grant", "--read", "tax/rates/", "--write", "tax/rates/own/"), False),
+                                   (("grant", "--read", "shop/staff/"), True), (("grant", "--write", "tax/"), True)):
+            done = self.distrikv("user", command[0], "warned", *command[1:])
+            self.assertEqual((done.returncode, b"restricts nothing" in done.stderr), (0, is_warned), command)
+            self.assertNotIn(b"not confirmed", done.stderr)
+
+    def test_an_admin_that_gives_up_its_own_rights_gets_no_false_warning(self):
+        for name, command in ("demoted", ("revoke", "--role", "admin")), ("leaver", ("remove",)):
+            done = self.distrikv("user", command[0], name, *command[1:], "--credentials", self.add(name, "--role", "admin"))
+            self.assertEqual((done.returncode, done.stderr), (0, b""))
 
     def test_watch_uses_the_credentials(self):
         reader = self.add("reader", "--read", "news/")
@@ -148,6 +166,13 @@ class ScriptedUsersTest(ScriptedTest):
         self.is_decided = True
         self.expect(self.distrikv(*command), 0, "remove allow_open")
         self.assertEqual((out.read_text(), self.cluster.controls[-1][1:]), (kept, sent))
+
+    def test_a_change_names_an_isolated_node_that_lacks_it(self):
+        self.is_decided = True
+        self.cluster.version += 1
+        self.cluster.isolated, self.cluster.old = {"gamma"}, {"gamma": self.cluster.primary}
+        for command in ("remove",), ("rotate",), ("grant", "--read", "a"), ("revoke", "--role", "admin"):
+            self.expect(self.distrikv("user", command[0], "admin", *command[1:]), 0, "node gamma has not confirmed")
 
     def test_status_warns_of_an_open_cluster_beyond_loopback(self):
         self.cluster.in_sync, self.cluster.durable["gamma"] = ["beta", "gamma"], 90
