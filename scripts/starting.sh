@@ -140,6 +140,8 @@ wait_until_ready() {
     still=()
     for node in "${waiting[@]}"; do
       if [[ -z ${http[$node]:-} ]]; then continue; fi  # forgotten
+      # It was still running when the others were started, but it was about to end.
+      if [[ -z ${started[$node]:-} ]] && ! running_pid "$run_dir" "$node" >/dev/null; then start_node "$node"; fi
       if [[ -n ${started[$node]:-} ]] && ! is_alive "${started[$node]}"; then
         may_be_removed "$node" || report_death "$node"
         ended+=("$node")

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import signal
 import subprocess
 import tempfile
 
@@ -30,7 +31,13 @@ class ScriptStarts(SystemTest):
         self.assertIn("b exited during startup", stopped.stderr)
         self.assertTrue((run / "b/data/shard-t").is_dir())
 
+        # Node b still runs when the script looks, and ends when a starts.
         self.succeeds(script("run-multi"))
+        ending = int((run / "b/pid").read_text())
+        os.kill(ending, signal.SIGSTOP)
+        os.kill(int((run / "a/pid").read_text()), signal.SIGKILL)
+        self.succeeds(script("run-multi", before_node=f'case "$*" in *"--node a "*) kill -KILL {ending}; esac'))
+
         self.succeeds(cluster.cli("shard", "remove", "t"))
         self.succeeds(cluster.cli("node", "remove", "b"))
         self.succeeds(script("stop"))
