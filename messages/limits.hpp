@@ -44,6 +44,10 @@ inline constexpr std::size_t kMaxChangesBytes = std::size_t{1} << 20;
 inline constexpr std::size_t kSnapshotChunkBytes = std::size_t{512} << 10;
 /// Above the encoding of the largest valid topology (some 2 MB); a reader refuses more unread.
 inline constexpr std::size_t kMaxTopologyBytes = std::size_t{4} << 20;
+/// "[", an IPv6 address or a hostname of at most 253, "]:65535"
+inline constexpr std::size_t kMaxEndpointBytes = 261;
+/// Of a cluster's identity (topology/identity.hpp). A cluster usually has as many as it had keepers at first.
+inline constexpr std::size_t kMaxFounders = 64;
 /// ZMQ_MAXMSGSIZE of every socket: a pull's answer may pass its budget by one frame.
 inline constexpr std::size_t kMaxMessageBytes = kMaxFrameBytes + kMaxPullBytes + (std::size_t{64} << 10);
 

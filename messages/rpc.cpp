@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "messages/codec/pack.hpp"
+#include "messages/codec/pack_founders.hpp"
 #include "messages/codec/pack_operation.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/codec/pack_status.hpp"
@@ -54,7 +55,8 @@ void pack_body(Packer& out, const std::vector<OperationResult>& results) {
 }
 
 void pack_body(Packer& out, const TopologyReply& topology) {
-  out.array(2).uint(topology.version).bytes(topology.encoded);
+  out.array(topology.founders ? 3 : 2).uint(topology.version).bytes(topology.encoded);
+  if (topology.founders) pack_founders(out, *topology.founders);
 }
 
 void pack_body(Packer& out, const NodeStatus& status) { pack_status(out, status); }
@@ -374,9 +376,10 @@ void read_detail(Unpacker& in, Request& request) {
   request.whole = fields >= 1 && in.boolean();
   bool& second = is_status ? request.with_usage : request.reads_extended_format;
   second = fields >= 2 && in.boolean();
-  request.with_disk = is_status && fields >= 3 && in.boolean();
+  bool& third = is_status ? request.with_disk : request.with_founders;
+  third = fields >= 3 && in.boolean();
   request.with_trust = is_status && fields >= 4 && in.boolean();
-  if (fields != detail_fields(request.whole, second, request.with_disk, request.with_trust)) in.fail();
+  if (fields != detail_fields(request.whole, second, third, request.with_trust)) in.fail();
 }
 
 void read_release(Unpacker& in, Request& request) {
@@ -422,7 +425,7 @@ std::string encode(const Request& request) {
       out.array(2).uint(request.release->shard.value).uint(request.release->end);
       break;
     case Type::topology:
-      pack_detail(out, request.whole, request.reads_extended_format, false);
+      pack_detail(out, request.whole, request.reads_extended_format, request.with_founders);
       break;
     case Type::status:
       pack_detail(out, request.whole, request.with_usage, request.with_disk, request.with_trust);
@@ -551,10 +554,12 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       break;
     }
     case Type::topology: {
-      in.array(2);
+      const std::size_t fields = in.array();
+      if (fields != 2 && fields != 3) in.fail();
       TopologyReply topology;
       topology.version = in.uint();
       topology.encoded = std::string(in.bytes(kMaxMessageBytes));
+      if (fields == 3) topology.founders = read_founders(in);
       reply.body = std::move(topology);
       break;
     }

@@ -165,6 +165,8 @@ struct Request {
   /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`. Older releases
   /// refuse such a request.
   bool reads_extended_format = false;
+  /// Of the topology: with the cluster's founders. Requires `whole`. Older releases refuse such a request.
+  bool with_founders = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;
@@ -182,6 +184,7 @@ struct Request {
 struct TopologyReply {
   std::uint64_t version = 0;
   std::string encoded;  // decode with topology/codec.hpp
+  std::optional<std::vector<std::uint64_t>> founders{};  // on request; see topology/identity.hpp
   bool operator==(const TopologyReply&) const = default;
 };
 

@@ -23,8 +23,6 @@ constexpr std::uint64_t kUsersFormat = 4;
 constexpr std::uint64_t kExtendedFormat = 5;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
-/// "[", an IPv6 address or a hostname of at most 253, "]:65535"
-constexpr std::size_t kMaxEndpointBytes = 261;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 20 + kMaxNodes * 10 +
                                    kMaxShards * (12 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +

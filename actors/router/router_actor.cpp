@@ -92,9 +92,11 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
       return route_to(message.request.maintenance->shard, message, out);
     case rpc::Type::release:
       return route_to(message.request.release->shard, message, out);
-    case rpc::Type::topology:
-      return reply(std::move(message.origin),
-                   {id, rpc::TopologyReply{topology_->version, encoded_topology_for(message.request)}}, out);
+    case rpc::Type::topology: {
+      rpc::TopologyReply body{topology_->version, encoded_topology_for(message.request)};
+      if (message.request.with_founders) body.founders.emplace();  // the port fills them in
+      return reply(std::move(message.origin), {id, std::move(body)}, out);
+    }
     case rpc::Type::status:
       return query_status(std::move(message), out);
     case rpc::Type::control:

@@ -22,6 +22,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "messages/rpc.hpp"
+#include "topology/identity.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -63,8 +64,8 @@ struct ZmqWorldOptions {
   /// Takes each topology that the world is told of, on the main thread: it must not wait.
   std::function<void(const TopologyPtr&)> on_topology{};
   /// Takes the topology with which another node opens a connection, if its layout differs from this node's.
-  /// Called on the main thread: it must not wait.
-  std::function<void(const TopologyPtr&)> on_introduction{};
+  /// The sender may be a stranger. Called on the main thread: it must not wait.
+  std::function<void(const ReportedTopology&)> on_introduction{};
   /// A newer topology that this node's keeper has accepted, or null. Its nodes are reachable from the start.
   TopologyPtr accepted{};
   /// Secures the ports with CURVE, according to its mode. Null: they are open.
@@ -72,6 +73,10 @@ struct ZmqWorldOptions {
   /// The numeric address to bind, which may be 0.0.0.0 or ::. Empty: the host of this node's `peer`.
   std::string listen{};
   QueueLimits queues{};
+  /// Of this node's cluster at the start. If it is blank, the keepers of `topology` are used.
+  ClusterIdentity identity{};
+  /// Takes the identity whenever it may have changed, on the main thread: it must not wait.
+  std::function<void(const ClusterIdentity&)> on_identity{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.
@@ -81,7 +86,7 @@ struct WorldCounters {
   std::uint64_t late_replies = 0;      // to call()s that had timed out
   std::uint64_t peer_refused = 0;      // peer: malformed, another cluster, unknown sender
   std::uint64_t peer_unsent = 0;       // the other node is away, or does not read
-  std::uint64_t frames_refused = 0;    // events: not one part
+  std::uint64_t frames_refused = 0;    // events: not one part, or from a stranger
   std::uint64_t frames_unsent = 0;     // events: not published, since subscribers leave too many bytes unread
   std::uint64_t undeliverable = 0;     // to an actor that is not here, or a node that is not in the topology
 };

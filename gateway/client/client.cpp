@@ -280,6 +280,16 @@ Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
   return whole;
 }
 
+Result<std::vector<std::uint64_t>> Client::founders_of(const std::string& endpoint) {
+  rpc::Request request;
+  request.type = rpc::Type::topology;
+  request.whole = request.with_founders = true;
+  auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_);
+  const auto reply = body_of<rpc::TopologyReply>(std::move(answers.front()));
+  if (!reply && reply.error().code != Errc::bad_request) return reply.error();
+  return reply && reply->founders ? *reply->founders : std::vector<std::uint64_t>();
+}
+
 Result<std::string> Client::control(const std::string& endpoint, rpc::Control control) {
   auto reply = body_of<rpc::ControlReply>(
       ask(endpoint, rpc::Type::control, std::make_shared<const rpc::Control>(std::move(control))));

@@ -165,6 +165,8 @@ class Client {
   /// it. Errors: also bad_request, of a node whose release does not know of that; unavailable if the node
   /// belongs to another cluster than this client.
   Result<Topology> whole_topology_of(const std::string& endpoint);
+  /// The identity of that node's cluster (topology/identity.hpp). Empty for an older release.
+  Result<std::vector<std::uint64_t>> founders_of(const std::string& endpoint);
   /// What an operator wants of a shard (messages/rpc.hpp), asked of this one node; its text, once it is done.
   /// Errors: what the node answers; unavailable when it was not asked; unknown_outcome without an answer
   /// within the deadline: it may have happened, or may yet.

@@ -372,7 +372,7 @@ void Dispatcher::on_identity(Peer peer, std::string_view bytes) {
   const auto* error = reply ? std::get_if<Error>(&reply->body) : nullptr;
   if (error != nullptr && error->code == Errc::unauthenticated) return transport_.log_in_again(peer);
   const auto* topology = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
-  transport_.identify(peer, topology != nullptr ? on_topology(*topology) : Membership::unconfirmed);
+  transport_.identify(peer, topology != nullptr ? on_topology(*topology, peer) : Membership::unconfirmed);
 }
 
 void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
@@ -394,7 +394,8 @@ void Dispatcher::on_reply(const Flight& flight, rpc::Reply reply) {
     join_types(*results, flight.typed);
     if (flight.kind == Kind::operations) return on_results(flight, *results);
   } else if (const auto* topology = std::get_if<rpc::TopologyReply>(&reply.body)) {
-    if (flight.kind == Kind::topology) return transport_.identify(flight.peer, on_topology(*topology));
+    if (flight.kind == Kind::topology)
+      return transport_.identify(flight.peer, on_topology(*topology, flight.peer));
   }
   on_refusal(flight, {Errc::internal, transport_.endpoint(flight.peer) + " sent an unexpected reply"});
 }
@@ -486,9 +487,9 @@ std::optional<Dispatcher::Target> Dispatcher::follow(const Moved& moved, Peer te
   return Target{*peer, moved.shard};
 }
 
-Membership Dispatcher::on_topology(const rpc::TopologyReply& reply) {
+Membership Dispatcher::on_topology(const rpc::TopologyReply& reply, std::optional<Peer> sender) {
   const TopologyPtr before = topology();
-  const auto membership = topology_.take(reply, options_.is_among_nodes);
+  const auto membership = topology_.take(reply, sender, options_.is_among_nodes);
   if (!membership) {
     last_problem_ = membership.error().message;
     return Membership::unconfirmed;

@@ -61,7 +61,7 @@ class Dispatcher {
   /// Has it fetched (again) from any node.
   void want_topology() { topology_.want(); }
   /// Goes by this topology from now on, if it is newer than what is known. Returns its sender's membership.
-  Membership on_topology(const rpc::TopologyReply& reply);
+  Membership on_topology(const rpc::TopologyReply& reply, std::optional<Peer> sender = std::nullopt);
   bool has_credentials() const { return transport_.has_credentials(); }
 
   /// Asks nodes, all at once, each at most until `deadline`, what is no matter of any key's: not

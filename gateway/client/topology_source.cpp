@@ -56,13 +56,20 @@ Peer TopologySource::choose(Time now) {
   return peer;
 }
 
-Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, bool is_among_nodes) {
+Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, std::optional<Peer> sender,
+                                        bool is_among_nodes) {
   if (routes_ && reply.encoded == encoded_) return Membership::confirmed;
   auto decoded = decode_topology(reply.encoded);
   if (!decoded) return decoded.error();
   if (routes_) {
     const Topology& ours = *routes_->topology();
-    const Membership membership = membership_of(lineage_of(*decoded), lineage_of(ours));
+    const Lineage theirs = lineage_of(*decoded);
+    const Membership membership = membership_of(theirs, lineage_of(ours));
+    const bool needs_proof = is_among_nodes && std::ranges::find(seeds_, sender) == seeds_.end();
+    if (membership == Membership::confirmed && needs_proof && !share_a_keeper(theirs, lineage_of(ours))) {
+      want_of(seeds_.front());
+      return Membership::unconfirmed;
+    }
     // The register's first topology has the version of the file's, but also names the keepers' folders.
     const bool is_newer = decoded->version > ours.version || (ours.change == 0 && decoded->change != 0);
     if (membership != Membership::confirmed || !is_newer) return membership;

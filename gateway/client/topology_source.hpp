@@ -41,8 +41,9 @@ class TopologySource {
 
   /// Adopts the topology if it is a newer one of this cluster, and returns the membership of its sender.
   /// Errors: it cannot be read.
-  /// `is_among_nodes`: as ClientOptions has it.
-  Result<Membership> take(const rpc::TopologyReply& reply, bool is_among_nodes);
+  /// `is_among_nodes`: as ClientOptions has it. Such a client learns of all-new keepers only from a seed: its
+  /// own node, which knows the cluster's identity.
+  Result<Membership> take(const rpc::TopologyReply& reply, std::optional<Peer> sender, bool is_among_nodes);
 
  private:
   std::size_t known() const { return routes_ ? routes_->nodes().size() : 0; }

@@ -4,7 +4,6 @@
 
 #include "messages/compat.hpp"
 #include "topology/inner.hpp"
-#include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -15,12 +14,25 @@ namespace {
 void reject_foreign_nodes(const Observer& observer, const Topology& known,
                           const std::vector<std::string>& endpoints,
                           std::vector<Result<NodeStatus>>& statuses) {
+  const auto has_known_topology = [&](const Result<NodeStatus>& status) {
+    return status && known.change != 0 && status->topology_change == known.change;
+  };
+  const auto own_identity = [&] {
+    const auto member = std::find_if(statuses.begin(), statuses.end(), has_known_topology);
+    if (member != statuses.end()) {
+      if (auto identity =
+              observer.identity_at(endpoints[static_cast<std::size_t>(member - statuses.begin())]))
+        return std::move(*identity);
+    }
+    return ClusterIdentity{{}, lineage_of(known)};
+  };
+  std::optional<ClusterIdentity> own;
   for (std::size_t i = 0; i < statuses.size(); ++i) {
-    if (!statuses[i] || (known.change != 0 && statuses[i]->topology_change == known.change)) continue;
-    const std::string& endpoint = endpoints[i];
-    const auto other = observer.any_topology_of(endpoint);
-    if (other && membership_of(lineage_of(*other), lineage_of(known)) == Membership::foreign)
-      statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoint};
+    if (!statuses[i] || has_known_topology(statuses[i])) continue;
+    if (!own) own = own_identity();
+    const auto other = observer.identity_at(endpoints[i]);
+    if (other && membership_of(*other, *own) == Membership::foreign)
+      statuses[i] = Error{Errc::in_use, "a node of another cluster answers at " + endpoints[i]};
   }
 }
 
@@ -45,12 +57,24 @@ TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vecto
 
 }  // namespace
 
-Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
-  // A client that knows its cluster would not return a foreign topology.
+Client Observer::client_of(const std::string& endpoint) const {
   ClientOptions options = options_;
   options.seeds = {endpoint};
   options.deadline = std::chrono::seconds(1);
-  return Client(std::move(options)).whole_topology_of(endpoint);
+  return Client(std::move(options));
+}
+
+Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
+  return client_of(endpoint).whole_topology_of(endpoint);
+}
+
+Result<ClusterIdentity> Observer::identity_at(const std::string& endpoint) const {
+  Client client = client_of(endpoint);
+  const auto topology = client.whole_topology_of(endpoint);
+  if (!topology) return topology.error();
+  auto founders = client.founders_of(endpoint);
+  if (!founders) return founders.error();
+  return ClusterIdentity{std::move(*founders), lineage_of(*topology)};
 }
 
 std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {

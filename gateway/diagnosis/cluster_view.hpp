@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gateway/client/client.hpp"
+#include "topology/identity.hpp"
 
 namespace dkv {
 
@@ -17,10 +18,15 @@ class Observer : public Client {
 
   /// The whole topology of whichever cluster answers at this rpc endpoint.
   Result<Topology> any_topology_of(const std::string& endpoint) const;
+  /// The identity of that cluster. Errors: as any_topology_of().
+  Result<ClusterIdentity> identity_at(const std::string& endpoint) const;
   /// The nodes, with the addresses at which this client reaches them.
   std::vector<NodeInfo> nodes_of(const Topology& topology) const;
 
  private:
+  /// A client that knows its cluster would not return a foreign topology.
+  Client client_of(const std::string& endpoint) const;
+
   ClientOptions options_;
 };
 

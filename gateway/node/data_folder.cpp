@@ -346,8 +346,8 @@ Result<std::string> DataFolder::set_all_aside() const {
   if (!names) return names.error();
   for (std::string& name : *names) name.insert(0, kShardPrefix);
   // The keeper's state goes last: after a crash it shows that the rest must go too.
-  names->emplace_back(kTopologyFile);
-  names->push_back(copy_name(kTopologyFile));
+  for (const char* file : {kTopologyFile, kFoundersFile})
+    names->insert(names->end(), {file, copy_name(file)});
   names->emplace_back(kKeeperFolder);
   std::error_code code;
   const std::filesystem::path from = path_;

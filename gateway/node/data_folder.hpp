@@ -7,6 +7,7 @@
 //   the LMDB
 //                environment
 //   topology     the cluster's newest, once a command has changed its layout
+//   founders     the cluster's identity
 //   damaged-NAME-1  what was left of such a folder when a part of it was missing
 //   split-1      the data of a second cluster that this node bootstrapped by mistake
 // LMDB and the log both break when two processes open them, and would serve anything that a wrong folder
@@ -27,6 +28,7 @@ class DataFolder {
  public:
   static constexpr const char* kKeeperFolder = "keeper";
   static constexpr const char* kTopologyFile = "topology";
+  static constexpr const char* kFoundersFile = "founders";
   static constexpr const char* kIdentityFile = "node.json";
   // In a shard's folder.
   static constexpr const char* kIncarnationFile = "incarnation";
@@ -76,7 +78,8 @@ class DataFolder {
   Result<void> remove_shard(const std::string& shard_name) const;
   /// Deletes what an interrupted remove_shard() has left.
   void finish_removals() const;
-  /// Moves the shards, the topology and the keeper's state into a new subfolder, and returns its path.
+  /// Moves the shards, the topology, the founders and the keeper's state into a new subfolder, and returns
+  /// its path.
   Result<std::string> set_all_aside() const;
   /// The keeper's; made durably if missing.
   Result<std::string> keeper_folder() const;

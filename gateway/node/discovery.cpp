@@ -9,7 +9,6 @@
 #include "actors/runtime/zmq/peer_port.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/node/addresses.hpp"
-#include "gateway/node/saved_state.hpp"
 #include "messages/compat.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/inner.hpp"
@@ -48,17 +47,28 @@ Result<std::vector<std::string>> live_endpoints(const NodeSecurity& security,
   return live;
 }
 
-Result<TopologyPtr> topology_among(const NodeSecurity& security, const std::vector<std::string>& live,
-                                   std::uint64_t cluster, std::chrono::milliseconds timeout) {
-  Result<TopologyPtr> found = Error{Errc::unavailable, "no node sent its topology"};
+Result<ReportedTopology> topology_at(const NodeSecurity& security, const std::string& endpoint,
+                                     std::chrono::milliseconds timeout) {
+  Client client(security.client_options({endpoint}, timeout));
+  auto whole = client.whole_topology_of(endpoint);
+  if (!whole && whole.error().code == Errc::bad_request) {  // an older release
+    const auto topology = client.topology_of(endpoint);
+    if (!topology) return topology.error();
+    return ReportedTopology{*topology};
+  }
+  if (!whole) return whole.error();
+  const auto founders = client.founders_of(endpoint);
+  if (!founders) return founders.error();
+  return ReportedTopology{std::make_shared<const Topology>(std::move(*whole)), *founders};
+}
+
+/// `own` is null while the node knows no cluster.
+Result<ReportedTopology> topology_among(const NodeSecurity& security, const std::vector<std::string>& live,
+                                        const ClusterIdentity* own, std::chrono::milliseconds timeout) {
+  Result<ReportedTopology> found = Error{Errc::unavailable, "no node sent its topology"};
   for (const std::string& endpoint : live) {
-    Client client(security.client_options({endpoint}, timeout));
-    if (auto whole = client.whole_topology_of(endpoint)) {
-      found = std::make_shared<const Topology>(std::move(*whole));
-    } else if (whole.error().code == Errc::bad_request) {  // an older release
-      found = client.topology_of(endpoint);
-    }
-    if (found && (cluster == 0 || (*found)->id == cluster)) break;
+    if (auto reported = topology_at(security, endpoint, timeout)) found = std::move(reported);
+    if (found && (own == nullptr || !found->is_foreign_to(*own))) break;
   }
   return found;
 }
@@ -72,15 +82,16 @@ void add_endpoints(const Topology& topology, const std::string& self, std::vecto
 }
 
 Result<void> add_node_through(const NodeSecurity& security, const std::string& endpoint,
-                              std::uint64_t cluster, const std::string& node, std::vector<std::string> names,
-                              const std::string& zone) {
+                              const ClusterIdentity& cluster, const std::string& node,
+                              std::vector<std::string> names, const std::string& zone) {
   Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
   if (!known && known.error().code == Errc::bad_request)
     return Error{Errc::bad_request,
                  endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
-  if (known->id != cluster) return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
+  if (membership_of(lineage_of(*known), cluster.lineage) == Membership::foreign)
+    return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
   // Otherwise the zone would need an answer from every node. announce_zone() waits for that instead.
   if (needs_extended_format(*known)) compat::add_zone(command, zone);
@@ -118,88 +129,91 @@ Error unknown_node(const std::string& source, const Topology& topology, const st
   return {Errc::bad_request, source + " has no node '" + node + "'; it has " + names};
 }
 
-Result<TopologyPtr> ask_for_topology(const NodeSecurity& security, const std::vector<std::string>& endpoints,
-                                     std::uint64_t cluster) {
+Result<ReportedTopology> ask_for_topology(const NodeSecurity& security,
+                                          const std::vector<std::string>& endpoints,
+                                          const ClusterIdentity& own) {
   const auto live = live_endpoints(security, endpoints, kDiscoveryTimeout);
   if (!live) return live.error();
-  return topology_among(security, *live, cluster, kDiscoveryTimeout);
+  return topology_among(security, *live, &own, kDiscoveryTimeout);
 }
 
-TopologyPtr ask_other_nodes(const NodeSecurity& security, const Topology& known, const std::string& self) {
+ReportedTopology ask_other_nodes(const NodeSecurity& security, const Topology& known, const std::string& self,
+                                 const ClusterIdentity& own) {
   std::vector<std::string> others;
   add_endpoints(known, self, others);
-  const auto told = ask_for_topology(security, others, known.id);
-  return told && !is_foreign(**told, known) ? *told : nullptr;
+  const auto told = ask_for_topology(security, others, own);
+  return told && !told->is_foreign_to(own) ? *told : ReportedTopology{};
 }
 
-TopologyPtr listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file,
-                               const std::string& address) {
-  TopologyPtr heard;
+ReportedTopology listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file,
+                                    const std::string& address) {
+  ReportedTopology heard;
   runtime::Shared shared;
   shared.options.self = file->nodes.front().id;
   shared.options.topology = file;
   shared.options.listen = address;
   shared.options.access = security.access();
-  shared.options.on_introduction = [&heard](const TopologyPtr& topology) { heard = topology; };
+  shared.options.on_introduction = [&heard](const ReportedTopology& reported) { heard = reported; };
   auto context = runtime::make_context();
   // An introduction replaces this node's topology and users, so only a node may send it.
   std::optional<runtime::Authenticator> authenticator;
   if (security.has_secure_ports()) shared.authenticator = &authenticator.emplace(context, shared);
   runtime::PeerPort port(context, shared);
   if (authenticator) authenticator->start();
-  if (!port.bind()) return nullptr;  // the node's start reports why
+  if (!port.bind()) return heard;  // the node's start reports why
   std::vector<Envelope> ignored;
-  for (auto left = kListenTime; !heard && left > 0ms; left -= kListenStep) {
+  for (auto left = kListenTime; !heard.topology && left > 0ms; left -= kListenStep) {
     std::this_thread::sleep_for(kListenStep);
     port.drain(ignored);
   }
   return heard;
 }
 
-Result<TopologyPtr> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
-                                 const std::string& node, const std::vector<std::string>& addresses,
-                                 const ListenOptions& listen, const std::string& zone) {
+Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
+                                      const std::string& node, const std::vector<std::string>& addresses,
+                                      const ListenOptions& listen, const std::string& zone) {
   const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
   auto timeout = kDiscoveryTimeout;
-  std::uint64_t cluster = 0;
+  std::optional<ClusterIdentity> cluster;  // of the first answer
   std::vector<std::string> failed;
   Error why{Errc::unavailable, "no node of the cluster is reachable"};
   while (std::chrono::steady_clock::now() < deadline) {
     auto live = live_endpoints(security, endpoints, timeout);
-    auto topology =
-        live ? topology_among(security, *live, cluster, timeout) : Result<TopologyPtr>(live.error());
+    auto topology = live ? topology_among(security, *live, cluster ? &*cluster : nullptr, timeout)
+                         : Result<ReportedTopology>(live.error());
     if (!topology && topology.error().code == Errc::unauthenticated)
       return refused_join(security, node, topology.error());
-    if (!topology || (cluster != 0 && (*topology)->id != cluster)) {
+    if (!topology || (cluster && topology->is_foreign_to(*cluster))) {
       if (!topology) why = topology.error();
       timeout = std::min(2 * timeout, kAddTimeout);
       std::this_thread::sleep_for(kJoinPause);
       continue;
     }
-    if ((*topology)->find_node(node) != nullptr) return topology;
-    const bool is_first_answer = std::exchange(cluster, (*topology)->id) == 0;
+    if (topology->topology->find_node(node) != nullptr) return topology;
+    const bool is_first_answer = !cluster;
+    const TopologyPtr known = topology->topology;
+    if (is_first_answer) cluster = {topology->founders, lineage_of(*known)};
     // The node that answered may be isolated, and know neither this node nor a way to add it.
     if (addresses.empty() && is_first_answer) {
-      add_endpoints(**topology, node, endpoints);
+      add_endpoints(*known, node, endpoints);
       continue;
     }
-    if (auto possible = check_new_node(**topology, node, addresses, listen); !possible)
-      return possible.error();
+    if (auto possible = check_new_node(*known, node, addresses, listen); !possible) return possible.error();
     const auto failures = [&](const std::string& one) {
       return std::count(failed.begin(), failed.end(), one);
     };
     const std::string& through = *std::min_element(
         live->begin(), live->end(), [&](const auto& a, const auto& b) { return failures(a) < failures(b); });
-    const auto added = add_node_through(security, through, cluster, node, addresses, zone);
+    const auto added = add_node_through(security, through, *cluster, node, addresses, zone);
     if (!added && added.error().code == Errc::bad_request) return added.error();
-    if (added) topology = topology_among(security, {through}, cluster, kAddTimeout);
-    if (topology && (*topology)->find_node(node) != nullptr) return topology;
+    if (added) topology = topology_among(security, {through}, &*cluster, kAddTimeout);
+    if (topology && topology->topology->find_node(node) != nullptr) return topology;
     if (!added) why = added.error();
     failed.push_back(through);
-    add_endpoints(**topology, node, endpoints);
+    add_endpoints(*known, node, endpoints);
     std::this_thread::sleep_for(kJoinPause);
   }
-  if (cluster == 0) why.message += ". --join takes the rpc endpoint (port 7001 by default) of a running node";
+  if (!cluster) why.message += ". --join takes the rpc endpoint (port 7001 by default) of a running node";
   return Error{why.code, "cannot join the cluster: " + why.message};
 }
 

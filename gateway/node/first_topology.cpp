@@ -21,12 +21,22 @@ Result<TopologyPtr> from_file(const TopologySources& sources) {
   return std::make_shared<const Topology>(std::move(*file));
 }
 
+Error other_cluster(const TopologySources& sources) {
+  return {Errc::in_use,
+          "the data folder " + sources.data +
+              " belongs to another cluster, not to that of the --join nodes; nothing was changed. "
+              "To join that cluster, use an empty folder"};
+}
+
 /// For a folder that knows no changed cluster, or none at all in the case of --join.
-Result<TopologyPtr> from_options(const TopologySources& sources, const SavedState& saved) {
+Result<ReportedTopology> from_options(const TopologySources& sources, const SavedState& saved) {
   if (!sources.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
-    if (sources.host.empty() || DataFolder::is_taken(sources.data))
-      return join_cluster(sources.security, sources.join, sources.node, {}, sources.listen);
+    if (sources.host.empty() || DataFolder::is_taken(sources.data)) {
+      auto joined = join_cluster(sources.security, sources.join, sources.node, {}, sources.listen);
+      if (joined && saved.rejects(*joined)) return other_cluster(sources);
+      return joined;
+    }
     const auto addresses = node_addresses(sources.host, sources.clients);
     if (!addresses) return addresses.error();
     return join_cluster(sources.security, sources.join, sources.node, *addresses, sources.listen,
@@ -34,14 +44,14 @@ Result<TopologyPtr> from_options(const TopologySources& sources, const SavedStat
   }
   const bool is_alone = sources.file.empty() && sources.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
-  if (!file) return file;
+  if (!file) return file.error();
   if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
   // A single node needs nobody's consent to bootstrap a cluster.
-  if (saved.accepted || (*file)->nodes.size() > 1) return file;
+  if (saved.accepted || (*file)->nodes.size() > 1) return ReportedTopology{*file};
   const auto address = listen_address(**file, (*file)->nodes.front(), sources.listen);
   if (!address) return address.error();
-  const TopologyPtr grown = listen_for_cluster(sources.security, *file, *address);
-  if (!grown) return file;
+  const ReportedTopology grown = listen_for_cluster(sources.security, *file, *address);
+  if (!grown.topology || saved.rejects(grown)) return ReportedTopology{*file};
   sources.say(is_alone ? "this store has grown into a cluster; rejoining it"
                        : "the cluster has grown since " + sources.file + " was written; rejoining it");
   return grown;
@@ -60,29 +70,32 @@ TopologyPtr restart_point(const TopologySources& sources, const SavedState& save
 }
 
 /// If the file describes another cluster, returns the file's topology.
-Result<TopologyPtr> brought_up_to_date(const TopologyPtr& known, const TopologySources& sources,
-                                       const SavedState& saved) {
-  TopologyPtr told;
+Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const TopologySources& sources,
+                                            const SavedState& saved) {
+  const ClusterIdentity own = saved.identity(known->id);
+  ReportedTopology told;
   if (!sources.join.empty()) {
-    const auto asked = ask_for_topology(sources.security, sources.join, known->id);
+    const auto asked = ask_for_topology(sources.security, sources.join, own);
     if (asked) told = *asked;
     if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
   } else if (const auto file = from_file(sources)) {
-    if ((*file)->id != known->id) return *file;
+    if ((*file)->id != known->id) return ReportedTopology{*file};
     sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
   }
-  auto moved = with_new_hosts(known, sources.new_hosts);
-  if (!moved) return moved;
-  if (!told) told = ask_other_nodes(sources.security, **moved, sources.node);
-  if (!told) return known;
-  if (has_split_from(saved, *told)) return told;
+  const auto moved = with_new_hosts(known, sources.new_hosts);
+  if (!moved) return moved.error();
   // A node that was wiped may be running a second cluster from the original file. It will be called back.
-  if (told->id == known->id && told->layout == 0 && known->layout != 0) return known;
-  if (is_foreign(*told, *known))
-    return Error{Errc::in_use,
-                 "the data folder " + sources.data +
-                     " belongs to another cluster, not to that of the --join nodes; nothing was changed"};
-  return told->version >= known->version ? told : known;
+  if (told.topology && told.topology->id == known->id && told.topology->layout == 0 && known->layout != 0)
+    told = {};
+  const bool has_joined_stranger = told.topology && saved.rejects(told);
+  if (!told.topology || has_joined_stranger)
+    told = ask_other_nodes(sources.security, **moved, sources.node, own);
+  if (told.topology && saved.rejects(told)) told = {};
+  if (has_joined_stranger) {
+    if (!told.topology) return other_cluster(sources);
+    sources.listen.warn("ignoring --join: those nodes belong to another cluster");
+  }
+  return told.topology && told.topology->version >= known->version ? told : ReportedTopology{known};
 }
 
 Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
@@ -114,20 +127,25 @@ void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) 
 Result<FirstTopology> first_topology(const TopologySources& sources) {
   const auto saved = read_saved_state(sources.data);
   if (!saved) return saved.error();
-  Result<TopologyPtr> found = sources.discovered;
-  if (!sources.discovered) {
+  Result<ReportedTopology> found = sources.discovered;
+  if (!sources.discovered.topology) {
     const TopologyPtr known = restart_point(sources, *saved);
     found = known ? brought_up_to_date(known, sources, *saved) : from_options(sources, *saved);
   }
-  if (found) found = apply_new_hosts(*found, sources);
   if (!found) return found.error();
-  FirstTopology first{*found};
+  const auto moved = apply_new_hosts(found->topology, sources);
+  if (!moved) return moved.error();
+  FirstTopology first{*moved};
   const Topology& topology = *first.topology;
   if (auto ours = DataFolder::check(sources.data, sources.node, topology.id); !ours) return ours.error();
   const NodeInfo* self = topology.find_node(sources.node);
   const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
   // A folder that never took part has only guessed its id from the file.
-  first.starts_empty = has_split_from(*saved, topology) || (has_other_id && !saved->accepted);
+  first.starts_empty =
+      (sources.discovered.topology && has_split_from(*saved, *found)) || (has_other_id && !saved->accepted);
+  first.identity = saved->identity(topology.id);
+  if (first.starts_empty || first.identity.is_blank()) first.identity = {{}, lineage_of(topology)};
+  first.identity.add_founders(found->founders);
   first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
   if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
       saved->accepted->version > topology.version) {

@@ -10,7 +10,7 @@
 #include "gateway/node/new_hosts.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
-#include "topology/topology.hpp"
+#include "topology/identity.hpp"
 
 namespace dkv {
 
@@ -24,7 +24,7 @@ struct TopologySources {
   std::string clients;            // where clients reach it, if that is another host
   std::string zone{};             // of a node that is to be added; may be empty
   std::function<void(const std::string&)> say;
-  TopologyPtr discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
+  ReportedTopology discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
   ListenOptions listen{};
   NewHosts new_hosts{};
 };
@@ -35,6 +35,7 @@ struct FirstTopology {
   bool is_removed = false;    // the cluster has removed the node that owns the data folder
   bool starts_empty = false;  // the folder's contents are not this cluster's and must be set aside
   std::string address{};      // to listen on; numeric
+  ClusterIdentity identity{};
 };
 
 /// Writes nothing to disk. Errors: bad_request, unavailable (nobody answers), in_use (an address, or the

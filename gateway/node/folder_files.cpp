@@ -5,6 +5,7 @@
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/clock_files.hpp"
+#include "gateway/node/known_identity.hpp"
 #include "gateway/node/protected_file.hpp"
 #include "gateway/node/saved_state.hpp"
 
@@ -22,7 +23,8 @@ struct FolderFile {
 Result<std::vector<FolderFile>> protected_files(const DataFolder& data) {
   std::vector<FolderFile> files{
       {DataFolder::kIdentityFile, &kIdentityFormat, "restore it from a copy of the folder"},
-      {DataFolder::kTopologyFile, &kTopologyFormat, "remove it, and start this node with --join"}};
+      {DataFolder::kTopologyFile, &kTopologyFormat, "remove it, and start this node with --join"},
+      {DataFolder::kFoundersFile, &kFoundersFormat, "the node gets it from its cluster again", false}};
   const auto shards = data.shard_names();
   if (!shards) return shards.error();
   for (const std::string& shard : *shards) {

@@ -13,6 +13,7 @@
 #include <string>
 #include <thread>
 
+#include "gateway/node/known_identity.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -20,7 +21,8 @@ namespace dkv {
 class ForeignNodes {
  public:
   /// `known` returns this node's newest topology. It is called on another thread, until destruction.
-  ForeignNodes(NodeId self, std::function<TopologyPtr()> known);
+  /// `identity` must outlive this object.
+  ForeignNodes(NodeId self, std::function<TopologyPtr()> known, const KnownIdentity& identity);
 
   /// Whether the last node that was identified at this address belongs to another cluster. Any thread.
   bool contains(const std::string& http_endpoint) const;
@@ -34,6 +36,7 @@ class ForeignNodes {
 
   const NodeId self_;
   const std::function<TopologyPtr()> known_;
+  const KnownIdentity& identity_;
   mutable std::mutex mutex_;
   std::condition_variable_any stopped_;
   std::set<std::string> foreign_;              // HTTP endpoints; under the mutex

@@ -112,7 +112,7 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
 
 /// The search can take 30 s. It writes nothing, so a stop signal ends the process at once.
 Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecurity& security,
-                                    TopologyPtr discovered) {
+                                    ReportedTopology discovered) {
   sigset_t stops;
   sigemptyset(&stops);
   for (const int number : {SIGTERM, SIGINT}) {
@@ -176,7 +176,7 @@ int run(DaemonOptions& options) {
   auto security =
       NodeSecurity::load(options.credentials, security_mode(options.security), log_line, log_audit_line);
   if (!security) return fail(security.error(), kUsage);
-  TopologyPtr discovered;
+  ReportedTopology discovered;
   std::optional<int> code;
   while (!code) {
     notify_systemd("", "starting");
@@ -192,7 +192,8 @@ int run(DaemonOptions& options) {
     const auto node =
         Node::start({*security, first->topology, options.node, options.data, options.limits, options.forwards,
                      options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
-                     first->starts_empty, first->address, options.listen, options.new_hosts, options.memory},
+                     first->starts_empty, first->address, options.listen, options.new_hosts, options.memory,
+                     first->identity},
                     failure);
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());

@@ -20,6 +20,7 @@
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/folder_files.hpp"
 #include "gateway/node/foreign_nodes.hpp"
+#include "gateway/node/known_identity.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/machine_memory.hpp"
 #include "gateway/node/memory_budget.hpp"
@@ -76,6 +77,12 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   return options;
 }
 
+/// False while the copy is being opened, and if it cannot be read.
+bool knows_its_keys(const MemberStatus& copy) {
+  const compat::State state = compat::state_of(copy);
+  return copy.damage.empty() && (copy.ready || state == compat::State::other);
+}
+
 /// For this node's own clients, which forward batches and scans.
 void route_own_rpc(const NodeInfo& self, const std::string& address) {
   const std::string endpoint = inner_addresses(self).rpc;
@@ -91,6 +98,7 @@ class Node::Impl {
       : setup_(setup),
         self_(*setup.topology->find_node(setup.name)),
         data_(std::move(data)),
+        identity_(data_.path(), setup.identity),
         layout_(data_, self_.id, *setup.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
@@ -105,11 +113,13 @@ class Node::Impl {
                 .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                 .measures = options_.measures,
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
-                .on_introduction = [this](const TopologyPtr& topology) { take_introduction(topology); },
+                .on_introduction = [this](const ReportedTopology& reported) { take_introduction(reported); },
                 .accepted = setup.accepted,
                 .access = setup.security.access(),
                 .listen = setup.address,
-                .queues = port_shares(setup.memory.budget).zmq}),
+                .queues = port_shares(setup.memory.budget).zmq,
+                .identity = setup.identity,
+                .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); }}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
@@ -130,11 +140,14 @@ class Node::Impl {
                      *aside);
     }
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
+    save_identity();
     layout_.save(*setup_.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
     // In a secure cluster, another cluster's node fails the client's certificate check.
-    if (!setup_.security.access()) foreign_.emplace(self_.id, [this] { return known(); });
+    if (!setup_.security.access())
+      foreign_.emplace(
+          self_.id, [this] { return known(); }, identity_);
     http_.emplace(http_options(self_, setup_, foreign_), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();
@@ -164,6 +177,7 @@ class Node::Impl {
     if (http_) http_->stop();
     coordinator_.finish_stop();
     world_.stop();
+    save_identity();
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
     repairs_.write_markers();
@@ -172,13 +186,14 @@ class Node::Impl {
   }
 
   State tend() {
+    save_identity();
     if (is_outdated_by(introduced(), false)) return State::outdated;
     if (!setup_.security.reload()) {
-      discovered_ = nullptr;
+      discovered_ = {};
       return State::rekeyed;
     }
     if (has_lost_new_hosts_ || has_own_name_moved()) {
-      discovered_ = nullptr;
+      discovered_ = {};
       return State::moved;
     }
     clocks_.keep();
@@ -191,7 +206,7 @@ class Node::Impl {
     return has_failed(status->members) ? State::failed : State::serves;
   }
 
-  TopologyPtr discovered() const { return discovered_; }
+  ReportedTopology discovered() const { return discovered_; }
 
   std::string description() const {
     std::string copies;
@@ -205,8 +220,9 @@ class Node::Impl {
 
  private:
   /// Nothing while the actors are too busy to give one.
-  std::optional<NodeStatus> status() {
+  std::optional<NodeStatus> status(bool with_usage = false) {
     rpc::Request request;
+    request.with_usage = with_usage;
     request.type = rpc::Type::status;
     request.with_disk = true;
     rpc::Reply reply = world_.call(std::move(request), kStatusTimeout);
@@ -274,30 +290,69 @@ class Node::Impl {
     return newest ? newest : setup_.topology;
   }
 
-  void take_introduction(const TopologyPtr& topology) {
+  void take_identity(const ClusterIdentity& identity) {
+    if (identity_.set(identity)) setup_.wake();
+  }
+
+  void save_identity() {
+    const auto saved = identity_.save();
+    if (!saved && !has_unsaved_identity_)
+      setup_.log(LogLevel::warning, "cannot save the cluster's identity: " + saved.error().message);
+    has_unsaved_identity_ = !saved;
+  }
+
+  void take_introduction(const ReportedTopology& introduction) {
     {
+      const ClusterIdentity own = identity_.get();
+      const auto rank = [&](const ReportedTopology& one) {
+        return std::pair(!one.is_foreign_to(own), one.topology->version);
+      };
       const std::lock_guard lock(introduced_mutex_);
-      if (!introduced_ || topology->version > introduced_->version) introduced_ = topology;
+      if (!introduced_.topology || rank(introduction) > rank(introduced_)) introduced_ = introduction;
     }
     if (known()->layout == 0) setup_.wake();  // this node may be serving a second cluster
   }
 
-  TopologyPtr introduced() {
+  ReportedTopology introduced() {
     const std::lock_guard lock(introduced_mutex_);
     return introduced_;
   }
 
   /// A node that reads the register learns of changes from there, and needs no restart.
-  bool is_outdated_by(const TopologyPtr& other, bool is_cut_off) {
+  bool is_outdated_by(const ReportedTopology& reported, bool is_cut_off) {
+    const TopologyPtr& other = reported.topology;
     if (other == nullptr || other->layout == 0) return false;
-    discovered_ = other;
+    discovered_ = reported;
     const TopologyPtr own = known();
     if (own->layout == 0) {
       const auto saved = read_saved_state(data_.path());
-      if (saved && has_split_from(*saved, *other)) return true;
+      if (saved && has_split_from(*saved, reported)) return may_leave_for(*other);
     }
     return (is_cut_off || !layout_.newest()) && other->version > own->version && other->nodes != own->nodes &&
-           !is_foreign(*other, *own);
+           !reported.is_foreign_to(identity_.get());
+  }
+
+  /// A wiped node that has bootstrapped a second cluster cannot be told from a node of a new cluster with the
+  /// same file. So it returns to the first one only if it has no keys.
+  bool may_leave_for(const Topology& first) {
+    const auto status = this->status(true);
+    if (!status || !std::all_of(status->members.begin(), status->members.end(), knows_its_keys)) return false;
+    const auto has_keys = [](const MemberStatus& copy) { return copy.usage.keys > 0; };
+    // Without copies, it may be a keeper that other nodes' keys depend on.
+    if (status->members.empty() ? status->isolated
+                                : std::none_of(status->members.begin(), status->members.end(), has_keys))
+      return true;
+    if (!std::exchange(has_refused_to_leave_, true)) {
+      const auto other = std::find_if(first.nodes.begin(), first.nodes.end(),
+                                      [&](const NodeInfo& node) { return node.name != self_.name; });
+      setup_.log(
+          LogLevel::error,
+          "another cluster from the same topology file expects this node at " + self_.peer +
+              ". This node has data of its own, so it does not join. To join, export the keys that you "
+              "need, stop the node, empty its data folder, and start it with --join " +
+              (other != first.nodes.end() ? *other : first.nodes.front()).rpc);
+    }
+    return false;
   }
 
   bool has_own_name_moved() {
@@ -327,8 +382,9 @@ class Node::Impl {
     const auto now = std::chrono::steady_clock::now();
     if (is_isolated && now < asks_others_at_) return false;
     asks_others_at_ = now + kAsksOthersAfter;
-    return is_isolated && (is_outdated_by(introduced(), true) ||
-                           is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name), true));
+    return is_isolated &&
+           (is_outdated_by(introduced(), true) ||
+            is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name, identity_.get()), true));
   }
 
   void warn_if_over_budget() {
@@ -439,12 +495,13 @@ class Node::Impl {
   MemoryBudget memory_{setup_.memory, options_};
   NodeInfo self_;
   DataFolder data_;
+  KnownIdentity identity_;
   ClockFiles clocks_;
   Layout layout_;
   Repairs repairs_;
   std::mutex introduced_mutex_;
-  TopologyPtr introduced_;  // the newest introduction; under the mutex
-  TopologyPtr discovered_;
+  ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
+  ReportedTopology discovered_;
   std::atomic<bool> serves_http_ = false;
   std::atomic<bool> has_lost_new_hosts_ = false;
   ZmqWorld world_;
@@ -459,6 +516,8 @@ class Node::Impl {
   std::chrono::steady_clock::time_point resolves_own_name_at_ = started_ + kOwnNameInterval;
   bool lasts_ = false;
   bool failed_ = false;
+  bool has_unsaved_identity_ = false;
+  bool has_refused_to_leave_ = false;
 };
 
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
@@ -492,7 +551,7 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
 Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Node::~Node() { impl_->stop(); }
 Node::State Node::tend() { return impl_->tend(); }
-TopologyPtr Node::discovered() const { return impl_->discovered(); }
+ReportedTopology Node::discovered() const { return impl_->discovered(); }
 void Node::drain() { impl_->drain(); }
 std::string Node::description() const { return impl_->description(); }
 

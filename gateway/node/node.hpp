@@ -13,7 +13,7 @@
 #include "gateway/node/new_hosts.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
-#include "topology/topology.hpp"
+#include "topology/identity.hpp"
 
 namespace dkv {
 
@@ -33,6 +33,7 @@ struct NodeSetup {
   std::string listen{};                                 // --listen
   NewHosts new_hosts{};
   MemoryOptions memory{};
+  ClusterIdentity identity{};  // see FirstTopology
 };
 
 class Node {
@@ -60,7 +61,7 @@ class Node {
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
   State tend();
-  TopologyPtr discovered() const;
+  ReportedTopology discovered() const;
   /// Before a planned stop: hands the node's shards over and takes its replicas out of the in-sync sets,
   /// where other nodes stay to take over. Returns within about 3 s.
   void drain();

@@ -3,8 +3,8 @@
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/data_folder.hpp"
+#include "gateway/node/known_identity.hpp"
 #include "topology/codec.hpp"
-#include "topology/lineage.hpp"
 
 namespace dkv {
 
@@ -39,6 +39,9 @@ Result<SavedState> read_saved_state(const std::string& data) {
     }
     saved.chosen = std::make_shared<const Topology>(std::move(*topology));
   }
+  auto founders = read_founders_file(data);
+  if (!founders) return founders.error();
+  saved.founders = std::move(*founders);
   PosixDisk disk(data + "/" + DataFolder::kKeeperFolder, PosixDisk::Access::read_only);
   if (const auto keeper = KeeperFile::peek(disk)) {
     saved.node = keeper->node;
@@ -57,11 +60,22 @@ Result<SavedState> read_saved_state(const std::string& data) {
   return saved;
 }
 
+ClusterIdentity SavedState::identity(std::uint64_t cluster) const {
+  const TopologyPtr& newest =
+      !accepted || (chosen && chosen->version > accepted->version) ? chosen : accepted;
+  return {founders, newest ? lineage_of(*newest) : Lineage{cluster}};
+}
+
+bool SavedState::rejects(const ReportedTopology& reported) const {
+  return reported.is_foreign_to(identity(reported.topology->id)) || has_split_from(*this, reported);
+}
+
 Result<void> save_topology(const std::string& data, const Topology& topology) {
   return write_protected(data + "/" + DataFolder::kTopologyFile, encode(topology));
 }
 
-bool has_split_from(const SavedState& saved, const Topology& cluster) {
+bool has_split_from(const SavedState& saved, const ReportedTopology& reported) {
+  const Topology& cluster = *reported.topology;
   if (!saved.accepted || !saved.node || saved.accepted->id != cluster.id) return false;
   // Within one history, the file's layout comes before every changed layout.
   if (saved.accepted->layout != 0 || cluster.layout == 0) return false;
@@ -69,11 +83,7 @@ bool has_split_from(const SavedState& saved, const Topology& cluster) {
   const NodeInfo* there = here == nullptr ? nullptr : cluster.find_node(here->name);
   if (there == nullptr || there->peer != here->peer) return false;
   // The only keeper would have accepted the change.
-  return is_only_keeper(saved) || is_foreign(cluster, *saved.accepted);
-}
-
-bool is_foreign(const Topology& other, const Topology& known) {
-  return membership_of(lineage_of(other), lineage_of(known)) == Membership::foreign;
+  return is_only_keeper(saved) || reported.is_foreign_to(saved.identity(cluster.id));
 }
 
 }  // namespace dkv

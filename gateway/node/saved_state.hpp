@@ -7,7 +7,7 @@
 
 #include "gateway/node/protected_file.hpp"
 #include "messages/result.hpp"
-#include "topology/topology.hpp"
+#include "topology/identity.hpp"
 
 namespace dkv {
 
@@ -21,6 +21,12 @@ struct SavedState {
   TopologyPtr accepted{};
   std::optional<NodeId> node{};
   std::uint64_t keeper_incarnation = 0;
+  Founders founders{};
+
+  /// Blank for a folder that has never been part of a cluster. `cluster` is used if no topology is saved.
+  ClusterIdentity identity(std::uint64_t cluster) const;
+  /// Whether the folder belongs to another cluster than the sender of `reported`.
+  bool rejects(const ReportedTopology& reported) const;
 };
 
 /// Empty for a missing folder. Errors: corrupt, io_error.
@@ -30,10 +36,7 @@ Result<SavedState> read_saved_state(const std::string& data);
 Result<void> save_topology(const std::string& data, const Topology& topology);
 
 /// True if the folder provably belongs to a second cluster that was bootstrapped from the same topology file
-/// as `cluster`, on a node of `cluster`. False for a folder that is only out of date.
-bool has_split_from(const SavedState& saved, const Topology& cluster);
-
-/// True if `other` is the topology of another cluster than `known`.
-bool is_foreign(const Topology& other, const Topology& known);
+/// as the reported one, on a node of that one. False for a folder that is only out of date.
+bool has_split_from(const SavedState& saved, const ReportedTopology& reported);
 
 }  // namespace dkv

@@ -4,6 +4,7 @@
 
 #include "messages/codec/little_endian.hpp"
 #include "messages/codec/pack.hpp"
+#include "messages/codec/pack_founders.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/codec/unpack.hpp"
 #include "messages/compat.hpp"
@@ -53,7 +54,8 @@ enum class Type : std::uint8_t {
   replica_room = 30,
   register_casting_vote = 31,  // the last one of feature 3
   damage_report = 32,
-  source_checked = 33
+  source_checked = 33,
+  identity = 34
 };
 
 ShardId read_shard(Unpacker& in) { return ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))}; }
@@ -256,6 +258,14 @@ void pack(Packer& out, const SourceChecked& body) {
   out.array(3).uint(body.shard.value).uint(body.process).uint(body.epoch.value);
 }
 
+void pack(Packer& out, const Identity& body) {
+  out.array(5);
+  pack_founders(out, body.founders);
+  out.uint(body.version).array(body.keepers.size());
+  for (const KeeperIdentity& keeper : body.keepers) pack_keeper(out, keeper);
+  out.uint(body.echo).text(body.address);
+}
+
 void pack(Packer& out, const Hello& body) { out.array(2).uint(body.feature).boolean(body.asks); }
 
 void pack(Packer& out, const Piece& body) {
@@ -285,6 +295,7 @@ Type type_of(const RegisterNack&) { return Type::register_nack; }
 Type type_of(const RegisterPoll&) { return Type::register_poll; }
 Type type_of(const RegisterState&) { return Type::register_state; }
 Type type_of(const RegisterChosen&) { return Type::register_chosen; }
+Type type_of(const Identity&) { return Type::identity; }
 Type type_of(const Hello&) { return Type::hello; }
 Type type_of(const Piece&) { return Type::piece; }
 Type type_of(const PieceReceipt&) { return Type::piece_receipt; }
@@ -598,6 +609,19 @@ SourceChecked read_source_checked(Unpacker& in) {
   return {read_shard(in), in.uint(), Epoch{in.uint()}};
 }
 
+Identity read_identity(Unpacker& in) {
+  Identity body;
+  in.array(5);
+  body.founders = read_founders(in);
+  body.version = in.uint();
+  const std::size_t keepers = in.array();
+  if (keepers > kMaxFounders) in.fail();
+  for (std::size_t i = 0; i < keepers && in.ok(); ++i) body.keepers.push_back(read_keeper(in));
+  body.echo = in.uint();
+  body.address = in.bytes(kMaxEndpointBytes);
+  return body;
+}
+
 Hello read_hello(Unpacker& in) {
   Hello body;
   in.array(2);
@@ -693,6 +717,8 @@ Body read_body(Type type, Unpacker& in) {
       return read_damage_report(in);
     case Type::source_checked:
       return read_source_checked(in);
+    case Type::identity:
+      return read_identity(in);
   }
   in.fail();
   return {};
@@ -705,7 +731,7 @@ std::uint64_t feature_of(const Body& body) {
       query && (query->request & compat::kAsksForUsers) != 0)
     return 4;
   const Type type = std::visit([](const auto& one) { return type_of(one); }, body);
-  if (type <= Type::hello) return 0;
+  if (type <= Type::hello || type == Type::identity) return 0;
   if (type <= Type::time_reply) return 1;
   if (type <= Type::slots_reply) return 2;
   return type <= Type::register_casting_vote ? 3 : 5;

@@ -17,7 +17,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 5;
+inline constexpr std::uint64_t kNewestFeature = 6;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -378,6 +378,19 @@ struct Hello {
   bool operator==(const Hello&) const = default;
 };
 
+/// Node to node, not for actors: which cluster the sender belongs to (topology/identity.hpp). It is the first
+/// message on each connection. Without founders and keepers, the sender is blank.
+struct Identity {
+  std::vector<std::uint64_t> founders{};
+  std::uint64_t version = 0;  // of the sender's topology
+  std::vector<KeeperIdentity> keepers{};
+  std::uint64_t echo = 0;  // the process number of a blank node that has called under the receiver's id
+  std::string address{};   // the sender's peer endpoint, for the log
+  bool operator==(const Identity&) const = default;
+};
+/// With which a node reads an Identity. It is sent before the greeting, so older nodes get one too.
+inline constexpr std::uint64_t kIdentityFeature = 6;
+
 /// The bytes of one piece, at most.
 inline constexpr std::size_t kMaxPieceBytes = std::size_t{256} << 10;
 
@@ -397,13 +410,12 @@ struct PieceReceipt {
   bool operator==(const PieceReceipt&) const = default;
 };
 
-using Body =
-    std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
-                 RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll, RegisterState,
-                 RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
-                 PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
-                 NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
-                 SourceChecked>;
+using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
+                          RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
+                          RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
+                          Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
+                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom,
+                          RegisterCastingVote, DamageReport, SourceChecked, Identity>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

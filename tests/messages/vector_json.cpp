@@ -335,6 +335,14 @@ peer::Body body_of(const json& meaning) {
     const json& answer = meaning.at("source_checked");
     return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};
   }
+  if (meaning.contains("identity")) {
+    const json& identity = meaning.at("identity");
+    return peer::Identity{identity.at("founders").get<std::vector<std::uint64_t>>(),
+                          identity.at("version"),
+                          {{identity.at("keeper"), identity.at("since")}},
+                          identity.at("echo"),
+                          identity.at("address")};
+  }
   if (meaning.contains("slots_reply")) {
     const json& slots = meaning.at("slots_reply");
     return peer::SlotsReply{ShardId{slots.at("shard")},

@@ -34,18 +34,38 @@ class NodeStart(SystemTest):
         self.wait_for_key(cluster, "a")
         cluster.wait_healthy()
 
-        # While its cluster is down it cannot know better. It gives way when the cluster returns.
+        # While its cluster is down it cannot know better. It has no keys, so it gives way when the cluster returns.
         cluster.stop("a")
         cluster.kill("b", "c")
         cluster.wipe("a")
         cluster.start("a")
         cluster.wait_ready("a")
-        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/key", b"stray").status, 201)
         cluster.start("b", "c")
         self.wait_for_key(cluster, "a")
         cluster.wait_healthy()
         self.assertEqual(cluster.http("a", "GET", "/v1/kv/key?read=replica").body, b"kept")
         self.assertTrue((cluster.data("a") / "split-1/shard-s1").is_dir())
+
+    def test_a_second_cluster_with_keys_does_not_give_way_to_the_first(self) -> None:
+        cluster = self.grown("b")
+        self.succeeds(cluster.cli("node", "keepers", "b"))
+        self.succeeds(cluster.cli("shard", "add-copy", "s1", "b"))
+        cluster.wait_healthy()
+        cluster.stop("a")
+        cluster.kill("b")
+        cluster.wipe("a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/key", b"newer").status, 201)
+        cluster.start("b")
+        eventually(lambda: f"start it with --join {cluster.rpc('b')}" in cluster.log("a"), "a says how to join")
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv/key").body, b"newer")
+        self.wait_for_key(cluster, "b")
+        self.assertIn("a node of another cluster answers", cluster.cli("status", through=["b"]).stdout)
+        cluster.stop("a")
+        cluster.wipe("a")
+        cluster.start("a", source=["--join", cluster.rpc("b")])
+        self.wait_for_key(cluster, "a")
 
     def test_nodes_restart_from_the_last_change_that_they_voted_for(self) -> None:
         cluster = self.grown("b")

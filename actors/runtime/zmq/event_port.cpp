@@ -17,6 +17,10 @@ constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
 constexpr int kFrameQueue = 256;
 /// A connection that ends sooner is not replaced at once, so a publisher cannot make a subscriber spin.
 constexpr Duration kStableAfter = 1s;
+/// A primary of this cluster has called the peer port by then.
+constexpr Duration kAdmittedWithin = 3s;
+/// No shard has this id. The welcome is its heartbeat, with the process number as the epoch.
+constexpr ShardId kWelcomeShard{0};
 
 // TCP detects dead peers here. ZeroMQ heartbeats would wake idle nodes, and libzmq 4.3 asserts if it handles
 // one on a connection that was reset while its receive queue was full.
@@ -35,12 +39,17 @@ constexpr SocketOptions kSubscriberSocket{
 
 }  // namespace
 
-EventPort::EventPort(zmq::context_t& context, Shared& shared)
+EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmission& admission)
     : context_(context),
       shared_(shared),
+      admission_(admission),
       topology_(shared.options.topology),
       publisher_(make_socket(context, kPublisherSocket)),
-      guard_(guard_port(shared, publisher_, "events", PortGuard::Admits::nodes)) {}
+      guard_(guard_port(shared, publisher_, "events", PortGuard::Admits::nodes)) {
+  // libzmq's PUB is an XPUB that cannot receive, so it has this option too.
+  publisher_.set(zmq::sockopt::xpub_welcome_msg,
+                 *FramePacker().finish(kWelcomeShard, Epoch{admission.process()}, {}, {}));
+}
 
 Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
 
@@ -92,11 +101,13 @@ void EventPort::connect(Subscription& subscription) {
   subscription.reader.reset();
   subscription.endpoint = endpoint;
   subscription.dialed_at = now;
+  subscription.process = kOlderRelease;
   SocketOptions options = kSubscriberSocket;
   options.receive_queue = static_cast<int>(shared_.options.queues.received_messages);
   connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
   if (!connection) return;
-  connection->socket().set(zmq::sockopt::subscribe, topic_of(subscription.member.shard));
+  for (const ShardId shard : {kWelcomeShard, subscription.member.shard})
+    connection->socket().set(zmq::sockopt::subscribe, topic_of(shard));
   subscription.reader.emplace(connection->socket(), std::size_t{1});
 }
 
@@ -141,15 +152,22 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
   }
 }
 
-void EventPort::take(const Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived) {
-  if (parts.size() == 1) {
-    arrived.push_back({Address{subscription.node, Role::member, subscription.member.shard},
-                       subscription.member,
-                       EventFrame{std::make_shared<const std::string>(parts[0].to_string_view())}});
-  } else {
+void EventPort::take(Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived) {
+  const std::string_view bytes = parts[0].to_string_view();
+  if (parts.size() != 1) {
     ++shared_.counters.frames_refused;
     refused_.say(shared_, "ignored a multipart replication message from node " +
                               std::to_string(subscription.node.value));
+  } else if (bytes.starts_with(topic_of(kWelcomeShard))) {
+    if (const auto welcome = decode_frame(bytes)) subscription.process = welcome->epoch.value;
+  } else if (admission_.admits_frames(subscription.node, subscription.process)) {
+    arrived.push_back({Address{subscription.node, Role::member, subscription.member.shard},
+                       subscription.member, EventFrame{std::make_shared<const std::string>(bytes)}});
+  } else {
+    ++shared_.counters.frames_refused;
+    if (boot_now() < subscription.dialed_at + kAdmittedWithin) return;
+    refused_.say(shared_, "ignoring the publisher at " + subscription.endpoint +
+                              ": it belongs to another cluster, or cannot reach this node's peer port");
   }
 }
 

@@ -1,6 +1,9 @@
 // The `events` port: frames of this node's primaries for whoever subscribes (a PUB), and a subscription (a
 // SUB) to each primary that a replica here follows. A subscriber that is behind loses frames; those who
 // follow notice by `prev`.
+//
+// Another cluster may publish at a primary's address. So each connection starts with a welcome frame that has
+// the publisher's process number, and frames count only if the peer port has admitted that process.
 #pragma once
 
 #include <memory>
@@ -11,6 +14,7 @@
 #include "actors/runtime/zmq/counted_message.hpp"
 #include "actors/runtime/zmq/dialer.hpp"
 #include "actors/runtime/zmq/message_reader.hpp"
+#include "actors/runtime/zmq/peer_admission.hpp"
 #include "actors/runtime/zmq/port_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "messages/frame.hpp"
@@ -19,7 +23,8 @@ namespace dkv::runtime {
 
 class EventPort {
  public:
-  EventPort(zmq::context_t& context, Shared& shared);
+  /// `admission` must outlive the port.
+  EventPort(zmq::context_t& context, Shared& shared, const PeerAdmission& admission);
 
   Result<void> bind();
   void add_awaited(std::vector<Awaited*>& all);
@@ -48,15 +53,17 @@ class EventPort {
     std::unique_ptr<OutgoingSocket> connection{};
     std::optional<MessageReader> reader{};  // of the connection
     TimePoint dialed_at{};
+    std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
   };
 
   void connect(Subscription& subscription);
   /// On a secure node, which reconnects without waiting for tidy().
   void follow_connection(Subscription& subscription);
-  void take(const Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived);
+  void take(Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived);
 
   zmq::context_t& context_;
   Shared& shared_;
+  const PeerAdmission& admission_;
   TopologyPtr topology_;
   zmq::socket_t publisher_;
   PortGuard* guard_;  // null if the port is open

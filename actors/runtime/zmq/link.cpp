@@ -4,9 +4,10 @@
 #include <atomic>
 #include <charconv>
 #include <cstdint>
-#include <random>
 
+#include "actors/runtime/zmq/peer_admission.hpp"
 #include "actors/runtime/zmq/shared.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv::runtime {
 
@@ -37,17 +38,16 @@ constexpr Duration kLongestPause = 1s;
 /// Much longer than the pauses of all who speak regularly.
 constexpr Duration kClosesAfter = 10s;
 
-/// A link's routing id is this, the other node's id in decimal, a space, and 8 bytes that make it unique.
+/// A link's routing id is this, the other node's id in decimal, a space, the process number, and the
+/// connection's number. Both numbers have 8 bytes, little-endian. Older releases omit the first.
 constexpr std::string_view kAddresseePrefix = "dkv-to ";
 
-std::string new_routing_id(NodeId to) {
-  static std::atomic<std::uint64_t> next = [] {
-    std::random_device device;
-    return std::uniform_int_distribution<std::uint64_t>()(device);
-  }();
-  const std::uint64_t unique = next++;
+std::string new_routing_id(NodeId to, std::uint64_t process) {
+  static std::atomic<std::uint64_t> connections = 0;
   std::string id = std::string(kAddresseePrefix) + std::to_string(to.value) + ' ';
-  return id.append(reinterpret_cast<const char*>(&unique), sizeof unique);
+  append_little_endian(id, process);
+  append_little_endian(id, connections++);
+  return id;
 }
 
 }  // namespace
@@ -58,6 +58,13 @@ bool is_misdirected(std::string_view routing_id, NodeId self) {
   std::from_chars(routing_id.data() + kAddresseePrefix.size(), routing_id.data() + routing_id.size(),
                   to.value);
   return to != self;
+}
+
+std::uint64_t process_in(std::string_view routing_id) {
+  if (!routing_id.starts_with(kAddresseePrefix)) return kOlderRelease;
+  const std::size_t numbers = routing_id.find(' ', kAddresseePrefix.size()) + 1;
+  if (numbers == 0 || routing_id.size() != numbers + 2 * sizeof(std::uint64_t)) return kOlderRelease;
+  return get_little_endian<std::uint64_t>(routing_id, numbers);
 }
 
 void Link::open(TimePoint now) {
@@ -103,9 +110,9 @@ void Link::reach(TimePoint now) {
 }
 
 void Link::connect(TimePoint now) {
-  connection_ = dialer_.dial(kLinkSocket, endpoint_, now, new_routing_id(to_));
+  connection_ = dialer_.dial(kLinkSocket, endpoint_, now, new_routing_id(to_, process_));
   if (!connection_) return;
-  if (!introduction_.empty()) send_part(connection_->socket(), to_message(introduction_));
+  for (std::string& message : opening_()) send_part(connection_->socket(), to_message(std::move(message)));
   for (const std::string& message : waiting_) send_part(connection_->socket(), to_message(message));
 }
 

@@ -9,6 +9,7 @@
 // anything only to see whether the other node is still there.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -25,12 +26,21 @@ namespace dkv::runtime {
 /// swap addresses and DNS lags behind. Older releases do not say whom they mean.
 bool is_misdirected(std::string_view routing_id, NodeId self);
 
+/// The number of the process that made the connection with this routing id, or kOlderRelease.
+std::uint64_t process_in(std::string_view routing_id);
+
 class Link {
  public:
-  /// `endpoint`: the `peer` of the other node, `to`.
-  /// `introduction` must outlive the link. Unless empty, it is the first message on each connection.
-  Link(Dialer dialer, NodeId to, std::string endpoint, const std::string& introduction)
-      : dialer_(std::move(dialer)), to_(to), endpoint_(std::move(endpoint)), introduction_(introduction) {}
+  /// Returns the first messages of a connection.
+  using Opening = std::function<std::vector<std::string>()>;
+
+  /// `endpoint`: the `peer` of the other node, `to`. `process`: this node's, see PeerAdmission.
+  Link(Dialer dialer, NodeId to, std::string endpoint, std::uint64_t process, Opening opening)
+      : dialer_(std::move(dialer)),
+        to_(to),
+        endpoint_(std::move(endpoint)),
+        process_(process),
+        opening_(std::move(opening)) {}
 
   const std::string& endpoint() const { return endpoint_; }
   bool is_open() const { return is_open_; }
@@ -69,7 +79,8 @@ class Link {
   Dialer dialer_;
   NodeId to_;
   std::string endpoint_;
-  const std::string& introduction_;
+  std::uint64_t process_;
+  Opening opening_;
   std::unique_ptr<OutgoingSocket> connection_;
   std::vector<zmq::message_t> batch_;  // for connection_, until flush()
   std::shared_ptr<QueuedBytes> unsent_ = std::make_shared<QueuedBytes>();

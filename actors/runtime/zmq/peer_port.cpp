@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <random>
 #include <type_traits>
 
 #include "actors/runtime/zmq/authenticator.hpp"
@@ -9,6 +10,7 @@
 #include "messages/peer/peer.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
+#include "topology/endpoint.hpp"
 
 namespace dkv::runtime {
 
@@ -18,6 +20,30 @@ constexpr SocketOptions kPeerSocket{.type = zmq::socket_type::router, .max_part_
 /// So few nodes greet each other at once: the first message between any two finds an open link.
 constexpr std::size_t kFewNodes = 8;
 constexpr NodeId kFirstNode{1};
+/// Each node of another cluster has one at a time.
+constexpr std::size_t kMaxForeignConnections = 64;
+constexpr const char* kForeignStranger = "it belongs to another cluster, which uses this node's address too";
+constexpr const char* kBlankStranger =
+    "it has no data, and does not answer at the address that this cluster has for it";
+
+PeerAdmission first_admission(const ZmqWorldOptions& options) {
+  std::random_device device;
+  return {options.identity.is_blank() ? ClusterIdentity{{}, lineage_of(*options.topology)} : options.identity,
+          std::uniform_int_distribution<std::uint64_t>(kOlderRelease + 1)(device)};
+}
+
+/// Null unless the message has a valid one.
+TopologyPtr topology_in(const peer::Body& body) {
+  return std::visit(
+      [](const auto& one) -> TopologyPtr {
+        if constexpr (requires { one.topology; }) {
+          if (auto topology = decode_topology(one.topology))
+            return std::make_shared<const Topology>(std::move(*topology));
+        }
+        return nullptr;
+      },
+      body);
+}
 
 /// The body that crosses the network, if this is such a message.
 std::optional<peer::Body> to_body(Message message) {
@@ -115,6 +141,7 @@ Route route_of(const peer::Body& body) {
                         [](const peer::ChangesReply& reply) {
                           return Route{Role::member, Role::watcher, reply.shard};
                         },
+                        [](const peer::Identity&) { return Route{}; },
                         [](const peer::Hello&) { return Route{}; },
                         [](const peer::Piece&) { return Route{}; },
                         [](const peer::PieceReceipt&) { return Route{}; },
@@ -131,6 +158,10 @@ Route route_of(const peer::Body& body) {
                     body);
 }
 
+bool is_known_to_be_older(const Link& link, TimePoint now) {
+  return link.greeting.understands(1, now) && !link.greeting.understands(peer::kIdentityFeature, now);
+}
+
 /// A watcher or steward is one for all shards.
 Address address(NodeId node, Role role, ShardId shard) {
   return {node, role, role == Role::watcher || role == Role::steward ? ShardId{} : shard};
@@ -142,13 +173,21 @@ PeerPort::PeerPort(zmq::context_t& context, Shared& shared)
     : context_(context),
       shared_(shared),
       socket_(make_socket(context, kPeerSocket)),
-      guard_(guard_port(shared, socket_, "peer", PortGuard::Admits::nodes)) {
-  learn(*shared.options.topology);
+      guard_(guard_port(shared, socket_, "peer", PortGuard::Admits::nodes)),
+      admission_(first_admission(shared.options)) {
+  use_nodes_of(*shared.options.topology);
 }
 
 Result<void> PeerPort::bind() { return bind_socket(socket_, shared_.self().peer, "peer"); }
 
 void PeerPort::learn(const Topology& topology) {
+  const ClusterIdentity before = admission_.identity();
+  admission_.learn(topology);
+  use_nodes_of(topology);
+  publish_identity(before);
+}
+
+void PeerPort::use_nodes_of(const Topology& topology) {
   flush();  // before links are removed
   layout_ = topology.layout;
   introduction_ = layout_ == 0 ? "" : encode(peer::RegisterChosen{{}, dkv::encode(topology)});
@@ -174,8 +213,31 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
       outgoing_.erase(known);
     }
     const Dialer dialer(context_, shared_, cannot_connect_);
-    Link& link = outgoing_.try_emplace(node.id, dialer, node.id, node.peer, introduction_).first->second;
+    const auto opening = [this, id = node.id] { return opening_for(id); };
+    Link& link = outgoing_.try_emplace(node.id, dialer, node.id, node.peer, admission_.process(), opening)
+                     .first->second;
     if (nodes.size() <= kFewNodes) link.open(boot_now());
+  }
+}
+
+std::vector<std::string> PeerPort::opening_for(NodeId node) const {
+  std::vector<std::string> messages{encode(identity_for(node))};
+  if (!introduction_.empty()) messages.push_back(introduction_);
+  return messages;
+}
+
+peer::Identity PeerPort::identity_for(NodeId node) const {
+  peer::Identity message = admission_.identity_for(node);
+  message.address = shared_.options.topology->find_node(shared_.options.self)->peer;
+  return message;
+}
+
+void PeerPort::publish_identity(const ClusterIdentity& before) {
+  const ClusterIdentity& identity = admission_.identity();
+  if (shared_.options.on_identity) shared_.options.on_identity(identity);
+  if (identity.founders == before.founders && identity.is_blank() == before.is_blank()) return;
+  for (auto& [node, link] : outgoing_) {
+    if (link.is_open()) send_whole(link, identity_for(node), boot_now());
   }
 }
 
@@ -209,11 +271,12 @@ bool PeerPort::misses_first_node() {
   return !first->is_connected();
 }
 
-void PeerPort::report_introduction(const std::string& bytes) const {
-  if (!shared_.options.on_introduction) return;
+void PeerPort::report_introduction(NodeId from, std::uint64_t process, const std::string& bytes) const {
+  const auto founders = admission_.founders_of(from, process);
+  if (!shared_.options.on_introduction || !founders) return;
   auto topology = decode_topology(bytes);
   if (topology && topology->id == shared_.options.topology->id && topology->layout != layout_)
-    shared_.options.on_introduction(std::make_shared<const Topology>(std::move(*topology)));
+    shared_.options.on_introduction({std::make_shared<const Topology>(std::move(*topology)), *founders});
 }
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
@@ -233,25 +296,76 @@ bool PeerPort::is_from_node(const zmq::message_t& part) {
   return false;
 }
 
+void PeerPort::take_identity(NodeId from, std::uint64_t process, const peer::Identity& message) {
+  const ClusterIdentity before = admission_.identity();
+  const PeerAdmission::Verdict verdict = admission_.take(from, process, message);
+  if (verdict.is_stranger)
+    refuse_stranger(from, message.address, verdict.needs_answer ? kBlankStranger : kForeignStranger);
+  if (const auto link = outgoing_.find(from); verdict.needs_answer && link != outgoing_.end()) {
+    const TimePoint now = boot_now();
+    link->second.call_now(now);
+    send_whole(link->second, identity_for(from), now);
+  }
+  publish_identity(before);
+}
+
+bool PeerPort::is_foreign_connection(std::size_t connection, const peer::Message& message) {
+  if (std::ranges::find(foreign_connections_, connection) == foreign_connections_.end()) {
+    const TopologyPtr topology = topology_in(message.body);
+    if (!ReportedTopology{topology}.is_foreign_to(admission_.identity())) return false;
+    if (foreign_connections_.size() == kMaxForeignConnections) foreign_connections_.pop_front();
+    foreign_connections_.push_back(connection);
+    const NodeInfo* sender = topology->find_node(message.from);
+    refuse_stranger(message.from, sender != nullptr ? sender->peer : "", kForeignStranger);
+  }
+  return true;
+}
+
+void PeerPort::refuse_stranger(NodeId from, const std::string& address, const char* why) {
+  ++shared_.counters.peer_refused;
+  const std::string where = parse_endpoint(address) ? " at " + address : "";
+  strangers_.say(shared_, "ignoring node " + std::to_string(from.value) + where + ": " + why);
+}
+
+Link* PeerPort::link_of(NodeId from, std::string_view routing_id) {
+  const auto link = outgoing_.find(from);
+  if (from == shared_.options.self) {
+    refuse("this node expects another node at this address, which is its own");
+  } else if (link == outgoing_.end()) {
+    refuse("its sender, node " + std::to_string(from.value) + ", is not in the topology");
+  } else if (is_misdirected(routing_id, shared_.options.self)) {
+    refuse("node " + std::to_string(from.value) +
+           " expects another node at this address; is a host name out of date?");
+  } else {
+    return &link->second;
+  }
+  return nullptr;
+}
+
 void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::vector<Envelope>& arrived) {
   auto message = open(bytes);
   if (!message) return;
-  if (const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body)) {
-    const bool is_stranger = !outgoing_.contains(message->from);
-    // A node with the file's layout may be in a second cluster. It checks its folder before it believes a
-    // stranger.
-    if (chosen->ballot == Ballot{} || (is_stranger && layout_ == 0))
-      return report_introduction(chosen->topology);
-    if (is_stranger) return deliver(std::move(*message), arrived);
-  }
-  // After the introduction, which corrects a node that has the wrong id.
-  if (is_misdirected(routing_id, shared_.options.self)) {
-    return refuse("node " + std::to_string(message->from.value) +
-                  " expects another node at this address; is a host name out of date?");
-  }
-  Link& link = outgoing_.at(message->from);
+  const NodeId from = message->from;
+  const std::uint64_t process = process_in(routing_id);
+  if (const auto* identity = std::get_if<peer::Identity>(&message->body))
+    return take_identity(from, process, *identity);
+  const std::size_t connection = std::hash<std::string_view>{}(routing_id);
+  const bool is_foreign = process == kOlderRelease && is_foreign_connection(connection, *message);
+  // An introduction corrects a node that has the wrong id, or is in a second cluster. The node checks it.
+  const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body);
+  const bool is_from_unknown_node = chosen != nullptr && !outgoing_.contains(from);
+  if (chosen != nullptr && (chosen->ballot == Ballot{} || (is_from_unknown_node && layout_ == 0)))
+    return report_introduction(from, process, chosen->topology);
   const TimePoint now = boot_now();
-  if (link.greeting.heard_through(std::hash<std::string_view>{}(routing_id))) {
+  if (is_foreign || !admission_.admits_message(from, process, now)) {
+    ++shared_.counters.peer_refused;
+    return;
+  }
+  if (is_from_unknown_node) return deliver(std::move(*message), arrived);
+  Link* const known = link_of(from, routing_id);
+  if (known == nullptr) return;
+  Link& link = *known;
+  if (link.greeting.heard_through(connection)) {
     if (link.is_open()) link.call_now(now);  // it may have restarted
     link.pieces.clear();
     link.arriving.clear();
@@ -275,7 +389,8 @@ void PeerPort::take(Link& link, const peer::Piece& piece, TimePoint now, std::ve
   const auto whole = link.arriving.take(piece, receipt);
   if (receipt) send_whole(link, *receipt, now);
   if (!whole) return;
-  if (auto message = open(*whole)) deliver(std::move(*message), arrived);
+  if (auto message = open(*whole); message && outgoing_.contains(message->from))
+    deliver(std::move(*message), arrived);
 }
 
 std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
@@ -283,13 +398,9 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
   if (!message) {
     refuse(message.error().message);
   } else if (message->topology_id != shared_.options.topology->id) {
-    refuse("the sender belongs to another cluster");
-  } else if (message->from == shared_.options.self &&
-             !std::holds_alternative<peer::RegisterChosen>(message->body)) {
-    refuse("this node expects another node at this address, which is its own");
-  } else if (!outgoing_.contains(message->from) &&
-             !std::holds_alternative<peer::RegisterChosen>(message->body)) {
-    refuse("its sender, node " + std::to_string(message->from.value) + ", is not in the topology");
+    const auto* identity = std::get_if<peer::Identity>(&message->body);
+    identity != nullptr ? refuse_stranger(message->from, identity->address, kForeignStranger)
+                        : refuse("the sender belongs to another cluster");
   } else {
     return std::move(*message);
   }
@@ -324,7 +435,7 @@ void PeerPort::send(const Address& to, Message message) {
   }
   Link& link = node->second;
   const TimePoint now = boot_now();
-  greet(link, now);
+  greet(to.node, link, now);
   if (!send(link, std::move(*body), now)) ++shared_.counters.peer_unsent;
 }
 
@@ -355,9 +466,11 @@ void PeerPort::send_pieces(Link& link, TimePoint now) {
   }
 }
 
-void PeerPort::greet(Link& link, TimePoint now) {
-  if (link.greeting.is_due(now) && send_whole(link, peer::Hello{peer::kNewestFeature, true}, now))
-    link.greeting.asked(now);
+void PeerPort::greet(NodeId node, Link& link, TimePoint now) {
+  if (!link.greeting.is_due(now)) return;
+  // The other node may have learned more since it last refused this one.
+  if (link.is_connected() && !is_known_to_be_older(link, now)) send_whole(link, identity_for(node), now);
+  if (send_whole(link, peer::Hello{peer::kNewestFeature, true}, now)) link.greeting.asked(now);
 }
 
 void PeerPort::tidy() {
@@ -369,7 +482,9 @@ void PeerPort::tidy() {
   for (auto& [node, link] : outgoing_) {
     link.tidy(now);
     if (!link.is_open()) continue;
-    greet(link, now);
+    greet(node, link, now);
+    if (admission_.identity().is_blank() && link.is_connected() && !is_known_to_be_older(link, now))
+      send_whole(link, identity_for(node), now);
     send_pieces(link, now);
   }
 }

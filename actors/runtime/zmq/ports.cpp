@@ -85,6 +85,8 @@ void Ports::reply(ClientReply&& reply) {
           !shared_.options.listen.empty() && !is_loopback_host(shared_.options.listen);
     }
   }
+  if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.reply.body); topology && topology->founders)
+    topology->founders = peer_.admission().identity().founders;
   if (reply.origin.door == kRpcDoor) {
     rpc_.reply(std::move(reply));
   } else {

@@ -17,7 +17,7 @@ class Ports {
         local_(local),
         rpc_(context, shared),
         peer_(context, shared),
-        events_(context, shared) {}
+        events_(context, shared, peer_.admission()) {}
 
   Result<void> bind();
 

@@ -82,6 +82,29 @@ TEST_P(EventPortFrames, ReachEachFollowerOfTheirShardInOrder) {
 // Copied into messages, and shared with them.
 INSTANTIATE_TEST_SUITE_P(SmallAndLarge, EventPortFrames, ::testing::Values(10, 100'000));
 
+TEST(EventPort, IgnoresTheFramesOfAnotherClusterAtThePrimarysAddress) {
+  const auto kept_by = [addresses = make_topology(2)](std::uint64_t incarnation) {
+    const auto topology = std::make_shared<Topology>(*addresses);
+    topology->keepers = {{kOne, incarnation, 1}};
+    return topology;
+  };
+  TestWorld two(kept_by(11), kTwo);
+  const auto frames = std::make_shared<Seen<std::string>>();
+  two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
+  two.start();
+  for (const std::uint64_t incarnation : {22U, 11U}) {
+    TestWorld one(kept_by(incarnation), kOne);
+    one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 10));
+    one.start();
+    if (incarnation == 22) {
+      ASSERT_TRUE(eventually([&] { return two.world.counters().frames_refused > 10; }));
+      EXPECT_TRUE(frames->now().empty());
+    } else {
+      EXPECT_GE(frames->wait_for(1).size(), 1U);
+    }
+  }
+}
+
 TEST(EventPort, TellsWhereALargeFrameEndsInsteadOfSendingIt) {
   const auto topology = make_topology(2);
   TestWorld one(topology, kOne);

@@ -134,7 +134,13 @@ class RawNode {
   void send(peer::Body body) {
     ASSERT_TRUE(out_.send({peer::encode({self_, topology_->id, std::move(body)})}));
   }
+  /// Skips identities.
   peer::Body receive() {
+    peer::Body body = receive_any();
+    while (std::holds_alternative<peer::Identity>(body)) body = receive_any();
+    return body;
+  }
+  peer::Body receive_any() {
     zmq::message_t part;
     EXPECT_TRUE(in_.recv(part) && in_.recv(part));
     auto message = peer::decode({part.data<char>(), part.size()});
@@ -166,7 +172,7 @@ TEST(PeerPort, GreetsAndAnswersAGreeting) {
   EXPECT_EQ(one.world.counters().peer_refused, 0U);
 }
 
-TEST(PeerPort, SendsAChangedTopologyFirstOnEachConnection) {
+TEST(PeerPort, SendsItsIdentityAndAChangedTopologyFirstOnEachConnection) {
   const auto topology = std::make_shared<Topology>(*make_topology(2));
   topology->layout = 1;
   TestWorld one(topology, kOne);
@@ -174,7 +180,8 @@ TEST(PeerPort, SendsAChangedTopologyFirstOnEachConnection) {
   one.start();
   for (int run = 0; run < 3; ++run) {
     RawNode two(topology, kTwo, kOne);
-    EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive())) << "run " << run;
+    EXPECT_TRUE(std::holds_alternative<peer::Identity>(two.receive_any())) << "run " << run;
+    EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive_any())) << "run " << run;
   }
 }
 

@@ -1,0 +1,143 @@
+#include "actors/runtime/zmq/peer_admission.hpp"
+
+#include <gtest/gtest.h>
+
+#include "messages/limits.hpp"
+
+namespace dkv::runtime {
+namespace {
+
+constexpr NodeId kCaller{1};
+constexpr NodeId kCalled{2};
+constexpr TimePoint kSomeTime = TimePoint{} + 1h;
+
+Topology with_keeper(std::uint64_t incarnation, std::uint64_t since) {
+  Topology topology;
+  topology.id = 7;
+  topology.version = since;
+  topology.keepers = {{kCaller, incarnation, since}};
+  return topology;
+}
+
+PeerAdmission blank_node(std::uint64_t process) { return {{{}, {7}}, process}; }
+
+PeerAdmission founded_by(std::uint64_t incarnation, std::uint64_t process) {
+  PeerAdmission node = blank_node(process);
+  node.learn(with_keeper(incarnation, 1));
+  return node;
+}
+
+/// Node 1 sends its identity to the address of node 2, and the reverse.
+PeerAdmission::Verdict calls(const PeerAdmission& one, PeerAdmission& two) {
+  return two.take(kCaller, one.process(), one.identity_for(kCalled));
+}
+PeerAdmission::Verdict answers(const PeerAdmission& two, PeerAdmission& one) {
+  return one.take(kCalled, two.process(), two.identity_for(kCaller));
+}
+
+TEST(PeerAdmission, AdmitsOnlyProcessesOfItsOwnCluster) {
+  PeerAdmission own = founded_by(11, 100);
+  EXPECT_FALSE(own.admits_message(kCaller, 101, kSomeTime)) << "it has not identified itself";
+  EXPECT_FALSE(calls(founded_by(11, 101), own).is_stranger);
+  EXPECT_TRUE(calls(founded_by(22, 102), own).is_stranger);
+  EXPECT_TRUE(own.admits_message(kCaller, 101, kSomeTime));
+  EXPECT_TRUE(own.admits_frames(kCaller, 101));
+  EXPECT_FALSE(own.admits_message(kCaller, 102, kSomeTime));
+  EXPECT_FALSE(own.admits_frames(kCaller, 102));
+  EXPECT_EQ(own.identity().founders, Founders{11});
+  EXPECT_EQ(own.founders_of(kCaller, 102), Founders{22});
+}
+
+TEST(PeerAdmission, TheIdentityOutlastsTheKeepers) {
+  PeerAdmission away = founded_by(11, 100);
+  PeerAdmission member = founded_by(11, 101);
+  PeerAdmission stranger = founded_by(22, 102);
+  member.learn(with_keeper(33, 50));
+  stranger.learn(with_keeper(44, 50));
+  EXPECT_FALSE(calls(member, away).is_stranger);
+  EXPECT_TRUE(calls(stranger, away).is_stranger);
+  EXPECT_EQ(member.identity().founders, Founders{11});
+}
+
+TEST(PeerAdmission, NodesThatWereUpgradedAtDifferentTimesMergeTheirFounders) {
+  PeerAdmission early = founded_by(11, 100);
+  early.learn(with_keeper(33, 50));
+  PeerAdmission late({{}, lineage_of(with_keeper(33, 50))}, 101);
+  late.learn(with_keeper(33, 50));
+  calls(early, late);
+  answers(late, early);
+  EXPECT_EQ(early.identity().founders, (Founders{11, 33}));
+  EXPECT_EQ(late.identity().founders, (Founders{33, 11}));
+}
+
+TEST(PeerAdmission, AFolderOfAnOlderReleaseIsJudgedByItsKeepers) {
+  PeerAdmission upgraded({{}, lineage_of(with_keeper(11, 1))}, 100);
+  EXPECT_TRUE(calls(founded_by(22, 101), upgraded).is_stranger);
+  EXPECT_TRUE(upgraded.identity().founders.empty());
+  EXPECT_FALSE(calls(founded_by(11, 102), upgraded).is_stranger);
+  EXPECT_EQ(upgraded.identity().founders, Founders{11});
+}
+
+TEST(PeerAdmission, ABlankNodeAdoptsOnlyTheClusterThatItHasCalled) {
+  PeerAdmission blank = blank_node(100);
+  calls(founded_by(22, 102), blank);
+  EXPECT_TRUE(blank.identity().is_blank());
+  EXPECT_FALSE(blank.admits_message(kCaller, 102, kSomeTime));
+
+  PeerAdmission member = founded_by(11, 101);
+  EXPECT_TRUE(answers(blank, member).needs_answer);
+  EXPECT_FALSE(member.admits_message(kCalled, 100, kSomeTime)) << "it may be at another address";
+  EXPECT_TRUE(calls(member, blank).needs_answer);
+  EXPECT_EQ(blank.identity().founders, Founders{11});
+  EXPECT_FALSE(answers(blank, member).needs_answer);
+  EXPECT_TRUE(member.admits_message(kCalled, 100, kSomeTime));
+  EXPECT_FALSE(calls(member, blank).needs_answer) << "the exchange ends";
+}
+
+TEST(PeerAdmission, ReportsABlankNodeThatNeverGetsItsAnswers) {
+  PeerAdmission member = founded_by(11, 101);
+  EXPECT_FALSE(answers(blank_node(100), member).is_stranger);
+  for (int i = 0; i < 20; ++i) answers(blank_node(100), member);
+  EXPECT_TRUE(answers(blank_node(100), member).is_stranger);
+}
+
+TEST(PeerAdmission, BlankNodesBootstrapTogether) {
+  PeerAdmission one = blank_node(100);
+  PeerAdmission two = blank_node(101);
+  calls(one, two);
+  answers(two, one);
+  EXPECT_TRUE(two.admits_message(kCaller, 100, kSomeTime));
+  one.learn(with_keeper(11, 1));
+  EXPECT_TRUE(one.admits_message(kCalled, 101, kSomeTime));
+  calls(one, two);
+  EXPECT_EQ(two.identity().founders, Founders{11});
+}
+
+TEST(PeerAdmission, ALateMessageOfAnEarlierProcessDoesNotLockOutTheCurrentOne) {
+  PeerAdmission own = founded_by(11, 100);
+  calls(founded_by(11, 102), own);
+  calls(founded_by(11, 101), own);
+  EXPECT_TRUE(own.admits_message(kCaller, 102, kSomeTime));
+}
+
+TEST(PeerAdmission, AnOlderReleaseCountsOnlyWhileNoNewerProcessSpeaksForItsNode) {
+  PeerAdmission own = founded_by(11, 100);
+  EXPECT_TRUE(own.admits_message(kCaller, kOlderRelease, kSomeTime));
+  EXPECT_TRUE(own.admits_frames(kCaller, kOlderRelease));
+  calls(founded_by(11, 101), own);
+  EXPECT_TRUE(own.admits_message(kCaller, 101, kSomeTime));
+  EXPECT_FALSE(own.admits_message(kCaller, kOlderRelease, kSomeTime + 100ms));
+  EXPECT_FALSE(own.admits_frames(kCaller, kOlderRelease));
+  EXPECT_TRUE(own.admits_message(kCaller, kOlderRelease, kSomeTime + 5s)) << "it was downgraded";
+  EXPECT_TRUE(own.admits_frames(kCaller, kOlderRelease));
+}
+
+TEST(PeerAdmission, TheFoundersAreBounded) {
+  ClusterIdentity identity;
+  for (std::uint64_t founder = 1; founder < 2 * kMaxFounders; ++founder) identity.add_founders({founder, 1});
+  EXPECT_EQ(identity.founders.size(), kMaxFounders);
+  EXPECT_EQ(identity.founders.front(), 1U);
+}
+
+}  // namespace
+}  // namespace dkv::runtime
