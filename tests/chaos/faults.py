@@ -10,6 +10,7 @@ from commands import Commands, probe
 from file_damage import choose_damage, parts_of
 from machines import RESERVE_BYTES, Machines, by_name, members
 from nodes import eventually
+from strangers import Strangers
 
 RELOAD_S = 3  # nodes read their credentials every second
 MOST_DAMAGE = 2  # per node; a third repair would mark its disk as failing
@@ -18,7 +19,8 @@ SCRUB_PASS_MS = 1500  # a pass that ends this long after the damage has begun af
 
 
 class Faults:
-    def __init__(self, cluster: Machines, commands: Commands, choice: random.Random) -> None:
+    def __init__(self, cluster: Machines, commands: Commands, choice: random.Random, strangers: Strangers | None) -> None:
+        self._strangers = strangers
         self.cluster, self.commands, self.choice, self.journal = cluster, commands, choice, cluster.journal
         self._overlapping = [self.kill, self.kill, self.terminate, self.freeze, self.freeze, self.cut_link, self.partition]
         # A full disk shortens the log. The gaps that follow hide missing watch events, so most seeds do without.
@@ -33,6 +35,8 @@ class Faults:
         if self._rotations and self._injected % 3 == 1:
             self._rotations.reverse()
             faults = self._rotations[:1]
+        elif self._strangers and self._injected % 6 == 2:
+            faults = [self.take_over]
         elif self.cluster.scrubs and self.choice.random() < 0.25:
             faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
         elif self.choice.random() < 0.3:
@@ -125,6 +129,24 @@ class Faults:
                     self.commands.run(f"shard remove-copy {shard['name']} {shard['in_sync'][0]} --copies 1", 0.5)
         yield
         self.cluster.revive(node, by_join=self.choice.random() < 0.5)
+
+    def take_over(self, node: str) -> Iterator[None]:
+        """A second cluster uses the node's address. It goes on calling there when the node has returned."""
+        strangers = self._strangers
+        assert strangers
+        self.cluster.taken_over = node  # a new client cannot know which cluster is meant
+        with self.commands.paused():
+            self.cluster.kill(node)
+            intruder = strangers.take_over(node)
+            self.journal.count("takeovers")
+            strangers.check()
+            yield
+            strangers.check()
+            strangers.kill(intruder)
+            self.cluster.revive(node)
+            self.cluster.taken_over = None
+        time.sleep(self.choice.choice([0.5, 2]))
+        strangers.kill(*strangers.first_nodes)
 
     def damage_stopped(self, node: str) -> Iterator[None]:
         """A page of a store, or a part of a log."""

@@ -52,6 +52,7 @@ class Machines(Cluster):
         self.lock = threading.RLock()
         self.topology: dict[str, Any] = {"version": -1}  # the newest that a node has reported
         self.disk_was_exhausted = False
+        self.taken_over: str | None = None  # another cluster uses this node's address
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
         self._may_refuse: set[subprocess.Popen[bytes]] = set()
         super().__init__(folder, shards, keepers, network=NAME_PREFIX if named else NETWORK)

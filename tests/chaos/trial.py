@@ -17,6 +17,7 @@ from journal import Journal
 from load import Load
 from machines import Machines, system
 from nodes import PROGRAMS, ROOT
+from strangers import Strangers
 from users import Users, add_client_user
 
 
@@ -30,21 +31,24 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
-    is_current = PROGRAMS == tools.resolve()  # other programs may be too old for host names and --memory
+    is_current = PROGRAMS == tools.resolve()  # other programs may be too old for host names, --memory and strangers
     cluster = random_cluster(folder, choice("cluster"), journal, is_current and seed % 3 == 0, is_current and seed % 4 == 0)
     if secure:
         cluster.secure()
+    strangers = Strangers(cluster, choice("strangers")) if is_current else None
+    if strangers:
+        strangers.bootstrap()
     cluster.start(*cluster.first_nodes)
     cluster.wait_healthy()
     if secure:
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
-    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes()], tools, seed, journal)
+    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal)
     backups = Backups(cluster, load, choice) if has_backups() else None
     commands, stop = Commands(cluster), threading.Event()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
-               journal.repeat(Faults(cluster, commands, choice("faults")).inject, 1.0, stop),
+               journal.repeat(Faults(cluster, commands, choice("faults"), strangers).inject, 1.0, stop),
                journal.repeat(functools.partial(recovery.monitor, cluster, choice("monitor")), 0.1, stop)]
     users = Users(cluster, commands, choice("users"))
     if secure:
