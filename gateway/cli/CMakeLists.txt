@@ -2,6 +2,7 @@ find_package(ZLIB REQUIRED)
 set(parser_sources console.cpp global_options.cpp main.cpp parser.cpp usage.cpp)
 set(data_sources data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
   data/key_commands.cpp data/printable.cpp data/range_commands.cpp data/record_reader.cpp data/record_sink.cpp
+  data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp
   data/table_records.cpp data/text_input.cpp data/watch_command.cpp)
 set(cluster_sources cluster/layout_change.cpp
   cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 
 #include "gateway/cli/commands.hpp"
@@ -39,27 +40,36 @@ class Importer {
     if (prepare_ && !records_.empty()) {
       if (auto prepared = std::exchange(prepare_, nullptr)(); !prepared) return prepared;
     }
+    // One put for each key: puts that are sent again may run in another order.
     std::vector<Operation> puts;
-    for (const Record& record : records_) puts.push_back(record.put());
+    std::unordered_map<std::string_view, std::size_t> put_of;
+    for (const Record& record : records_) {
+      const auto [entry, is_new] = put_of.emplace(record.key, puts.size());
+      if (is_new) puts.emplace_back();
+      puts[entry->second] = record.put();
+    }
     const auto results = client_.execute(puts);
     std::optional<Error> failure;
-    for (std::size_t i = 0; i < results.size(); ++i) {
-      const OperationResult& result = results[i];
+    for (const Record& record : records_) {
+      const OperationResult& result = results[put_of[record.key]];
       if (result.code == Errc::ok) {
-        ++done_;
+        ++(record.is_repeat ? repeated_ : done_);
       } else if (!failure || result.code == Errc::unknown_outcome) {
         const bool is_mistake = exit_code_of(result.code) == kUsage;
-        failure = Error{result.code, (is_mistake ? records_[i].place + ": " : "") + result.message};
+        failure = Error{result.code, (is_mistake ? record.place + ": " : "") + result.message};
       }
     }
-    progress_.add(results.size());
+    progress_.add(records_.size());
     records_.clear();
     bytes_ = 0;
     if (failure) return *failure;
     return {};
   }
 
+  /// The keys that were stored.
   std::uint64_t done() const { return done_; }
+  /// The records that a later one with the same key replaced.
+  std::uint64_t repeated() const { return repeated_; }
 
  private:
   static constexpr std::size_t kTogether = 1000;
@@ -71,6 +81,7 @@ class Importer {
   std::vector<Record> records_;
   std::size_t bytes_ = 0;
   std::uint64_t done_ = 0;
+  std::uint64_t repeated_ = 0;
 };
 
 /// B9: an empty cluster may replace one that was lost, and must not repeat its versions. Only `is_required`
@@ -104,6 +115,19 @@ int report_stopped(Error error, std::uint64_t stored, bool json) {
   return code == kUsage && stored > 0 ? kPartly : code;
 }
 
+int report_imported(const Importer& importer, bool json) {
+  if (importer.done() == 0) warn("the input has no records; check the program that wrote it");
+  Json result = {{"imported", importer.done()}};
+  std::string text = "imported " + std::to_string(importer.done()) + " records";
+  if (importer.repeated() > 0) {
+    result["repeated"] = importer.repeated();
+    text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
+  }
+  if (!json) return print_message(text, false);
+  print(result);
+  return kOk;
+}
+
 class ImportCommand final : public Command {
  public:
   Help help() const override {
@@ -112,7 +136,8 @@ class ImportCommand final : public Command {
             .details =
                 "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
                 "binary data). CSV input needs a header with key and value. Both accept content_type, and "
-                "ttl or ttl_ms. The input may be compressed with gzip.\n\nAfter an error, fix the input and "
+                "ttl or ttl_ms. The input may be compressed with gzip. If a key is repeated, its last record "
+                "is stored.\n\nAfter an error, fix the input and "
                 "import all of it again.\n\nAn empty cluster first raises its epochs, so that it repeats "
                 "no ETag of a cluster that it replaces.",
             .examples =
@@ -130,12 +155,13 @@ class ImportCommand final : public Command {
                  {{"json", Format::json},
                   {"csv", Format::csv},
                   {"tsv", Format::tsv},
+                  {"escaped-tsv", Format::escaped_tsv},
                   {"consul", Format::consul},
                   {"etcd", Format::etcd},
                   {"msgpack", Format::msgpack}},
                  "Input format (default: detected)");
     usage.option("--encoding", "NAME", source_.encoding,
-                 "Text encoding, such as windows-1252 (default: UTF-8 or UTF-16)");
+                 "Text encoding, such as windows-1252 (default: UTF-8, UTF-16 or UTF-32)");
     usage.flag("--new-versions", new_versions_,
                "Raise the epochs even if the cluster has keys; each shard pauses briefly (needs an admin)");
     settings_.declare_ack(usage);
@@ -158,12 +184,7 @@ class ImportCommand final : public Command {
       const Result<void> done = read ? importer.flush() : read.error();
       progress.clear();
       if (!done) return report_stopped(done.error(), importer.done(), options.json);
-      if (options.json) {
-        print({{"imported", importer.done()}});
-      } else {
-        std::printf("imported %llu records\n", static_cast<unsigned long long>(importer.done()));
-      }
-      return kOk;
+      return report_imported(importer, options.json);
     });
   }
 

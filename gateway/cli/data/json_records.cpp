@@ -1,10 +1,12 @@
 #include "gateway/cli/data/json_records.hpp"
 
 #include <algorithm>
+#include <istream>
 #include <nlohmann/json.hpp>
+#include <stdexcept>
 
-#include "gateway/cli/data/printable.hpp"
 #include "gateway/json_bytes.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv::cli {
 
@@ -135,7 +137,7 @@ class JsonConverter {
   void warn_unused(const Value& object, Names expected) {
     for (const auto& field : object.items()) {
       if (std::find(expected.begin(), expected.end(), field.key()) == expected.end())
-        sink_.warn("the field \"" + printable(field.key()) + "\" is ignored");
+        sink_.warn("the field " + quoted_name(field.key()) + " is ignored");
     }
   }
 
@@ -146,11 +148,51 @@ class JsonConverter {
   bool has_values_ = false;
 };
 
+/// The text as the JSON library gets it. The library buffers tokens and white space without a limit, and
+/// copies them several times for an error message. So this shortens white space to one character, and throws
+/// std::length_error when a record is too long. Supports only sbumpc().
+class BoundedJson final : public std::streambuf {
+ public:
+  explicit BoundedJson(TextInput& text) : text_(text) {}
+
+  void begin_record() { bytes_ = escape_bytes_ = 0; }
+
+ protected:
+  int_type uflow() override {
+    if (!is_in_string_ && text_.skip_space()) return ' ';
+    const int_type next = text_.sbumpc();
+    if (escape_left_ > 0) {
+      escape_left_ = next == 'u' ? 4 : escape_left_ - 1;
+      ++escape_bytes_;
+    } else {
+      if (next == '"') is_in_string_ = !is_in_string_;
+      if (next == '\\') escape_left_ = 1;
+      ++bytes_;
+    }
+    if (bytes_ > kMaxBytes || escape_bytes_ > kMaxEscapeBytes)
+      throw std::length_error("the record is too large; a value can have 16 MiB at most");
+    return next;
+  }
+
+ private:
+  /// The largest value in base64, and room for other fields. An escape counts as one byte.
+  static constexpr std::size_t kMaxBytes = kMaxValueBytes / 2 * 3;
+  /// What follows the backslashes, if the largest key and value consist of \u0000.
+  static constexpr std::size_t kMaxEscapeBytes = 5 * kMaxRequestBytes;
+
+  TextInput& text_;
+  std::size_t bytes_ = 0;
+  std::size_t escape_bytes_ = 0;
+  int escape_left_ = 0;
+  bool is_in_string_ = false;
+};
+
 /// Finds the records in one JSON document. The library's own tree would hold all of them at once, and keep
 /// only the last of two fields with the same name.
 class JsonDocument final : public nlohmann::json::json_sax_t {
  public:
-  JsonDocument(Format format, RecordSink& sink) : converter_(format, sink), sink_(sink) {}
+  JsonDocument(BoundedJson& text, Format format, RecordSink& sink)
+      : text_(text), converter_(format, sink), sink_(sink) {}
 
   const Result<void>& result() const { return result_; }
 
@@ -165,7 +207,11 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
   bool end_array() override { return close(); }
 
   bool start_object(std::size_t) override {
-    if (expects_record()) sink_.begin();
+    if (expects_record()) {
+      sink_.begin();
+      text_.begin_record();
+      fields_ = 0;
+    }
     return open(Value::object(), Container::none);
   }
 
@@ -178,7 +224,8 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
 
   bool key(std::string& name) override {
     if (levels_.back().value.contains(name))
-      return fail("the field \"" + printable(name) + "\" is given twice");
+      return fail("the field " + quoted_name(name) + " is given twice");
+    if (++fields_ > kMaxFields) return fail("the record has more than 100,000 fields");
     levels_.back().field = name;
     return true;
   }
@@ -195,6 +242,7 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
   using Value = JsonConverter::Value;
   using Container = JsonConverter::Container;
   static constexpr std::size_t kMaxDepth = 1000;  // dump() recurses
+  static constexpr std::size_t kMaxFields = 100'000;  // each takes far more memory than text
 
   /// An object or array that is not closed yet.
   struct Level {
@@ -241,19 +289,28 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
     return result_.has_value();
   }
 
+  BoundedJson& text_;
   JsonConverter converter_;
   RecordSink& sink_;
   std::vector<Level> levels_;
+  std::size_t fields_ = 0;  // of the current record, at all levels
   Result<void> result_;
 };
 
 }  // namespace
 
-Result<void> read_json_records(std::istream& in, Format format, RecordSink& sink) {
-  while ((in >> std::ws).peek() != std::istream::traits_type::eof()) {
-    JsonDocument document(format, sink);
-    if (!nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false))
-      return document.result();
+Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink) {
+  BoundedJson bounded(text);
+  std::istream in(&bounded);
+  try {
+    for (text.skip_space(); text.sgetc() != TextInput::traits_type::eof(); text.skip_space()) {
+      bounded.begin_record();
+      JsonDocument document(bounded, format, sink);
+      if (!nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false))
+        return document.result();
+    }
+  } catch (const std::length_error& error) {
+    return sink.error(error.what());
   }
   return {};
 }

@@ -1,44 +1,41 @@
 #include "gateway/cli/data/record_reader.hpp"
 
-#include <istream>
-#include <nlohmann/json.hpp>
+#include <new>
+#include <string_view>
 
+#include "gateway/cli/data/foreign_formats.hpp"
 #include "gateway/cli/data/json_records.hpp"
+#include "gateway/cli/data/packed_records.hpp"
 #include "gateway/cli/data/table_records.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
-constexpr int kEndOfInput = std::istream::traits_type::eof();
-
-Result<void> read_packed_records(TextInput& text, RecordSink& sink) {
-  sink.number_by(RecordSink::Numbering::records);
-  std::istream in(&text);
-  while (in.peek() != kEndOfInput) {
-    const auto fields = nlohmann::json::from_msgpack(in, false, false);
-    const bool is_typed =
-        fields.is_array() && fields.size() == kPackedFields + 1 && fields.back().is_string();
-    const bool is_record = fields.is_array() && (fields.size() == kPackedFields || is_typed) &&
-                           fields[0].is_binary() && fields[1].is_binary() && fields[4].is_number_unsigned();
-    if (!is_record) return sink.error("invalid record; expected the output of `export --format msgpack`");
-    Record record;
-    record.key.assign(fields[0].get_binary().begin(), fields[0].get_binary().end());
-    record.value.assign(fields[1].get_binary().begin(), fields[1].get_binary().end());
-    if (const auto ms = fields[4].get<std::uint64_t>(); ms != 0) record.ttl = {Ttl::Kind::limited, ms};
-    if (is_typed) record.content_type = fields.back().get<std::string>();
-    if (auto taken = sink.take(std::move(record)); !taken) return taken;
+/// Skips blank lines and indentation, but not the tabs before a table's header: they are its empty columns.
+void skip_to_content(TextInput& text) {
+  constexpr std::string_view kBlank = " \t\r\n";
+  for (;;) {
+    const std::string_view ahead = text.ahead();
+    const std::size_t content = ahead.find_first_not_of(kBlank);
+    const bool is_json = content != ahead.npos && (ahead[content] == '{' || ahead[content] == '[');
+    if (content == ahead.npos || is_json) {
+      text.skip_space();
+      return;
+    }
+    const std::size_t blank = ahead.substr(0, content).find_last_not_of('\t') + 1;
+    for (std::size_t i = 0; i < blank; ++i) text.sbumpc();
+    if (!text.skip_mark()) return;
   }
-  return {};
 }
 
 Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink) {
-  std::istream in(&text);
-  const int first = (in >> std::ws).peek();
-  if (first == kEndOfInput) return {};
-  const bool is_table = format == Format::csv || format == Format::tsv ||
+  skip_to_content(text);
+  const int first = text.sgetc();
+  if (first == TextInput::traits_type::eof()) return {};
+  const bool is_table = format == Format::csv || format == Format::tsv || format == Format::escaped_tsv ||
                         (format == Format::detect && first != '{' && first != '[');
-  return is_table ? read_table_records(text, format, sink) : read_json_records(in, format, sink);
+  return is_table ? read_table_records(text, format, sink) : read_json_records(text, format, sink);
 }
 
 }  // namespace
@@ -46,6 +43,7 @@ Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink)
 Result<void> read_records(const Source& source, const TakeRecord& take) {
   TextInput text(source.file);
   RecordSink sink(text, take);
+  const auto foreign = describe_foreign_format(text.beginning());
   // A record in msgpack is an array of five or six. No text begins like that.
   const bool looks_packed = text.beginning().starts_with('\x95') || text.beginning().starts_with('\x96');
   const bool is_packed =
@@ -53,9 +51,16 @@ Result<void> read_records(const Source& source, const TakeRecord& take) {
   if (!is_packed) {
     if (auto decoded = text.decode(source.encoding); !decoded) return decoded;
   }
-  auto done = is_packed ? read_packed_records(text, sink) : read_text_records(text, source.format, sink);
+  Result<void> done;
+  try {
+    done = is_packed ? read_packed_records(text, sink) : read_text_records(text, source.format, sink);
+  } catch (const std::bad_alloc&) {
+    return sink.error("there is not enough memory for this record");
+  }
   // What the format then says about the end of the text is misleading.
-  if (text.problem()) return sink.error(text.problem()->message);
+  if (text.problem()) done = sink.error(text.problem()->message);
+  // Only now, since a valid record may contain another format's signature.
+  if (!done && sink.count() == 0 && foreign) return Error{Errc::bad_request, *foreign};
   return done;
 }
 

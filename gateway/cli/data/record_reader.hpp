@@ -10,7 +10,7 @@
 
 namespace dkv::cli {
 
-enum class Format { detect, json, csv, tsv, consul, etcd, msgpack };
+enum class Format { detect, json, csv, tsv, escaped_tsv, consul, etcd, msgpack };
 
 /// Of a record in msgpack: [key: bin, value: bin, epoch: uint, seq: uint, ttl_ms: uint]. A content type,
 /// if the record has one, follows as a str.
@@ -22,6 +22,7 @@ struct Record {
   Ttl ttl;
   std::string content_type;  // empty: none
   std::string place;         // "line 7, record 6", for whoever looks for a mistake
+  bool is_repeat = false;    // an earlier record has the same key
 
   /// The write that stores it, with views into this record.
   Operation put() const { return {OpCode::put, key, value, false, {}, 0, ttl, 0, content_type}; }

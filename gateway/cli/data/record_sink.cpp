@@ -2,7 +2,9 @@
 
 #include <charconv>
 #include <cmath>
+#include <utility>
 
+#include "gateway/cli/data/printable.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -10,9 +12,24 @@ namespace dkv::cli {
 Result<void> RecordSink::take(Record record) {
   if (auto valid = check(record.put(), kMaxValueBytes); !valid) return error(valid.error().message);
   record.place = place();
+  record.is_repeat = is_repeated(record.key);
+  if (record.is_repeat && !std::exchange(has_repeats_, true))
+    warn("the key " + quoted_name(record.key) + " is repeated; the last record of each key is stored");
   ++count_;
   line_ = 0;
   return take_(std::move(record));
+}
+
+bool RecordSink::is_repeated(const std::string& key) {
+  constexpr std::size_t kMaxRememberedKeys = 2'000'000;  // about 64 MiB
+  const bool repeats_last = key == last_key_;
+  is_sorted_ = is_sorted_ && key >= last_key_;
+  last_key_ = key;
+  const std::size_t hash = std::hash<std::string>{}(key);
+  if (key_hashes_.size() < kMaxRememberedKeys) return !key_hashes_.insert(hash).second;
+  if (is_sorted_) return repeats_last;
+  warn("from here on, a repeated key may go unnoticed and be counted twice; its last record is stored");
+  return repeats_last || key_hashes_.contains(hash);
 }
 
 Error RecordSink::error(const std::string& message) { return {Errc::bad_request, place() + ": " + message}; }
@@ -31,6 +48,11 @@ std::string RecordSink::place() {
   return numbering_ == Numbering::both ? line + ", " + record : line;
 }
 
+std::string quoted_name(std::string_view name) {
+  constexpr std::size_t kMaxNameBytes = kMaxKeyBytes;
+  return '"' + printable(name.substr(0, kMaxNameBytes)) + (name.size() > kMaxNameBytes ? "...\"" : "\"");
+}
+
 Result<Ttl> parse_ttl_ms(std::string_view text) {
   double ms = 0;
   const char* const end = text.data() + text.size();
@@ -40,7 +62,7 @@ Result<Ttl> parse_ttl_ms(std::string_view text) {
     return Error{Errc::bad_request,
                  "'ttl_ms' must be a whole number of milliseconds, from 1 ms to 100 years"};
   if (text.ends_with(".000") && ms < 1000)
-    return Error{Errc::bad_request, "'ttl_ms' is ambiguous: the point in " + std::string(text) +
+    return Error{Errc::bad_request, "'ttl_ms' is ambiguous: the point in " + quoted_name(text) +
                                         " may separate thousands; write only digits"};
   return Ttl{Ttl::Kind::limited, static_cast<std::uint64_t>(ms)};
 }

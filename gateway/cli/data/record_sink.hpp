@@ -1,9 +1,11 @@
-// What the readers of all import formats share: positions, warnings and the validation of records.
+// What the readers of all import formats share: positions, warnings, validation and repeated keys.
 #pragma once
 
 #include <cstdint>
+#include <memory_resource>
 #include <set>
 #include <string>
+#include <unordered_set>
 
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/data/text_input.hpp"
@@ -23,6 +25,8 @@ class RecordSink {
   void begin() { line_ = text_.line(); }
   /// Passes a record on. Errors: bad_request if no node would store it; what the callback returns.
   Result<void> take(Record record);
+  /// How many records were passed on.
+  std::uint64_t count() const { return count_; }
 
   /// A bad_request that names the current position.
   Error error(const std::string& message);
@@ -31,6 +35,7 @@ class RecordSink {
 
  private:
   std::string place();
+  bool is_repeated(const std::string& key);
 
   TextInput& text_;
   const TakeRecord& take_;
@@ -38,7 +43,15 @@ class RecordSink {
   std::uint64_t line_ = 0;   // where the current record begins; 0 between records
   std::uint64_t count_ = 0;  // records taken
   std::set<std::string> warnings_;
+  std::pmr::monotonic_buffer_resource hash_memory_;
+  std::pmr::unordered_set<std::size_t> key_hashes_{&hash_memory_};
+  std::string last_key_;
+  bool is_sorted_ = true;  // so far, which rules out repeats
+  bool has_repeats_ = false;
 };
+
+/// A name from the input, for a message: printable, in quotes, and cut if it is long.
+std::string quoted_name(std::string_view name);
 
 /// The value of a `ttl_ms` field. Data tools write whole numbers as 30000.0 or 3e4 too. Errors: bad_request.
 Result<Ttl> parse_ttl_ms(std::string_view text);

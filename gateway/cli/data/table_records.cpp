@@ -5,7 +5,7 @@
 #include <cctype>
 #include <vector>
 
-#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/data/tsv_escapes.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -18,11 +18,14 @@ class TableReader {
 
   Result<void> read() {
     if (auto header = read_header(); !header) return header;
-    while (text_.sgetc() != kEnd) {
+    for (bool is_marked = skip_to_row(); text_.sgetc() != kEnd; is_marked = skip_to_row()) {
       auto row = next_row();
       if (!row) return row.error();
+      if (format_ == Format::escaped_tsv && *row == Row{"\\."}) continue;  // ends COPY's data in psql
       if (std::all_of(row->begin(), row->end(), is_blank)) continue;
       if (names_separator_ && is_separator_line(*row)) continue;
+      if (is_marked && !is_header(*row))
+        sink_.warn("a byte-order mark before the row is skipped, as the start of a joined file");
       if (auto taken = is_header(*row) ? skip_header(*row) : take(*row); !taken) return taken;
     }
     return {};
@@ -33,7 +36,10 @@ class TableReader {
   static constexpr int kEnd = TextInput::traits_type::eof();
   static constexpr std::array<std::string_view, 5> kColumns = {"key", "value", "ttl", "ttl_ms",
                                                                "content_type"};
-  static constexpr std::size_t kMaxColumns = 16'384;  // as in Excel
+  static constexpr std::size_t kMaxOtherBytes = std::size_t{1} << 20;  // of a row, beside its largest cell
+  static constexpr std::size_t kMaxColumns = 16'384;                   // as in Excel
+  static constexpr const char* kJoinedHint =
+      "; a byte-order mark shows that two files were joined without a line break";
 
   static bool is_blank(const std::string& cell) { return cell.find_first_not_of(' ') == std::string::npos; }
 
@@ -42,10 +48,10 @@ class TableReader {
     return text.substr(0, text.find_last_not_of(characters) + 1);
   }
 
-  /// In concatenated files a byte-order mark may precede a header, and hide its first quote.
+  /// A program that ignores byte-order marks may have quoted one as part of the first name.
   static std::string column_name(std::string_view cell) {
     constexpr std::size_t kMaxShownBytes = 64;
-    if (cell.starts_with("\xEF\xBB\xBF")) cell.remove_prefix(3);
+    if (cell.starts_with(kByteOrderMark)) cell.remove_prefix(kByteOrderMark.size());
     std::string name(trim(cell, " \"").substr(0, kMaxShownBytes));
     for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
     return name;
@@ -65,10 +71,25 @@ class TableReader {
     return row.size() == 2 && row[1].empty() && column_name(row[0]) == "sep=";
   }
 
+  static bool has_mark(const std::string& cell) { return cell.find(kByteOrderMark) != cell.npos; }
+  bool has_quoting() const { return format_ != Format::tsv && format_ != Format::escaped_tsv; }
+
+  /// Before escapes are decoded. The longest one has four characters.
+  std::size_t max_cell_bytes() const { return kMaxValueBytes * (format_ == Format::escaped_tsv ? 4 : 1); }
+
+  /// Skips empty lines and byte-order marks. True if there was a mark.
+  bool skip_to_row() {
+    bool is_marked = false;
+    for (;; is_marked = true) {
+      while (text_.sgetc() == '\n' || text_.sgetc() == '\r') text_.sbumpc();
+      if (!text_.skip_mark()) return is_marked;
+    }
+  }
+
   Result<void> read_header() {
     const std::string_view line = text_.ahead().substr(0, text_.ahead().find_first_of("\r\n"));
     if (const auto found = line.find_first_of(",;\t"); found != line.npos) separator_ = line[found];
-    if (format_ == Format::tsv) separator_ = '\t';
+    if (!has_quoting()) separator_ = '\t';
     may_be_tsv_ = format_ == Format::detect && separator_ == '\t' && line.find('"') == line.npos;
     auto row = next_row();
     names_separator_ = row && is_separator_line(*row);
@@ -86,15 +107,17 @@ class TableReader {
   Result<void> check_header() {
     const std::string expected = "key, value and optionally ttl or ttl_ms, and content_type";
     if (!has_column(names_, "key") && !has_column(names_, "value"))
-      return sink_.error('"' + printable(names_.front()) +
-                         "\" is neither JSON nor a table header. Remove titles and comments; a table begins "
+      return sink_.error(quoted_name(names_.front()) +
+                         " is neither JSON nor a table header. Remove titles and comments; a table begins "
                          "with the columns " +
                          expected);
+    constexpr std::size_t kMaxListBytes = 1000;
     std::string wrong;
     for (const std::string& name : names_) {
       const bool is_known = std::find(kColumns.begin(), kColumns.end(), name) != kColumns.end();
       if (!name.empty() && (!is_known || std::count(names_.begin(), names_.end(), name) > 1))
-        wrong += " \"" + printable(name) + '"';
+        wrong += ' ' + quoted_name(name);
+      if (wrong.size() > kMaxListBytes) break;
     }
     if (!wrong.empty()) return sink_.error("unknown or repeated columns:" + wrong + "; expected " + expected);
     if (!is_header(names_)) return sink_.error("the column key or value is missing");
@@ -113,10 +136,18 @@ class TableReader {
   Result<void> take(Row& row) {
     if (row.size() != names_.size())
       return sink_.error("the row has " + std::to_string(row.size()) + " columns, but the header has " +
-                         std::to_string(names_.size()));
+                         std::to_string(names_.size()) +
+                         (std::any_of(row.begin(), row.end(), has_mark) ? kJoinedHint : ""));
     Record record;
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string& name = names_[i];
+      if (format_ == Format::escaped_tsv) {
+        auto cell = unescape_tsv_cell(row[i]);
+        if (!cell && (name == "key" || name == "value"))
+          return sink_.error("the " + name +
+                             " is NULL (\\N), which cannot be stored; omit or fill such rows");
+        row[i] = std::move(cell).value_or("");
+      }
       if (name == "key") {
         record.key = std::move(row[i]);
       } else if (name == "value") {
@@ -138,12 +169,16 @@ class TableReader {
   Result<Row> next_row() {
     sink_.begin();
     Row row;
+    std::size_t bytes = 0;
     int next = kEnd;
     do {
       if (row.size() == kMaxColumns) return sink_.error("there are too many columns");
       skip_padding();
-      auto cell = format_ != Format::tsv && text_.sgetc() == '"' ? quoted_cell() : plain_cell();
+      auto cell = has_quoting() && text_.sgetc() == '"' ? quoted_cell() : plain_cell();
       if (!cell) return cell.error();
+      bytes += cell->size();
+      if (bytes > max_cell_bytes() + kMaxOtherBytes)
+        return sink_.error("the row is too large; a value can have 16 MiB at most");
       row.push_back(std::move(*cell));
       next = text_.sbumpc();
     } while (next == separator_);
@@ -165,11 +200,31 @@ class TableReader {
   Result<std::string> plain_cell() {
     std::string cell;
     while (!at_end_of_cell()) {
-      if (cell.size() > kMaxValueBytes) return sink_.error("a cell is over 16 MiB");
+      if (cell.size() > max_cell_bytes()) return sink_.error("a cell is over 16 MiB");
       cell += static_cast<char>(text_.sbumpc());
+      if (cell.back() != '\\' || format_ != Format::escaped_tsv) continue;
+      if (text_.sgetc() == kEnd) return sink_.error("the input ends with a backslash");
+      cell += static_cast<char>(text_.sbumpc());  // even a tab or a line break
     }
     if (is_padded_) cell.resize(trim(cell).size());
+    warn_about_spelling(cell);
     return cell;
+  }
+
+  /// Of an unquoted cell that may mean something else than its bytes.
+  void warn_about_spelling(const std::string& cell) {
+    if (has_mark(cell)) sink_.warn("a cell contains a byte-order mark, which is kept");
+    if (format_ == Format::escaped_tsv) return;
+    const bool is_tsv = separator_ == '\t' && format_ != Format::csv;
+    if (is_tsv && cell.starts_with("$'") && cell.ends_with('\'')) {
+      sink_.warn("$'...' is stored unchanged; to copy records exactly, use `distrikv export`, not `scan`");
+    } else if (is_tsv && has_tsv_escape(cell)) {
+      sink_.warn(
+          "backslashes are stored unchanged; if they are escapes, as from PostgreSQL's COPY or jq's @tsv, "
+          "import again with --format escaped-tsv");
+    } else if (cell == kTsvNull) {
+      sink_.warn("\\N is stored unchanged, although some databases write it for NULL");
+    }
   }
 
   Result<std::string> quoted_cell() {
@@ -182,6 +237,8 @@ class TableReader {
       cell += static_cast<char>(next == '"' ? text_.sbumpc() : next);
     }
     skip_padding();
+    if (text_.skip_mark())
+      return sink_.error(std::string("unexpected text after a closing quote") + kJoinedHint);
     if (!at_end_of_cell())
       return quote_error("unexpected text after a closing quote; write \"\" for a quote inside a cell");
     if (!may_be_tsv_) return cell;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 namespace dkv::cli {
 
@@ -10,18 +11,46 @@ namespace {
 
 constexpr std::size_t kChunkBytes = 65536;
 
-/// A byte-order mark. Without one, text that begins with an ASCII character shows UTF-16 by the byte beside
-/// it.
-struct Mark {
-  std::string_view bytes;
-  const char* encoding;
-};
-constexpr Mark kMarks[] = {{"\xEF\xBB\xBF", "UTF-8"}, {"\xFF\xFE", "UTF-16LE"}, {"\xFE\xFF", "UTF-16BE"}};
+/// How far a byte-order mark is checked against the text after it.
+constexpr std::size_t kMarkContextBytes = 1024;
 
-std::string guess(std::string_view beginning) {
-  if (beginning.size() >= 2 && beginning[0] == '\0') return "UTF-16BE";
-  if (beginning.size() >= 2 && beginning[1] == '\0') return "UTF-16LE";
-  return "UTF-8";
+struct UnicodeForm {
+  const char* encoding;
+  std::string_view mark;
+  std::string_view newline;
+};
+/// The widest first: the mark of UTF-32LE begins with that of UTF-16LE.
+constexpr UnicodeForm kUnicodeForms[] = {{"UTF-32LE", {"\xFF\xFE\0\0", 4}, {"\n\0\0\0", 4}},
+                                         {"UTF-32BE", {"\0\0\xFE\xFF", 4}, {"\0\0\0\n", 4}},
+                                         {"UTF-16LE", "\xFF\xFE", {"\n\0", 2}},
+                                         {"UTF-16BE", "\xFE\xFF", {"\0\n", 2}},
+                                         {"UTF-8", kByteOrderMark, "\n"}};
+
+/// The form whose mark begins `bytes`, or null.
+const UnicodeForm* marked_form(std::string_view bytes) {
+  for (const UnicodeForm& form : kUnicodeForms) {
+    if (bytes.starts_with(form.mark)) return &form;
+  }
+  return nullptr;
+}
+
+/// Text that begins with an ASCII character has its zero bytes where a newline has them.
+const UnicodeForm& guessed_form(std::string_view bytes) {
+  const auto is_alike = [](char a, char b) { return (a == '\0') == (b == '\0'); };
+  for (const UnicodeForm& form : kUnicodeForms) {
+    if (std::ranges::equal(form.newline, bytes.substr(0, form.newline.size()), is_alike)) return form;
+  }
+  return *marked_form(kByteOrderMark);
+}
+
+/// The form of a joined file that begins `bytes`, or null. In some code pages, the marks of UTF-16 are two
+/// ordinary letters; but their line has no zero byte.
+const UnicodeForm* joined_form(std::string_view bytes) {
+  const UnicodeForm* form = marked_form(bytes);
+  if (form == nullptr || form->mark == kByteOrderMark || bytes == form->mark) return form;
+  const std::string_view context = bytes.substr(0, kMarkContextBytes);
+  const std::size_t line_bytes = std::min(context.find('\n'), context.size()) + 2;
+  return context.substr(0, line_bytes).find('\0') == std::string_view::npos ? nullptr : form;
 }
 
 }  // namespace
@@ -42,18 +71,20 @@ TextInput::~TextInput() {
 }
 
 Result<void> TextInput::decode(const std::string& encoding) {
-  encoding_ = encoding.empty() ? guess(raw_) : encoding;
-  for (const Mark& mark : kMarks) {
-    if (!raw_.starts_with(mark.bytes)) continue;
-    encoding_ = mark.encoding;
-    raw_.erase(0, mark.bytes.size());
-    break;
-  }
+  const UnicodeForm* marked = marked_form(raw_);
+  const UnicodeForm& form = marked != nullptr ? *marked : guessed_form(raw_);
+  newline_ = form.newline;
+  return open_converter(marked != nullptr || encoding.empty() ? form.encoding : encoding);
+}
+
+Result<void> TextInput::open_converter(const std::string& encoding) {
+  encoding_ = encoding;
   const iconv_t opened = iconv_open("UTF-8", encoding_.c_str());
   // iconv_open() has no other way to say it.
   if (opened == reinterpret_cast<iconv_t>(-1))  // NOLINT(performance-no-int-to-ptr)
     return Error{Errc::bad_request,
                  "--encoding: \"" + encoding_ + "\" is not a supported encoding; see `iconv --list`"};
+  if (converter_ != nullptr) iconv_close(converter_);
   converter_ = opened;
   return {};
 }
@@ -63,8 +94,28 @@ std::string_view TextInput::ahead() {
   return {gptr(), egptr()};
 }
 
+bool TextInput::skip_mark() {
+  if (!ahead().starts_with(kByteOrderMark)) return false;  // iconv writes only whole characters
+  gbump(static_cast<int>(kByteOrderMark.size()));
+  return true;
+}
+
+bool TextInput::skip_space() {
+  for (bool has_skipped = false;; has_skipped = true) {
+    const int next = sgetc();
+    if (next == ' ' || next == '\n' || next == '\r' || next == '\t') {
+      gbump(1);
+    } else if (next != traits_type::to_int_type(kByteOrderMark[0]) || !skip_mark()) {
+      return has_skipped;
+    }
+  }
+}
+
 std::uint64_t TextInput::line() {
-  lines_ += static_cast<std::uint64_t>(std::count(counted_, static_cast<const char*>(gptr()), '\n'));
+  for (const char c : std::string_view(counted_, gptr())) {
+    if (c == '\r' || (c == '\n' && !is_after_cr_)) ++lines_;
+    is_after_cr_ = c == '\r';
+  }
   counted_ = gptr();
   return lines_;
 }
@@ -104,36 +155,57 @@ void TextInput::read_into(std::string& buffer) {
     problem_ = Error{Errc::bad_request, std::string("cannot read the input: ") + std::strerror(errno)};
 }
 
+/// Decodes the start of raw_ into text_, up to a joined file in another encoding. Returns the text's size.
+std::size_t TextInput::convert() {
+  const std::string_view raw = raw_;
+  // The end of a full chunk waits for the next one, so that every mark is seen with its context.
+  std::size_t size = raw.size() < kChunkBytes ? raw.size() : raw.size() - kMarkContextBytes;
+  const UnicodeForm* joined = nullptr;
+  // Most chunks need no search. The marks of UTF-16 and UTF-32 all have the byte FE.
+  const bool may_have_mark = raw.find('\xFE') != std::string_view::npos ||
+                             (encoding_ != "UTF-8" && raw.find(kByteOrderMark) != std::string_view::npos);
+  for (std::size_t at = raw.find(newline_); may_have_mark && at < size; at = raw.find(newline_, at + 1)) {
+    const UnicodeForm* form = joined_form(raw.substr(at + newline_.size()));
+    if (form == nullptr || form->encoding == encoding_ || at % newline_.size() != 0) continue;
+    joined = form;
+    size = at + newline_.size();
+    break;
+  }
+  char* from = raw_.data();
+  std::size_t left = size;
+  char* to = text_.data();
+  std::size_t room = text_.size();
+  // It may stop at a mistake or within a character, which the next round begins with. Without input it
+  // releases the last letter, which some encodings hold back for an accent.
+  (void)iconv(converter_, size == 0 ? nullptr : &from, &left, &to, &room);
+  if (size > 0 && left == size && room == text_.size()) {
+    const bool is_binary = encoding_ == "UTF-8" && raw.find('\0') != std::string_view::npos;
+    problem_ = Error{Errc::bad_request, is_binary ? "the input is binary data in an unknown format"
+                                                  : "the input is not " + encoding_ +
+                                                        (size < 4 ? ", or is truncated" : "") +
+                                                        "; specify its --encoding, such as windows-1252"};
+  }
+  raw_.erase(0, size - left);
+  if (joined != nullptr && left == 0) {
+    newline_ = joined->newline;
+    if (const auto opened = open_converter(joined->encoding); !opened) problem_ = opened.error();
+  }
+  return text_.size() - room;
+}
+
 TextInput::int_type TextInput::underflow() {
   (void)line();
-  for (;;) {
+  std::size_t size = 0;
+  while (size == 0) {
     fill();
-    if (raw_.empty() || problem_) return traits_type::eof();
-    char* from = raw_.data();
-    std::size_t left = raw_.size();
-    char* to = text_.data();
-    std::size_t room = text_.size();
-    if (converter_ != nullptr) {
-      // What it says does not matter here: it may stop at a mistake or within a character, which the next
-      // round begins with.
-      (void)iconv(converter_, &from, &left, &to, &room);
-    } else {
-      to = std::copy_n(from, left, to);
-      left = 0;
-    }
-    const bool has_moved = left < raw_.size();
-    raw_.erase(0, raw_.size() - left);
-    if (to != text_.data()) {
-      setg(text_.data(), text_.data(), to);
-      counted_ = gptr();
-      return traits_type::to_int_type(*gptr());
-    }
-    if (!has_moved) {
-      problem_ = Error{Errc::bad_request,
-                       "the input is not " + encoding_ + "; specify its --encoding, such as windows-1252"};
-      return traits_type::eof();
-    }
+    if (problem_) return traits_type::eof();
+    const bool is_at_end = raw_.empty();
+    size = converter_ != nullptr ? convert() : std::exchange(raw_, {}).copy(text_.data(), text_.size());
+    if (size == 0 && is_at_end) return traits_type::eof();
   }
+  setg(text_.data(), text_.data(), text_.data() + size);
+  counted_ = gptr();
+  return traits_type::to_int_type(*gptr());
 }
 
 }  // namespace dkv::cli

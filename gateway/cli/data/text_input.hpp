@@ -14,6 +14,8 @@
 
 namespace dkv::cli {
 
+inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+
 /// A streambuf, so that whatever reads streams reads it: it ends at the first mistake, which problem() tells.
 class TextInput : public std::streambuf {
  public:
@@ -26,11 +28,15 @@ class TextInput : public std::streambuf {
   /// The first bytes, decompressed but not decoded.
   std::string_view beginning() const { return raw_; }
   /// Before anything is taken; without it the bytes come as they are. `encoding`: as iconv calls it; empty:
-  /// UTF-8, or UTF-16 where the first bytes show that. A byte-order mark counts for more. Errors:
-  /// bad_request, it is none.
+  /// UTF-8, or UTF-16 or UTF-32 where the first bytes show that. A byte-order mark overrides it, also at the
+  /// start of a later line, where a joined file begins. Marks stay in the text. Errors: bad_request.
   Result<void> decode(const std::string& encoding);
   /// What is there without reading on: something, unless all was taken.
   std::string_view ahead();
+  /// Skips one byte-order mark. False if none is next.
+  bool skip_mark();
+  /// Skips JSON's white space and byte-order marks. False if neither is next.
+  bool skip_space();
   /// Where the next character stands, from 1.
   std::uint64_t line();
   /// Why it ended before the file did.
@@ -43,6 +49,8 @@ class TextInput : public std::streambuf {
   void fill();
   void read_into(std::string& buffer);
   void decompress();
+  Result<void> open_converter(const std::string& encoding);
+  std::size_t convert();
 
   std::FILE* file_;
   std::optional<z_stream> gzip_;
@@ -51,8 +59,10 @@ class TextInput : public std::streambuf {
   std::string text_;        // decoded: what the streambuf's pointers lead into
   iconv_t converter_ = nullptr;
   std::string encoding_;
+  std::string_view newline_;       // in that encoding
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
+  bool is_after_cr_ = false;  // of counted_
   std::optional<Error> problem_;
 };
 

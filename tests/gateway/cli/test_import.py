@@ -1,13 +1,21 @@
 """`distrikv import`: what people have is taken in every form that they have it in. samples/ holds the same
 records as each program would write them."""
 
+import base64
+import bz2
+import contextlib
 import gzip
 import http.client
+import io
+import itertools
 import json
+import lzma
 import os
 import pathlib
 import subprocess
+import tarfile
 import unittest
+import zipfile
 
 import msgpack
 import zmq
@@ -18,6 +26,7 @@ SAMPLES = pathlib.Path(__file__).parent / "samples"
 RECORDS = {"city/delhi": "Delhi", "city/köln": 'Dom; "Rhein",\nAltstadt', "empty": "", "number": "5"}
 FORMS = ("lines.jsonl", "array.json", "table.csv", "consul.json", "etcd.json")
 ERROR, UNKNOWN_OUTCOME = 0, 8
+MIB = 1 << 20
 
 
 class ImportTest(OneNodeTest):
@@ -120,9 +129,99 @@ class ImportTest(OneNodeTest):
         self.assertEqual(self.taken(text, "--encoding", "windows-1252"), {"city": "Köln"})
         self.assertIn('"nonsense"', self.refused(text, "--encoding", "nonsense"))
 
+    def test_keeps_the_last_letter_in_each_encoding(self):
+        for encoding, word in (("windows-1258", "Hanoi"), ("windows-1255", "שלום"), ("iso-2022-jp", "東京"), ("utf-32", "Köln")):
+            self.assertEqual(self.taken(f"key,value\na,{word}".encode(encoding), "--encoding", encoding), {"a": word})
+        self.assertIn("truncated", self.refused("key,value\na,é".encode()[:-1]))
+
+    def test_a_byte_order_mark_of_a_joined_file_is_not_data(self):
+        line = '{"key":"%s","value":"é"}'
+        for text in (f"\ufeff\ufeff{line % 'a'}\ufeff\n\ufeff{line % 'b'}\n\ufeff", f"[\ufeff{line % 'a'},\ufeff{line % 'b'}]",
+                     '\ufeff\n\ufeffkey,value\na,é\n\ufeff\ufeff"b",é\n\ufeff'):
+            self.assertEqual(self.taken(text.encode()), {"a": "é", "b": "é"})
+        self.assertEqual(self.taken('{"key":"\ufeffa","value":"\ufeff"}'.encode()), {"\ufeffa": "\ufeff"})
+        self.assertIn("line 2: a cell contains", self.warned("key,value\na,1\ufeff".encode(), {"a": "1\ufeff"}))
+        for row in ("a,1", 'a,"1"'):
+            self.assertIn("joined", self.refused(f"key,value\n{row}\ufeffkey,value\n".encode()))
+
+    def test_joined_files_may_differ_in_encoding(self):
+        """The first file ends around the end of the reader's first chunk."""
+        forms = ("utf-16-le", "utf-8", "utf-16-be", "utf-32-le", "utf-32-be", "utf-8")
+        joined = b"".join(f"\ufeffkey,value\r\n{number},я\r\n".encode(form) for number, form in enumerate(forms))
+        for size in (15, 64_512, 64_513, 65_535):
+            first = "key,value\nяю,я".encode("windows-1251").ljust(size, b"\n")
+            self.assertEqual(self.taken(first + joined, "--encoding", "windows-1251"), dict.fromkeys(["яю", *"012345"], "я"))
+
+    def test_tsv_escapes_are_decoded_or_reported(self):
+        text = b"key\tvalue\tttl\na\tx\\ny\\t\\\\N\\101\\x42\\0\\\n\\\t\\q\t\\N\n\\.\n"
+        self.assertEqual(self.taken(text, "--format", "escaped-tsv"), {"a": "x\ny\t\\NAB\0\n\tq"})
+        self.assertIn("line 3: the value is NULL", self.refused(b"key\tvalue\na\t1\nb\t\\N\n", "--format", "escaped-tsv"))
+        for cell, advice in ((r"x\ny", "escaped-tsv"), (r"\N", "escaped-tsv"), (r"$'x\ny'", "export")):
+            self.assertRegex(self.warned(f"key\tvalue\na\t{cell}\n".encode(), {"a": cell}), f"line 2: .*{advice}")
+        self.assertIn("NULL", self.warned(b"key,value\na,\\N\n", {"a": r"\N"}))
+        self.assertEqual(self.warned(b"key,value\na,C:\\new\n", {"a": r"C:\new"}), "")
+
+    def test_a_repeated_key_is_reported_and_counted_once(self):
+        finished = self.distrikv("import", text=b"key,value\na,1\nb,2\na,3\n")
+        self.assertEqual((finished.stdout, self.stored()), (b"imported 2 records; 1 more had a repeated key\n", {"a": "3", "b": "2"}))
+        self.assertIn(b'line 4: the key "a" is repeated', finished.stderr)
+        finished = self.distrikv("import", "--json", text=b"key,value\na,1\n" + b"b,2\n" * 1500 + b"a,3\n")
+        self.assertEqual((json.loads(finished.stdout), self.stored()), ({"imported": 2, "repeated": 1500}, {"a": "3", "b": "2"}))
+
+    def test_names_a_format_that_it_cannot_read(self):
+        table, zipped, tarred = b"key,value\na,1\n", io.BytesIO(), io.BytesIO()
+        with zipfile.ZipFile(zipped, "w") as archive:
+            archive.writestr("a.csv", table)
+        with tarfile.open(fileobj=tarred, mode="w:gz") as archive:
+            archive.addfile(tarfile.TarInfo("a.csv"))
+        for text, word in ((zipped.getvalue(), "unzip"), (tarred.getvalue(), "tar archive"), (lzma.compress(table), "xz -dc"),
+                           (bz2.compress(table), "bzip2 -dc"), (b"REDIS0011\xfa\x09redis-ver", "Redis"),
+                           (b"SQLite format 3\0", "sqlite3"), (b"\x89PNG\r\n\x1a\n\0\0", "binary")):
+            told = self.refused(text)
+            self.assertIn(word, told)
+            self.assertNotIn("--encoding", told)
+        self.assertEqual(self.taken(b"key,value\na,".ljust(257, b"x") + b"ustar"), {"a": "x" * 245 + "ustar"})
+
+    def test_a_record_is_bounded_in_size_and_depth(self):
+        """Each input is its start, then its filler without end."""
+        packed = msgpack.packb([b"a", b"1", 1, 1, 0])
+        for start, filler, told in ((packed + b"\x95", b"\x91", "record 2: invalid"), (b"\x95\xdd\xff\xff\xff\xff", b"\0", "record 1: invalid"),
+                                    (b"\x95\xc6\xff\xff\xff\xff", b"x", "record 1: the record is too large"),
+                                    (b'\n{"key":"a","value":"', b"x", "line 2: the record is too large"),
+                                    (b'{"a":', b"[", "nested too deeply"), (b'{"a":[', b'{"a":0},', "100,000 fields"),
+                                    (b"key,value\n", b"x" * 4096 + b",", "line 2: the row is too large")):
+            with self.subTest(told=told):
+                self.assertIn(told, self.refused_in_512_mib(start, itertools.repeat(filler * (65536 // len(filler)))))
+        self.assertIn("record 2: the input ends", self.refused(packed + packed[:-1]))
+
+    def test_white_space_takes_no_memory(self):
+        for start in (b"", b"[", b"key,value"):
+            told = self.refused_in_512_mib(start, [b"\n" * 16 * MIB, b"x"])
+            self.assertIn(f"line {16 * MIB + 1}", told)
+            self.assertNotIn("memory", told)
+
+    def refused_in_512_mib(self, start, pieces):
+        command = ["prlimit", f"--data={512 * MIB}", os.path.join(PROGRAMS, "distrikv"), "--node", self.node, "import"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as importer:
+            with contextlib.suppress(BrokenPipeError):
+                importer.stdin.writelines(itertools.chain([start], itertools.islice(pieces, 16_384)))
+            told = importer.communicate(timeout=60)[1].decode()
+        self.assertEqual(importer.returncode, 2, told)
+        return told
+
+    def test_takes_the_longest_record_that_export_writes(self):
+        self.addCleanup(self.distrikv, "del", "a")
+        value = b"\1" * 16 * MIB
+        for text in (b'{"key":"a","value":"%s"}' % (b"\\u0001" * len(value)), msgpack.packb([b"a", value, 1, 1, 0]),
+                     b'{"key":"a","value_b64":"%s"}' % base64.b64encode(value)):
+            self.distrikv("del", "a")
+            self.assertEqual(self.distrikv("import", text=text).stdout, b"imported 1 records\n")
+            self.assertTrue(msgpack.unpackb(self.distrikv("export", "--format", "msgpack").stdout)[1] == value)
+
     def test_takes_tables_as_spreadsheets_save_them(self):
         for text in ("key;value\na;1,5\n", "key\tvalue\na\t1,5\n", '"Key","Value"\r\n"a","1,5"\r\n',
-                     'value,ttl,key\n"1,5",,a', "key;value\n\na;1,5\n;\n   \n", "key;value;\ra;1,5;\r", "sep=;\nkey ;value \na;1,5\n"):
+                     'value,ttl,key\n"1,5",,a', "key;value\n\na;1,5\n;\n   \n", "key;value;\ra;1,5;\r", "sep=;\nkey ;value \na;1,5\n",
+                     "\n\tkey\tvalue\n\ta\t1,5\n"):
             with self.subTest(text=text):
                 self.assertEqual(self.taken(text.encode()), {"a": "1,5"})
 
@@ -208,7 +307,7 @@ class ImportTest(OneNodeTest):
         for text, *words in (("key,value,city,x\na,1,2,3\n", '"city"', '"x"'),
                              ("key,value,\na,1,2\n", "line 2", "column 3"), ("key,value,key\na,1,b\n", '"key"'),
                              ("key,ttl\na,7d\n", "value"), ("a,1\nb,2\n", "line 1", "key", "value"),
-                             ("not json\n", "line 1"), ("key,value\na,1\nb\n", "line 3"),
+                             ("not json\n", "line 1"), ("key,value\na,1\nb\n", "line 3"), ("key,value\ra,1\rb\r", "line 3"),
                              ('key,value\na,"1\n', "line 2", "quote"), ('key,value\na,"1" 2\n', "line 2", "quote"),
                              ('{"key":"a"}\n', "line 1", "value"), ('{"key":"a","value":"1"}\n\n{"key":\n', "line 3"),
                              ("[1]", "record 1"), ('[["a","1"]]', "record 1"), ('[{"key":"a","value":"1"} {"key":"b","value":"2"}]', "record 2"),
@@ -236,7 +335,7 @@ class ImportTest(OneNodeTest):
                                   capture_output=True, timeout=60, check=False)
         self.assertEqual(finished.returncode, 2)
         self.assertIn(b"cannot read the input", finished.stderr)
-        self.assertEqual(self.taken(b""), {})
+        self.assertIn("no records", self.warned(b"", {}))
 
 
 if __name__ == "__main__":

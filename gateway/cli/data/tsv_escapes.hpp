@@ -1,0 +1,18 @@
+// Backslash escapes in tab-separated text, as PostgreSQL's COPY defines them. MySQL and jq write subsets.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace dkv::cli {
+
+inline constexpr std::string_view kTsvNull = "\\N";
+
+/// Whether the cell is NULL, or has an escape that these programs write.
+bool has_tsv_escape(std::string_view cell);
+
+/// The bytes that the cell stands for. Nothing if it is NULL.
+std::optional<std::string> unescape_tsv_cell(std::string_view cell);
+
+}  // namespace dkv::cli
