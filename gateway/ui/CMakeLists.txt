@@ -4,15 +4,20 @@ find_file(DKV_CHART_JS NAMES chart.umd.min.js chart.min.js chart.umd.js
 if(NOT DKV_CHART_JS)
   message(FATAL_ERROR "Chart.js is missing. Install libjs-chart.js, or pass -DDKV_CHART_JS=/path/to/chart.min.js")
 endif()
+find_file(DKV_DIFF_JS NAMES diff.js PATHS /usr/share/nodejs/diff/dist NO_DEFAULT_PATH DOC "The browser bundle of jsdiff 5 or newer")
+if(NOT DKV_DIFF_JS)
+  message(FATAL_ERROR "jsdiff is missing. Install node-diff, or pass -DDKV_DIFF_JS=/path/to/diff.js")
+endif()
 
 set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js login.js main.js route.js theme.js
   cluster/activity.js cluster/charts.js cluster/commands.js cluster/rates.js cluster/ring.js cluster/summary.js
   cluster/tables.js cluster/view.js
-  keys/delete_prefix.js keys/editor.js keys/formats.js keys/list.js keys/live.js keys/store.js keys/value_field.js keys/view.js)
+  keys/conflict.js keys/delete_prefix.js keys/difference.js keys/editor.js keys/formats.js keys/list.js keys/live.js keys/store.js
+  keys/value_field.js keys/view.js)
 list(TRANSFORM names PREPEND page/ OUTPUT_VARIABLE paths)
 add_custom_command(OUTPUT files.cpp
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=files.cpp -DPAGE=${CMAKE_CURRENT_SOURCE_DIR}/page "-DNAMES=${names}"
-    -DCHART_JS=${DKV_CHART_JS} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
-  DEPENDS embed.cmake ${paths} ${DKV_CHART_JS}
+    -DCHART_JS=${DKV_CHART_JS} -DDIFF_JS=${DKV_DIFF_JS} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+  DEPENDS embed.cmake ${paths} ${DKV_CHART_JS} ${DKV_DIFF_JS}
   COMMENT "Embedding the dashboard" VERBATIM)
 dkv_library(dkv_ui SOURCES ${CMAKE_CURRENT_BINARY_DIR}/files.cpp)

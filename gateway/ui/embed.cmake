@@ -1,4 +1,4 @@
-# Writes OUTPUT, the source that defines ui::files(). NAMES are files in the folder PAGE; CHART_JS is the chart library.
+# Writes OUTPUT, the source that defines ui::files(). NAMES are files in the folder PAGE; CHART_JS and DIFF_JS are libraries.
 set(type.css "text/css; charset=utf-8")
 set(type.html "text/html; charset=utf-8")
 set(type.js "text/javascript; charset=utf-8")
@@ -20,6 +20,7 @@ foreach(name IN LISTS NAMES)
   embed(${name} "${PAGE}/${name}")
 endforeach()
 embed(chart.js "${CHART_JS}")
+embed(diff.js "${DIFF_JS}")
 
 file(WRITE "${OUTPUT}" "#include \"gateway/ui/files.hpp\"
 

@@ -1,4 +1,4 @@
-// The parts of the HTTP API (gateway/http/openapi.json) and of Chart.js that the page uses.
+// The parts of the HTTP API (gateway/http/openapi.json), Chart.js and jsdiff that the page uses.
 
 /** A key or prefix: one character from U+0000 to U+00FF per byte. See bytes.js. */
 type Key = string;
@@ -88,6 +88,14 @@ interface View {
   /** Whether going to `route`, or leaving the dashboard, would discard an edit. */
   wouldDiscard(route?: import("./page/route.js").Route): boolean;
 }
+
+declare const Diff: {
+  diffArrays(
+    before: string[],
+    after: string[],
+    options: { comparator(a: string, b: string): boolean },
+  ): { added?: boolean; removed?: boolean; value: string[] }[];
+};
 
 interface ChartDataset {
   label: string;

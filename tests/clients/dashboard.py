@@ -72,16 +72,115 @@ class Dashboard(unittest.TestCase):
         self.ask("PUT", b"doc", b'{"by":"them"}', "ttl=keep", Content_Type="application/json")
         self.page.press("Save")
         self.page.see("Someone else changed this key")
-        self.page.see('"by": "them"', ".banner pre")
+        self.page.see_exactly(['{"by":"them"}'], ".banner ins")
         self.assertEqual(self.ask("GET", b"doc").body, b'{"by":"them"}')
         self.page.press("Close")
         self.page.press("Cancel", within="//dialog")  # keeps the edit
-        self.save(b"doc", b'{"by": "me"}', "Overwrite")
+        self.save(b"doc", b'{"by":"me"}', "Overwrite")
         self.page.fill("value", "[1]")
         self.save(b"doc", b"[1]")
         stored = self.ask("GET", b"doc").headers
         self.assertEqual(stored["Content-Type"], "application/json")
         self.assertLess(int(stored["X-TTL-Ms"]), 3_600_000)
+
+    def edit(self, key: bytes, value: bytes, query: str = "", **headers: str) -> None:
+        etag = self.ask("PUT", key, value, query, **headers).headers["ETag"]
+        self.visit(f"keys?key={quote(key)}")
+        self.page.see_exactly([key.decode()], ".editor h2")
+        self.page.see(etag.strip('"'), ".facts")
+
+    def test_an_edit_changes_no_other_byte(self) -> None:
+        for number, value in enumerate((b'{"a":"old","n":[12345678901234567890,1.0,{}]}\n', b'{"a": "old", "b": ", :"}',
+                                        b'{\r\n\t"a" : "old"\r\n}', b'{"a":"old", "b" :1}', b'\xef\xbb\xbf{"a":"old"}',
+                                        b"\xef\xbb\xbfold\r\nline")):
+            with self.subTest(value=value):
+                self.edit(b"exact/%d" % number, value)
+                self.page.replace("old", "new")
+                if number == 1:
+                    self.page.press("Text")
+                self.save(b"exact/%d" % number, value.replace(b"old", b"new"))
+
+    def test_a_conflict_shows_each_change_or_marks_what_it_omits(self) -> None:
+        def long(word: bytes) -> bytes:
+            return b"same " * 2000 + word + b" same" * 2000 + b"\n" + word + b"\n"
+        cases = ((long(b"old"), long(b"new"), ["new ", "new\n"]), (b"\0" * 3000 + b"\xfe", b"\0" * 3000 + b"\xff", [r"\xff"]),
+                 (b"a\n", b"a\r\n", ["a\\x0d\n"]), (b"a\n" * 20_000, b"b\n" * 20_000, None))
+        for number, (opened, theirs, added) in enumerate(cases):
+            self.edit(b"diff/%d" % number, opened)
+            self.ask("PUT", b"diff/%d" % number, theirs)
+            self.page.press("Save")
+            if added:
+                self.page.see_exactly(added, ".difference ins")
+            else:
+                self.page.see("more, not shown", ".difference ins")
+            self.page.press("Discard my edit")
+
+    def test_a_conflict_changes_only_the_fields_that_were_edited(self) -> None:
+        self.edit(b"fields", b"old")
+        self.page.fill("ttl", "1h")
+        self.ask("PUT", b"fields", b"theirs", Content_Type="text/css")
+        self.page.press("Save")
+        self.page.see("text/css", ".banner")
+        self.page.press("Overwrite")
+        self.page.see_exactly(["theirs"], "textarea")
+        stored = self.ask("GET", b"fields")
+        self.assertEqual((stored.body, stored.headers["Content-Type"], "X-TTL-Ms" in stored.headers), (b"theirs", "text/css", True))
+
+        self.page.press("New key")
+        self.page.fill("key", "fields")
+        self.page.fill("value", "mine")
+        self.page.press("Create")
+        self.page.see_exactly(["theirs"], ".difference del")
+        self.save(b"fields", b"mine", "Overwrite")
+        self.assertNotIn("X-TTL-Ms", self.ask("GET", b"fields").headers)
+
+    def test_a_key_that_is_created_again_keeps_ttl_and_type(self) -> None:
+        self.edit(b"again", b"old", "ttl=1h", Content_Type="text/css")
+        self.page.fill("value", "new")
+        self.ask("DELETE", b"again")
+        self.page.press("Save")
+        self.save(b"again", b"new", "Create it again")
+        stored = self.ask("GET", b"again").headers
+        self.assertEqual(stored["Content-Type"], "text/css")
+        self.assertIn(int(stored["X-TTL-Ms"]), range(1, 3_600_001))
+
+    def test_what_is_typed_during_a_save_stays(self) -> None:
+        self.visit("keys?prefix=typed&key=")
+        self.page.see_exactly(["New key"], ".editor h2")
+        self.page.fill("value", "one")
+        for button, path, saved, typed in (("Create", "/set", "one", "two"), ("Save", "/get", "two", "three")):
+            self.page.hold_reply(path, lambda: self.page.press(button))
+            self.page.fill("value", typed)
+            self.page.release_reply()
+            stored = self.ask("GET", b"typed")
+            self.page.see(stored.headers["ETag"].strip('"'), ".facts")
+            self.assertEqual((stored.body.decode(), self.page.texts("textarea:focus")), (saved, [typed]))
+        self.visit("keys?key=another")
+        self.page.press("Cancel", within="//dialog")
+        self.save(b"typed", b"three")
+
+    def test_a_late_reply_replaces_nothing_newer(self) -> None:
+        self.edit(b"late", b"old")
+        self.page.press("Close")
+        self.page.press("Watch live")
+        self.page.see("Watching", ".live")
+        self.page.hold_reply("/get", lambda: self.visit("keys?key=late"))
+        self.ask("PUT", b"late", b"new")
+        self.page.see_exactly(["new"], "textarea")
+        self.page.press("Watch live")
+        self.page.fill("value", "mine")
+        self.page.release_reply()
+        self.save(b"late", b"mine")
+
+    def test_delete_prefix_takes_the_typed_prefix(self) -> None:
+        self.put_many({"build/kept": "v", "build/tmp/1": "v"})
+        self.visit("keys?prefix=build/")
+        self.page.see_exactly(["kept", "tmp/"], KEYS)
+        self.page.fill("prefix", "build/tmp/")
+        self.page.press("Delete prefix")
+        self.page.see_exactly(["build/tmp/"], "dialog code")
+        self.page.confirm("Delete keys")
+        self.page.see_exactly(["kept"], KEYS)
 
     def test_odd_keys_stay_text_and_reach_the_right_record(self) -> None:
         shown = {b"odd/#?a&b+c": "#?a&b+c", b"odd/%41%": "%41%", b"odd/..": "..", b"odd/<img src=x>": "<img src=x>",
@@ -102,7 +201,7 @@ class Dashboard(unittest.TestCase):
         self.page.press("Hex")
         self.page.fill("value", "00 FF")
         self.save(b"odd/http://x/../\xfe", b"\x00\xff", "Create")
-        self.page.see_exactly(["00 ff"], "textarea")
+        self.page.see_exactly([r"odd/http://x/../\xfe"], ".editor h2")
         self.page.press("Delete")
         self.page.confirm("Delete")
         self.assertEqual(self.ask("GET", b"odd/http://x/../\xfe").status, 404)

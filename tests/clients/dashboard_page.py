@@ -12,6 +12,18 @@ TEXTS = """
 const [selector, done] = arguments;
 done([...document.querySelectorAll(selector)].map(element => element.matches("input, textarea") ? element.value : element.innerText));
 """
+HOLD_REPLY = """
+const [path, done] = arguments, plainFetch = fetch;
+window.releaseReply = undefined;
+window.fetch = async (url, options) => {
+  if (!url.pathname.endsWith(path)) return plainFetch(url, options);
+  window.fetch = plainFetch;
+  const response = await plainFetch(url, options), body = await response.arrayBuffer();
+  await new Promise(resolve => window.releaseReply = resolve);
+  return Object.assign(response, {arrayBuffer: async () => body});
+};
+done();
+"""
 
 
 def patiently(attempt: Callable[[], Any]) -> Any:
@@ -71,6 +83,22 @@ class DashboardPage(Browser):
         """Into whatever has the focus."""
         strokes = [{"type": kind, "value": key} for key in keys for kind in ("keyDown", "keyUp")]
         self.tell("actions", {"actions": [{"type": "key", "id": "keyboard", "actions": strokes}]})
+
+    def replace(self, old: str, new: str) -> None:
+        """Selects the first `old` in the value, and types over it."""
+        self.see(old, "textarea")
+        self.run("""const [old, done] = arguments, area = document.querySelector("textarea"), at = area.value.indexOf(old);
+                    area.focus(); done(area.setSelectionRange(at, at + old.length));""", old)
+        self.type(new)
+
+    def hold_reply(self, path: str, cause: Callable[[], object]) -> None:
+        """The node answers the request for `path` that `cause` leads to, but the page waits until release_reply()."""
+        self.run(HOLD_REPLY, path)
+        cause()
+        self.run("const [done] = arguments, look = () => window.releaseReply ? done() : setTimeout(look, 10); look();")
+
+    def release_reply(self) -> None:
+        self.run("releaseReply(); setTimeout(arguments[0]);")
 
     def script_errors(self) -> list[str]:
         """Exceptions and CSP violations since the last call."""

@@ -33,18 +33,42 @@ const unescaped = (_, digits) => String.fromCharCode(parseInt(digits, 16));
 /** What may be one UTF-8 character, else one byte. */
 const CHARACTER = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^]/g;
 
+/** @param {string} string One character per byte. @param {(text: string, at: number) => boolean} isVisibleSpace */
+function show(string, isVisibleSpace) {
+  return string.replace(CHARACTER, (bytes, /** @type {number} */ at) => {
+    const text = bytes < "\x80" ? bytes : decodeUtf8(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+    if (text === undefined) return escaped(bytes);
+    const isHidden = /[\p{Cc}\p{Cf}\p{Z}]/u.test(text) && !isVisibleSpace(text, at);
+    const looksEscaped = /^\\x[0-9a-fA-F]{2}/.test(string.slice(at, at + 4));
+    return isHidden || looksEscaped ? escaped(bytes) : text;
+  });
+}
+
 /**
  * The inverse of parseKey().
  * @param {Key} key
  */
-export function showKey(key) {
-  return key.replace(CHARACTER, (bytes, /** @type {number} */ at) => {
-    const text = decodeUtf8(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
-    const isHidden = text === " " ? at === 0 || at === key.length - 1 : /[\p{Cc}\p{Cf}\p{Z}]/u.test(text ?? "");
-    const looksEscaped = /^\\x[0-9a-fA-F]{2}/.test(key.slice(at, at + 4));
-    return text === undefined || isHidden || looksEscaped ? escaped(bytes) : text;
-  });
+export const showKey = (key) => show(key, (text, at) => text === " " && at > 0 && at < key.length - 1);
+
+/**
+ * As showKey(), but keeps all spaces, tabs and newlines.
+ * @param {string} string One character per byte.
+ */
+export const showBytes = (string) => show(string, (text) => " \t\n".includes(text));
+
+/**
+ * One character per byte.
+ * @param {Uint8Array} bytes
+ */
+export function byteString(bytes) {
+  const PIECE_BYTES = 8192; // each byte is an argument
+  let string = "";
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) string += String.fromCharCode(...bytes.subarray(at, at + PIECE_BYTES));
+  return string;
 }
+
+/** @param {Uint8Array} a @param {Uint8Array} b */
+export const isSameBytes = (a, b) => a === b || (a.length === b.length && a.every((byte, at) => byte === b[at]));
 
 /** @param {string} text @returns {Key} */
 export const parseKey = (text) => keyOfText(text).replace(/\\x([0-9a-fA-F]{2})/g, unescaped);

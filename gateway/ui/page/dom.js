@@ -117,6 +117,16 @@ export function placeholder(text) {
   return h("p", { class: "empty" }, text);
 }
 
+/**
+ * Has the browser save a file.
+ * @param {Uint8Array} bytes @param {string} fileName
+ */
+export function download(bytes, fileName) {
+  const url = URL.createObjectURL(new Blob([/** @type {BlobPart} */ (bytes)], { type: "application/octet-stream" }));
+  h("a", { href: url, download: fileName }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 60_000);
+}
+
 const ICONS = {
   folder: "M2 4.5h4.2l1.3 1.5H14v6.5H2z",
   key: "M4 2.5h5.5L12 5v8.5H4zM6 8h4M6 10.5h4",

@@ -9,9 +9,9 @@ import { logIn } from "./login.js";
 import { parseRoute } from "./route.js";
 import { startTheme } from "./theme.js";
 
-/** Reloading drops everything that the user was allowed to see. */
+/** Reloading drops everything that the user was allowed to see. A user with an unsaved edit may stay, and then needs the token. */
 function signOut() {
-  setToken(null);
+  addEventListener("pagehide", () => setToken(null));
   location.reload();
 }
 
@@ -40,9 +40,11 @@ function followUrl(main, views) {
   let shown;
   let shownHash = "";
   async function navigate() {
-    const route = parseRoute(location.hash);
+    const hash = location.hash || "#/";
+    const route = parseRoute(hash);
     if (shown?.wouldDiscard(route) && !(await confirmDiscard())) return history.replaceState(null, "", shownHash);
-    shownHash = location.hash || "#/";
+    if (hash !== (location.hash || "#/")) history.replaceState(null, "", hash); // it changed behind the dialog
+    shownHash = hash;
     const section = views.has(route.section) ? route.section : [...views.keys()][0];
     for (const name of views.keys()) find(`#to-${name}`).setAttribute("aria-current", name === section ? "page" : "false");
     const view = /** @type {View} */ (views.get(section));

@@ -1,39 +1,43 @@
 // Shows, creates, edits and deletes one key. Every write is conditional, so nobody's change is overwritten unseen.
 
 import { messageOf, statusOf } from "../api.js";
-import { parseKey, showKey } from "../bytes.js";
+import { isSameBytes, parseKey, showKey } from "../bytes.js";
 import { confirmAction, toast } from "../dialog.js";
 import { banner, button, field, h, input, patch, placeholder } from "../dom.js";
 import { duration, size } from "../format.js";
 import { keysLink } from "../route.js";
-import { formatsOf, showValue } from "./formats.js";
+import { conflictBanner } from "./conflict.js";
 import { MAX_KEY_BYTES, deleteRecord, readRecord, writeRecord } from "./store.js";
 import { ValueField } from "./value_field.js";
 
 /** @typedef {import("./store.js").StoredRecord} StoredRecord */
 
-const PREVIEW_CHARACTERS = 2000;
-
 /** @param {StoredRecord} record */
 function facts({ value, etag, ttlMs, shard }) {
   const all = { Size: size(value.length), Version: etag.replaceAll('"', ""), Shard: shard, Expires: ttlMs ? `in ${duration(ttlMs)}` : "never" };
-  return h("dl", { class: "facts" }, ...Object.entries(all).map(([name, text]) => h("div", {}, h("dt", {}, name), h("dd", {}, text || "–"))));
+  return Object.entries(all).map(([name, text]) => h("div", {}, h("dt", {}, name), h("dd", {}, text || "–")));
 }
 
 export class Editor {
   element = h("section", { class: "card editor", "aria-label": "Key", tabindex: -1 }, placeholder("Loading…"));
+  #header = h("header");
+  #facts = h("dl", { class: "facts" });
   #notice = h("div");
+  #actions = h("div", { class: "bar" });
   #name = input({ name: "key", class: "mono", required: true });
+  #nameField = field("Key (\\xNN is any byte)", this.#name);
   #type = input({ name: "type", placeholder: "None" });
   #ttl = input({ name: "ttl" });
   /** @type {ValueField | undefined} */
   #value;
   /**
-   * What the form was filled from.
+   * The version that an edit is based on.
    * @type {StoredRecord | undefined}
    */
   #record;
   #isSaving = false;
+  /** Counts reads and writes. The reply to a read is dropped if another request has begun since. */
+  #requests = 0;
   #isWritable;
   #onChange;
 
@@ -49,88 +53,129 @@ export class Editor {
     this.#isWritable = isWritable;
     this.#onChange = onChange;
     this.#name.value = showKey(prefix);
-    if (key) this.#load();
+    this.#name.oninput = () => patch(this.#notice); // a conflict concerns the old name
+    if (key) this.refresh();
     else this.#fill(undefined);
   }
 
   isEdited() {
-    return !!this.#value && (this.#value.isEdited() || this.#ttl.value !== "" || this.#type.value !== (this.#record?.type ?? ""));
+    if (!this.#value) return false;
+    return this.#value.isEdited() || this.#hasEditedSettings() || (!this.key && this.#name.value !== showKey(this.prefix));
+  }
+
+  #hasEditedSettings() {
+    return this.#ttl.value !== "" || this.#type.value !== (this.#record?.type ?? "");
   }
 
   focus() {
     (this.key ? this.element : this.#name).focus();
   }
 
-  /** Call it when a watch reports a change of the key. An edit in progress is left alone. */
+  /** Shows the stored record. An edit in progress is left alone. */
   async refresh() {
-    const before = this.#record;
-    const isBusy = () => this.#isSaving || this.isEdited() || this.#record !== before;
-    if (isBusy()) return;
-    const record = await readRecord(this.key).catch(() => before);
-    if (!isBusy() && record?.etag !== before?.etag) this.#fill(record);
-  }
-
-  async #load() {
+    if (this.#isSaving || this.isEdited()) return;
+    const request = ++this.#requests;
     try {
-      this.#fill(await readRecord(this.key));
+      const record = await readRecord(this.key);
+      if (request === this.#requests && !this.isEdited() && (!this.#value || record?.etag !== this.#record?.etag)) this.#fill(record);
     } catch (error) {
-      this.#value = undefined;
-      this.element.replaceChildren(this.#header(), banner("bad", `${messageOf(error)} `, button("Retry", () => this.#load(), { class: "small" })));
+      if (request !== this.#requests || this.#value) return;
+      this.#draw();
+      this.element.replaceChildren(this.#header, banner("bad", `${messageOf(error)} `, button("Retry", () => this.refresh(), { class: "small" })));
     }
   }
 
-  #header() {
-    const title = this.key ? h("h2", { class: "mono" }, showKey(this.key)) : h("h2", {}, "New key");
-    return h("header", {}, title, h("a", { class: "button small", href: keysLink(this.prefix) }, "Close"));
+  #fileName() {
+    return showKey(this.key).split("/").pop() || "value";
+  }
+
+  /** Updates all but what the user types, and keeps the focus. */
+  #draw() {
+    const record = this.#record;
+    patch(this.#header, this.key ? h("h2", { class: "mono" }, showKey(this.key)) : h("h2", {}, "New key"),
+      h("a", { class: "button small", href: keysLink(this.prefix) }, "Close"));
+    this.#nameField.hidden = this.#name.disabled = !!this.key;
+    patch(this.#facts, ...(record ? facts(record) : []));
+    this.#ttl.placeholder = record?.ttlMs ? "Unchanged; or 30m, forever" : "None; or 30s, 12h";
+    patch(this.#actions,
+      this.#isWritable && h("button", { class: "primary" }, record ? "Save" : "Create"),
+      this.#isWritable && record && button("Delete", () => this.#delete(record), { class: "danger quiet" }));
   }
 
   /** @param {StoredRecord | undefined} record */
   #fill(record) {
     const hadFocus = this.element.contains(document.activeElement);
     this.#record = record;
-    this.#value = new ValueField(record?.value ?? new Uint8Array(), this.#isWritable, showKey(this.key).split("/").pop() || "value");
+    this.#value = new ValueField(record?.value ?? new Uint8Array(), this.#isWritable, () => this.#fileName());
     this.#type.value = record?.type ?? "";
     this.#ttl.value = "";
-    this.#ttl.placeholder = record?.ttlMs ? "Unchanged; or 30m, forever" : "None; or 30s, 12h";
     this.#type.readOnly = this.#ttl.readOnly = !this.#isWritable;
     patch(this.#notice, this.key && !record && banner("info", "This key does not exist."));
+    this.#draw();
     const onsubmit = (/** @type {Event} */ event) => (event.preventDefault(), this.#save(this.#record));
-    this.element.replaceChildren(this.#header(), h("form", { class: "stack", onsubmit },
-      !this.key && field("Key (\\xNN is any byte)", this.#name),
-      record && facts(record),
-      this.#value.element,
+    this.element.replaceChildren(this.#header, h("form", { class: "stack", onsubmit },
+      this.#nameField, this.#facts, this.#value.element,
       h("div", { class: "pair" }, field("Content type", this.#type), field("Time to live", this.#ttl)),
-      this.#notice,
-      this.#isWritable && h("div", { class: "bar" },
-        h("button", { class: "primary" }, record ? "Save" : "Create"),
-        record && button("Delete", () => this.#delete(record), { class: "danger quiet" }))));
+      this.#notice, this.#actions));
     if (hadFocus) this.element.focus({ preventScroll: true });
+  }
+
+  /**
+   * Fields that were not edited keep what is stored. If nothing was edited, the value is written as it is shown.
+   * @param {ValueField} mine @param {StoredRecord | undefined} replaced
+   */
+  #writeOver(mine, replaced) {
+    const opened = this.#record;
+    const kept = opened && replaced;
+    const untypedTtl = kept ? "keep" : opened?.ttlMs ? `${opened.ttlMs}ms` : "forever";
+    return {
+      value: kept && !mine.isEdited() && this.#hasEditedSettings() ? kept.value : mine.value(),
+      type: kept && this.#type.value === opened.type ? kept.type : this.#type.value.trim(),
+      ttl: parseKey(this.#ttl.value.replace(/\s/g, "")) || untypedTtl,
+      etag: replaced?.etag,
+    };
   }
 
   /** @param {StoredRecord | undefined} replaced The version that the user has agreed to replace. */
   async #save(replaced) {
-    if (this.#isSaving || !this.#value) return;
+    const mine = this.#value;
+    if (this.#isSaving || !mine) return;
     const key = this.key || parseKey(this.#name.value);
-    const keepsType = replaced && this.#record && this.#type.value === this.#record.type;
-    const type = keepsType ? replaced.type : this.#type.value.trim();
-    const ttl = parseKey(this.#ttl.value.replace(/\s/g, "")) || "keep";
-    this.#isSaving = true;
+    this.#isSaving = this.#name.readOnly = true;
+    this.#requests++;
+    patch(this.#notice);
     try {
       if (key.length > MAX_KEY_BYTES) throw new Error(`The key has ${key.length} bytes. The limit is ${MAX_KEY_BYTES}.`);
-      await writeRecord(key, { value: this.#value.value(), type, ttl, etag: replaced?.etag }).then(
-        () => this.#saved(key),
-        (error) => (statusOf(error) === 412 ? this.#showConflict(key) : Promise.reject(error)));
+      const value = mine.value();
+      await this.#write(key, mine, replaced).catch((error) => (statusOf(error) === 412 ? this.#showConflict(key, value) : Promise.reject(error)));
     } catch (error) {
-      patch(this.#notice, banner("bad", messageOf(error)));
+      if (this.element.isConnected) patch(this.#notice, banner("bad", messageOf(error)));
+      else toast(`Saving ${showKey(key)} failed. ${messageOf(error)}`);
     }
-    this.#isSaving = false;
+    this.#isSaving = this.#name.readOnly = false;
   }
 
-  /** @param {Key} key */
-  async #saved(key) {
+  /**
+   * What the user types meanwhile stays, as an edit of the new version.
+   * @param {Key} key @param {ValueField} mine @param {StoredRecord | undefined} replaced
+   */
+  async #write(key, mine, replaced) {
+    const write = this.#writeOver(mine, replaced);
+    const sent = { value: mine.value(), type: this.#type.value, ttl: this.#ttl.value };
+    await writeRecord(key, write);
     this.#onChange();
-    if (this.key) await this.#load();
-    else this.#leave(key);
+    const stored = await readRecord(key).catch(() => null);
+    // Unless the read finds this write, the old version stays the condition, so the next save shows a conflict.
+    this.#record = stored && isSameBytes(stored.value, write.value) ? stored : replaced && { ...replaced, value: write.value, type: write.type };
+    mine.stored = sent.value;
+    const hasTyped = mine.isEdited() || this.#type.value !== sent.type || this.#ttl.value !== sent.ttl;
+    if (this.#type.value === sent.type) this.#type.value = this.#record?.type ?? write.type;
+    if (this.#ttl.value === sent.ttl) this.#ttl.value = "";
+    const isNew = !this.key;
+    this.key = key;
+    if (hasTyped || stored === null || (stored && isSameBytes(stored.value, sent.value))) this.#draw();
+    else this.#fill(stored);
+    if (isNew && this.element.isConnected) location.hash = keysLink(this.prefix, key);
     toast(`Saved ${showKey(key)}`);
   }
 
@@ -140,18 +185,18 @@ export class Editor {
     if (this.element.isConnected) location.hash = keysLink(this.prefix, key);
   }
 
-  /** @param {Key} key */
-  async #showConflict(key) {
-    const theirs = await readRecord(key);
-    const what = !theirs ? "This key was deleted, or has expired." : this.#record ? "Someone else changed this key." : "This key already exists.";
-    const discard = () => (this.key ? this.#fill(theirs) : this.#leave(key));
-    const choices = h("span", { class: "chips" },
-      button(theirs ? "Overwrite" : "Create it again", () => this.#save(theirs), { class: "small danger" }),
-      button("Discard my edit", discard, { class: "small" }));
-    patch(this.#notice, banner("warning", h("b", {}, what), " Your edit was not saved.",
-      theirs && ` The stored value is now (${size(theirs.value.length)}):`,
-      theirs && h("pre", {}, showValue(theirs.value, formatsOf(theirs.value)[0]).slice(0, PREVIEW_CHARACTERS)), choices));
-    this.#name.oninput = () => patch(this.#notice); // the choices concern the old name
+  /** @param {Key} key @param {Uint8Array} mine */
+  async #showConflict(key, mine) {
+    if (!this.element.isConnected) throw new Error("Someone else changed the key.");
+    const stored = await readRecord(key);
+    this.#notice.replaceChildren(conflictBanner({
+      opened: this.#record,
+      stored,
+      mine,
+      fileName: this.#fileName(),
+      overwrite: () => this.#save(stored),
+      discard: () => (this.key ? (this.#fill(stored), this.refresh()) : this.#leave(key)),
+    }));
     this.#notice.scrollIntoView({ block: "nearest" });
   }
 

@@ -1,9 +1,10 @@
 // The field that shows and edits a value. An unedited value keeps its exact bytes.
 
 import { messageOf } from "../api.js";
-import { banner, button, h, patch } from "../dom.js";
+import { isSameBytes } from "../bytes.js";
+import { banner, button, download, h, patch } from "../dom.js";
 import { size } from "../format.js";
-import { EDITABLE_BYTES, formatsOf, parseValue, showValue } from "./formats.js";
+import { EDITABLE_BYTES, formatsOf, isIndented, isJson, parseValue, showValue } from "./formats.js";
 import { MAX_VALUE_BYTES } from "./store.js";
 
 /** @typedef {import("./formats.js").Format} Format */
@@ -13,29 +14,34 @@ export class ValueField {
   #note = h("div");
   #area = h("textarea", { name: "value", "aria-label": "Value", spellcheck: "false", autocapitalize: "off", rows: 12 });
   #bytes;
+  /** What counts as not edited. */
+  stored;
   #isWritable;
   /** @type {Format} */
   #format = "Text";
   /** The text of `#bytes`. */
   #shown = "";
-  #isReplaced = false;
 
-  /** @param {Uint8Array} value @param {boolean} isWritable @param {string} fileName For a download. */
+  /** @param {Uint8Array} value @param {boolean} isWritable @param {() => string} fileName For a download. */
   constructor(value, isWritable, fileName) {
-    this.#bytes = value;
+    this.#bytes = this.stored = value;
     this.#isWritable = isWritable;
     /** @type {HTMLInputElement} */
-    const picker = h("input", { type: "file", hidden: true, onchange: () => this.#load(picker.files?.[0]) });
+    const picker = h("input", { type: "file", hidden: true, onchange: () => (this.#load(picker.files?.[0]), (picker.value = "")) });
     const files = h("span", { class: "chips" },
       isWritable && button("Upload", () => picker.click(), { class: "small" }),
-      button("Download", () => this.#guarded(() => this.#download(fileName)), { class: "small" }), picker);
+      button("Download", () => this.#guarded(() => download(this.value(), fileName())), { class: "small" }), picker);
     this.element = h("div", { class: "stack tight" }, h("div", { class: "bar" }, this.#tabs, files), this.#note, this.#area);
     this.#area.oninput = () => this.#drawTabs();
     this.#show(formatsOf(value)[0]);
   }
 
   isEdited() {
-    return this.#isReplaced || this.#area.value !== this.#shown;
+    try {
+      return !isSameBytes(this.value(), this.stored);
+    } catch {
+      return true;
+    }
   }
 
   /**
@@ -53,7 +59,8 @@ export class ValueField {
     this.#area.value = showValue(this.#bytes, format);
     this.#shown = this.#area.value; // the field normalizes line ends
     this.#area.readOnly = isPartial || !this.#isWritable;
-    patch(this.#note, isPartial && banner("info", `Showing the first ${size(EDITABLE_BYTES[format])}. To edit this value, download and upload it.`));
+    patch(this.#note, isPartial && banner("info", `Showing the first ${size(EDITABLE_BYTES[format])}. To edit this value, download and upload it.`),
+      this.#isWritable && isIndented(this.#bytes, format) && h("p", { class: "muted" }, "Shown indented, and saved on one line. To change the layout, switch to Text."));
     this.#drawTabs();
   }
 
@@ -68,9 +75,8 @@ export class ValueField {
 
   /** @param {Format} format */
   #switchTo(format) {
-    const bytes = this.value(this.#format === "JSON" ? "Text" : this.#format);
+    const bytes = this.value(this.#format === "JSON" && !isJson(this.#area.value) ? "Text" : this.#format);
     if (!formatsOf(bytes).includes(format)) throw new Error(`This value cannot be shown as ${format}.`);
-    this.#isReplaced = this.isEdited();
     this.#bytes = bytes;
     this.#show(format);
   }
@@ -80,16 +86,8 @@ export class ValueField {
     return file && this.#guarded(async () => {
       if (file.size > MAX_VALUE_BYTES) throw new Error(`The file has ${size(file.size)}. A value can have ${size(MAX_VALUE_BYTES)} at most.`);
       this.#bytes = new Uint8Array(await file.arrayBuffer());
-      this.#isReplaced = true;
       this.#show(formatsOf(this.#bytes)[0]);
     });
-  }
-
-  /** @param {string} fileName */
-  #download(fileName) {
-    const url = URL.createObjectURL(new Blob([/** @type {BlobPart} */ (this.value())], { type: "application/octet-stream" }));
-    h("a", { href: url, download: fileName }).click();
-    setTimeout(() => URL.revokeObjectURL(url), 60_000);
   }
 
   /** @param {() => unknown} action */

@@ -40,6 +40,7 @@ export class KeysView {
         h("span", { class: "chips aside" }, this.#watch, this.#deleteAll, this.#create)),
       this.#panes);
     this.#panes.prepend(this.#list.element);
+    this.#search.oninput = () => this.#offerDeletion();
   }
 
   /** @param {Route} route */
@@ -49,7 +50,7 @@ export class KeysView {
     this.#prefix = prefix;
     this.#search.value = showKey(prefix);
     this.#create.hidden = !this.#mayWrite(prefix);
-    this.#deleteAll.hidden = !prefix || !this.#mayWrite(prefix);
+    this.#offerDeletion();
     this.#open(key);
     if (closesEditor) this.#list.focus(); // while it still marks the key that was open
     this.#list.show(prefix, key);
@@ -110,8 +111,16 @@ export class KeysView {
     return Promise.all([this.#list.reload(), withEditor && this.#editor?.key && this.#editor.refresh()]);
   }
 
+  #offerDeletion() {
+    const prefix = parseKey(this.#search.value);
+    this.#deleteAll.hidden = !prefix || !this.#mayWrite(prefix);
+  }
+
+  /** Takes the prefix in the field, even if the list still shows another one. */
   async #deletePrefix() {
-    await deletePrefix(this.#prefix);
+    const prefix = parseKey(this.#search.value);
+    if (!prefix) return;
+    await deletePrefix(prefix);
     await this.#refresh(true);
   }
 }
