@@ -54,7 +54,7 @@ class Verify(SystemTest):
             cluster.http(node, "PUT", "/v1/kv/padding", bytes(1 << 20))
             return bool(copy_status()["applied"] > KEYS + 100)
 
-        self.succeeds(cluster.cli("import", "-", text='{"key": "padding", "value": ""}\n' * 200))
+        self.succeeds(cluster.cli("batch", text=json.dumps({"operations": [{"op": "put", "key": "padding", "value": ""}] * 200})))
         eventually(has_checkpoint, "the keys are in the store")
         cluster.stop(node)
         path = cluster.data(node) / "shard-s/store/data.mdb"
