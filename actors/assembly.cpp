@@ -68,6 +68,7 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   if (!storage) return assemble_unopened_copy(shard, node, options, storage.error());
   NodeOptions limits = is_volatile ? volatile_limits(options) : options;
   limits.copy.clock = storage->clock;
+  limits.primary.history = storage->history;
   limits.copy.measures = options.measures->of(shard.name);
   // Here, because the search may read from the disk, and the main thread must not.
   limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));

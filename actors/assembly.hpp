@@ -65,6 +65,7 @@ struct MemberStorage {
   std::shared_ptr<Store> store;
   std::uint64_t incarnation = 0;  // of the folder that both are in
   std::shared_ptr<ShardClock> clock;
+  std::shared_ptr<ShardHistory> history = std::make_shared<ShardHistory>();
 };
 using OpenStorage = std::function<Result<MemberStorage>(const ShardInfo& shard)>;
 

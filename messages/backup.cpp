@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "messages/codec/little_endian.hpp"
 #include "messages/codec/pack_position.hpp"
 #include "messages/limits.hpp"
 
@@ -9,7 +10,7 @@ namespace dkv::backup {
 
 namespace {
 
-constexpr std::size_t kMaxBackupTokens = 8;
+constexpr std::size_t kMaxBackupTokens = 9;
 
 void pack_step(Packer& out, const ChunkQuery& step) {
   out.array(4).bytes(step.from_key).uint(step.max_bytes);
@@ -50,13 +51,15 @@ decltype(Query::step) read_step(Unpacker& in) {
   }
 }
 
+Error malformed_backup_message() { return {Errc::bad_request, "the backup message is malformed"}; }
+
 template <class Message, class Read>
 Result<Message> decode_array(std::string_view bytes, std::size_t fields, const Read& read) {
   Unpacker in;
   in.parse(bytes, kMaxBackupTokens);
   in.array(fields);
   Message message = read(in);
-  if (!in.done()) return Error{Errc::bad_request, "the backup message is malformed"};
+  if (!in.done()) return malformed_backup_message();
   return message;
 }
 
@@ -65,8 +68,9 @@ Result<Message> decode_array(std::string_view bytes, std::size_t fields, const R
 std::string encode(const Query& query) {
   std::string bytes;
   Packer out(bytes);
-  out.array(3).uint(query.run).uint(query.step.index() + 1);
+  out.array(query.state ? 4 : 3).uint(query.run).uint(query.step.index() + 1);
   std::visit([&](const auto& step) { pack_step(out, step); }, query.step);
+  if (query.state) out.uint(*query.state);
   return bytes;
 }
 
@@ -92,8 +96,24 @@ std::string encode(const Marked& marked) {
   return bytes;
 }
 
+void append_state(std::string& answer, std::uint64_t state) { append_little_endian(answer, state); }
+
+Result<std::uint64_t> take_state(std::string& answer) {
+  if (answer.size() < sizeof(std::uint64_t)) return malformed_backup_message();
+  const std::size_t at = answer.size() - sizeof(std::uint64_t);
+  const auto state = get_little_endian<std::uint64_t>(answer, at);
+  answer.resize(at);
+  return state;
+}
+
 Result<Query> decode_query(std::string_view bytes) {
-  return decode_array<Query>(bytes, 3, [](Unpacker& in) { return Query{in.uint(), read_step(in)}; });
+  Unpacker in;
+  in.parse(bytes, kMaxBackupTokens);
+  const std::size_t fields = in.array();
+  Query query{in.uint(), read_step(in)};
+  if (fields == 4) query.state = in.uint();
+  if (!in.done() || fields != (query.state ? 4U : 3U)) return malformed_backup_message();
+  return query;
 }
 
 Result<Chunk> decode_chunk(std::string_view bytes) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -49,6 +50,9 @@ struct Completed {
 struct Query {
   std::uint64_t run = 0;  // tells concurrent backups apart
   std::variant<ChunkQuery, FramesQuery, MarkQuery, CheckQuery, Completed> step{};
+  /// A ShardInfo::change, or 0 for none. The query fails with condition_failed unless the primary has seen
+  /// that state; a check needs it to be the current one. With it, the answer ends with the current state.
+  std::optional<std::uint64_t> state{};
   bool operator==(const Query&) const = default;
 };
 
@@ -74,8 +78,11 @@ std::string encode(const Query& query);
 std::string encode(const Chunk& chunk);
 std::string encode(const Frames& frames);
 std::string encode(const Marked& marked);
+void append_state(std::string& answer, std::uint64_t state);
 
 // Errors: bad_request.
+/// Removes what append_state() has added.
+Result<std::uint64_t> take_state(std::string& answer);
 Result<Query> decode_query(std::string_view bytes);
 Result<Chunk> decode_chunk(std::string_view bytes);
 Result<Frames> decode_frames(std::string_view bytes);

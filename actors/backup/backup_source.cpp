@@ -26,6 +26,9 @@ void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_v
   if (!admit(call.query.run, now))
     return refuse(call, {Errc::overloaded, "too many backups are running; retry shortly"}, out);
   const auto& step = call.query.step;
+  const std::uint64_t known = call.query.state.value_or(0);
+  if (known != 0 && !history_->contains(known) && !std::holds_alternative<backup::CheckQuery>(step))  // B8
+    return refuse(call, {Errc::condition_failed, "the primary does not know the backup's history"}, out);
   if (const auto* completed = std::get_if<backup::Completed>(&step)) {
     state_.copy.measures().backed_up_ms.set(completed->unix_ms);
     answer(call, {}, out);
@@ -86,7 +89,7 @@ Seq BackupSource::log_needed_after() const {
 Seq BackupSource::check_cuts(const Revealed& revealed, TimePoint now, Effects& out) {
   for (Call& call : checks_) {
     pauses_.end(call.query.run);
-    if (const char* objection = objection_to(std::get<backup::CheckQuery>(call.query.step), revealed)) {
+    if (const char* objection = objection_to(call.query, revealed)) {
       refuse(call, {Errc::unavailable, objection}, out);
     } else {
       answer(call, {}, out);
@@ -97,9 +100,11 @@ Seq BackupSource::check_cuts(const Revealed& revealed, TimePoint now, Effects& o
   return pauses_.limit();
 }
 
-const char* BackupSource::objection_to(const backup::CheckQuery& check, const Revealed& revealed) const {
+const char* BackupSource::objection_to(const backup::Query& query, const Revealed& revealed) const {
+  const auto& check = std::get<backup::CheckQuery>(query.step);
+  const bool is_in_other_state = query.state && *query.state != state_.shard->change;
   if (rules_.leased && !revealed.has_lease) return "the primary has no lease";
-  if (rules_.same_topology && check.topology_version != state_.topology->version)
+  if (rules_.same_topology && (check.topology_version != state_.topology->version || is_in_other_state))
     return "the topology changed during the cut";
   if (check.mark.epoch != state_.epoch) return "the shard entered a new epoch during the cut";
   if ((rules_.nothing_committed && revealed.committed.seq > check.mark.seq) ||
@@ -151,6 +156,7 @@ void BackupSource::abandon(const std::string& reason, Effects& out) {
 }
 
 void BackupSource::answer(Call& call, std::string bytes, Effects& out) const {
+  if (call.query.state) backup::append_state(bytes, state_.shard->change);
   send_reply(state_.self.node, std::move(call.asker),
              {call.request_id, rpc::MaintenanceReply{std::move(bytes)}}, out);
 }

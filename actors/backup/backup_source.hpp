@@ -5,12 +5,15 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "actors/backup/cut_pauses.hpp"
 #include "actors/backup/cut_rules.hpp"
+#include "actors/backup/shard_history.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/reply.hpp"
 #include "messages/backup.hpp"
@@ -27,7 +30,8 @@ class BackupSource {
   };
 
   /// `state` must outlive it.
-  BackupSource(PrimaryState& state, CutRules rules) : state_(state), rules_(rules) {}
+  BackupSource(PrimaryState& state, std::shared_ptr<const ShardHistory> history, CutRules rules)
+      : state_(state), history_(std::move(history)), rules_(rules) {}
 
   /// `committed` is the last committed event.
   void on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
@@ -68,13 +72,14 @@ class BackupSource {
 
   bool admit(std::uint64_t run, TimePoint now);
   void ask_for_frames(Call call, Position committed, Effects& out);
-  const char* objection_to(const backup::CheckQuery& check, const Revealed& revealed) const;
+  const char* objection_to(const backup::Query& query, const Revealed& revealed) const;
   bool has_chunk_to_read() const { return !unread_.empty() && !unread_.front().disk.is_pending(); }
   void read_chunk(Effects& out);
   void answer(Call& call, std::string bytes, Effects& out) const;
   void refuse(Call& call, Error error, Effects& out) const;
 
   PrimaryState& state_;
+  std::shared_ptr<const ShardHistory> history_;
   CutRules rules_;
   std::map<std::uint64_t, Run> runs_;
   std::deque<Seq> checkpoints_;  // the latest ones

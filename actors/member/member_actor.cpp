@@ -188,6 +188,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   if (shard == nullptr) return;  // it was removed, and the node will stop this actor
   const TopologyPtr older = std::exchange(view_.topology, newer);  // keeps `before` alive
   const ShardInfo* before = std::exchange(view_.shard, shard);
+  options_.primary.history->add({shard->epoch, shard->change});
   const bool was_member = before != nullptr && is_member(*before, self.node);
   if (!was_member && is_member(*shard, self.node)) out.send({self.node, Role::router, {}}, MemberStarted{});
   election_.on_topology(before, now);

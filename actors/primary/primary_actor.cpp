@@ -66,7 +66,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                  options.stored_outcomes}),
       sweeper_(state_, commits_, options.moves.owner_expires),
       snapshots_(options.sound_source),
-      backups_(state_, options.cuts),
+      backups_(state_, options.history, options.cuts),
       migration_source_(state_, options.moves),
       migrator_(state_, commits_, options.slots_chunk_bytes, options.moves,
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {

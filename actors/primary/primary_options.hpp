@@ -3,8 +3,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 
 #include "actors/backup/cut_rules.hpp"
+#include "actors/backup/shard_history.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
@@ -24,6 +26,8 @@ struct PrimaryOptions {
   Duration keep_outcomes = 10min;
   /// The size of the chunks that a migration's destination requests.
   std::uint64_t slots_chunk_bytes = kSnapshotChunkBytes;
+  /// Its member adds to it, also while it is a replica.
+  std::shared_ptr<ShardHistory> history = std::make_shared<ShardHistory>();
 
   SafetyRule sync_first{};       // R2: a commit waits for the local disk
   SafetyRule whole_batches{};    // an atomic batch is in one frame

@@ -20,6 +20,7 @@
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/folder_files.hpp"
 #include "gateway/node/foreign_nodes.hpp"
+#include "gateway/node/history_files.hpp"
 #include "gateway/node/known_identity.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/machine_memory.hpp"
@@ -180,6 +181,7 @@ class Node::Impl {
     save_identity();
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
+    histories_.save_all();
     repairs_.write_markers();
     http_.reset();
     foreign_.reset();
@@ -416,6 +418,7 @@ class Node::Impl {
     repairs_.forget(id);
     memory_.remove_copy(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
+    histories_.forget(data_.shard_paths(name).log);
     options_.measures->forget(name);
     setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
   }
@@ -449,6 +452,7 @@ class Node::Impl {
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (storage) storage->clock = clocks_.open(clock_file(shard));
+    if (storage) storage->history = histories_.open(data_.shard_paths(shard.name).log);
     return storage;
   }
 
@@ -497,6 +501,7 @@ class Node::Impl {
   DataFolder data_;
   KnownIdentity identity_;
   ClockFiles clocks_;
+  HistoryFiles histories_;
   Layout layout_;
   Repairs repairs_;
   std::mutex introduced_mutex_;
