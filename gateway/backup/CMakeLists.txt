@@ -1,2 +1,2 @@
-dkv_library(dkv_backup SOURCES chain_reader.cpp copier.cpp replay.cpp stub_filler.cpp LINKS dkv_topology dkv_messages)
+dkv_library(dkv_backup SOURCES chain_reader.cpp copier.cpp history_guard.cpp replay.cpp stub_filler.cpp LINKS dkv_topology dkv_messages)
 add_subdirectory(folder)

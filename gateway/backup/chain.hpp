@@ -37,8 +37,17 @@ struct ChainEnd {
   ShardId shard;
   Position base_start;
   Position log_end;  // the last stored event; not below any chunk of that base
+  std::uint64_t state = 0;  // a ShardInfo::change that identifies the history of these positions
   bool operator==(const ChainEnd&) const = default;
 };
+
+/// The end of a chain as of a restore point with this topology.
+inline ChainEnd chain_end(const ShardCut& cut, Position log_end, const Topology& topology) {
+  // A state says nothing about later epochs, so those get an id that no primary has seen.
+  constexpr std::uint64_t kUnknownState = 2;
+  const ShardInfo& shard = *topology.find_shard(cut.shard);
+  return {cut.shard, cut.base_start, log_end, log_end.epoch > shard.epoch ? kUnknownState : shard.change};
+}
 
 /// Reads a stored base. A chunk is a result of RecordPacker::finish(), and chunks ascend by key.
 class BaseReader {

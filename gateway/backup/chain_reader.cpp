@@ -11,7 +11,12 @@ namespace dkv::backup {
 
 ChainReader::ChainReader(ChainSink& sink, ShardId shard, std::optional<ChainEnd> stored,
                          std::uint64_t chunk_bytes, const Rules& rules)
-    : sink_(sink), shard_(shard), chunk_bytes_(chunk_bytes), rules_(rules) {
+    : sink_(sink),
+      shard_(shard),
+      chunk_bytes_(chunk_bytes),
+      rules_(rules),
+      guard_(stored && rules.same_history ? stored->state : 0),
+      trusts_last_base_(stored.has_value()) {
   if (!stored) {
     start_base();
     return;
@@ -23,7 +28,7 @@ ChainReader::ChainReader(ChainSink& sink, ShardId shard, std::optional<ChainEnd>
 
 void ChainReader::start_base() {
   reading_.emplace(UnfinishedBase{});
-  if (last_base_start_ == Position{}) return;
+  if (!trusts_last_base_) return;
   if (auto earlier = sink_.open_last_base(shard_))
     reading_->stubs = std::make_unique<StubFiller>(std::move(earlier), rules_.stub_version);
 }
@@ -37,6 +42,11 @@ ChainReader::Step ChainReader::restart() {
   base_.reset();
   start_base();
   return {.restarted = true};
+}
+
+void ChainReader::leave_history() {
+  trusts_last_base_ = false;
+  restart();
 }
 
 // ---- the stored log

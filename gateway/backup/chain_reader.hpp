@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gateway/backup/chain.hpp"
+#include "gateway/backup/history_guard.hpp"
 #include "gateway/backup/rules.hpp"
 #include "gateway/backup/stub_filler.hpp"
 #include "messages/backup.hpp"
@@ -34,6 +35,12 @@ class ChainReader {
   Query next_query(std::uint64_t run, std::optional<Position> mark);
   /// The answer to the last query. Errors: those of the sink.
   Result<Step> on_answer(std::string_view answer);
+
+  HistoryGuard& guard() { return guard_; }
+  /// Starts a new chain that takes nothing from the stored one, because equal versions may have other values.
+  void leave_history();
+  /// A restore point uses the chain, so ChainSink::open_last_base() is of its history.
+  void on_point() { trusts_last_base_ = true; }
 
   /// The chain has a complete base, and the log up to its last chunk.
   bool has_base() const { return base_.has_value(); }
@@ -81,6 +88,8 @@ class ChainReader {
   ShardId shard_;
   std::uint64_t chunk_bytes_;
   Rules rules_;
+  HistoryGuard guard_;
+  bool trusts_last_base_;
   std::vector<EpochRange> epochs_;  // of the stored log; empty before the chain begins
   std::optional<Base> base_;
   Position last_base_start_;  // also of a base in an earlier chain

@@ -42,8 +42,9 @@ Copier::Copier(ChainSink& sink, TopologyPtr topology, const std::vector<ChainEnd
 Copier::~Copier() = default;
 
 void Copier::set_topology(TopologyPtr topology) {
-  if (topology_ && topology->version <= topology_->version) return;
+  if (topology_ && topology->version == topology_->version && topology->change == topology_->change) return;
   topology_ = std::move(topology);
+  for (const auto& [shard, chain] : chains_) chain->guard().forget_primary();
   std::size_t changes = std::erase_if(
       chains_, [&](const auto& entry) { return topology_->find_shard(entry.first) == nullptr; });
   for (const ShardInfo& shard : topology_->shards) {
@@ -115,8 +116,9 @@ std::vector<rpc::Maintenance> Copier::data_calls() {
       ++merging;
     }
     if (chain->second->waits_to_merge() && !chain->second->has_base()) continue;
-    calls.push_back(
-        call_of(chain->first, chain->second->next_query(options_.id, awaited_mark(chain->first))));
+    Query query = chain->second->next_query(options_.id, awaited_mark(chain->first));
+    query.state = chain->second->guard().state();
+    calls.push_back(call_of(chain->first, query));
   }
   return calls;
 }
@@ -133,13 +135,19 @@ std::vector<rpc::Maintenance> Copier::cut_calls() {
   std::vector<rpc::Maintenance> calls;
   if (phase_ == Phase::marking) {
     const std::size_t end = options_.rules.marks_first ? cut_.topology->shards.size() : checked_ + 1;
-    for (std::size_t i = checked_; i < end; ++i)
-      calls.push_back(call_of(cut_.topology->shards[i].id, {options_.id, MarkQuery{}}));
+    for (std::size_t i = checked_; i < end; ++i) {
+      const ShardId shard = cut_.topology->shards[i].id;
+      calls.push_back(call_of(shard, {options_.id, MarkQuery{}, chains_.at(shard)->guard().state()}));
+    }
     return calls;
   }
   for (std::size_t i = checked_; i < cut_.shards.size(); ++i) {
     const ShardCut& marked = cut_.shards[i];
-    calls.push_back(call_of(marked.shard, {options_.id, CheckQuery{marked.mark, cut_.topology->version}}));
+    Query check{options_.id, CheckQuery{marked.mark, cut_.topology->version}};
+    // Another history may have a topology with the same version.
+    if (chains_.at(marked.shard)->guard().state())
+      check.state = cut_.topology->find_shard(marked.shard)->change;
+    calls.push_back(call_of(marked.shard, check));
   }
   return calls;
 }
@@ -156,10 +164,11 @@ std::vector<rpc::Maintenance> Copier::completion_calls(std::uint64_t unix_ms) co
 
 Result<Copier::Round> Copier::on_answers(std::vector<Result<std::string>> answers) {
   DKV_ASSERT(answers.size() == asked_.size());
+  Round round;
+  check_histories(answers, round);
   for (std::size_t i = 0; i < answers.size(); ++i) {
     if (const auto fatal = fatal_error(answers[i])) return about(asked_[i], *fatal);
   }
-  Round round;
   if (phase_ == Phase::marking) {
     take_marks(answers, round);
   } else if (phase_ == Phase::checking) {
@@ -168,6 +177,16 @@ Result<Copier::Round> Copier::on_answers(std::vector<Result<std::string>> answer
     return taken.error();
   }
   return round;
+}
+
+void Copier::check_histories(std::vector<Result<std::string>>& answers, Round& round) {
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    ChainReader& chain = *chains_.at(asked_[i]);
+    if (chain.guard().take(answers[i], topology_->find_shard(asked_[i])->change)) continue;
+    chain.leave_history();
+    round.restarted.push_back(asked_[i]);
+    round.diverged.push_back(asked_[i]);
+  }
 }
 
 Result<void> Copier::take_data(std::vector<Result<std::string>>& answers, Round& round) {
@@ -238,6 +257,7 @@ void Copier::finish_cut(Round& round) {
     }
     cut.base_start = chain.base_start();
   }
+  for (const auto& [shard, chain] : chains_) chain->on_point();
   wants_cut_ = false;
   round.point = std::move(cut_);
 }

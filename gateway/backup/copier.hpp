@@ -36,6 +36,8 @@ class Copier {
     std::optional<Error> setback{};
     /// Shards whose log could not be continued, so that they need a new chain.
     std::vector<ShardId> restarted{};
+    /// Those among them that may have another history, and are read in full.
+    std::vector<ShardId> diverged{};
     std::uint64_t records = 0;  // of bases, in this round
     std::uint64_t bytes = 0;    // received in this round
   };
@@ -44,7 +46,8 @@ class Copier {
   Copier(ChainSink& sink, TopologyPtr topology, const std::vector<ChainEnd>& stored, Options options);
   ~Copier();
 
-  /// Takes a topology with users and slot owners. Ignores an older one. Call it only between rounds.
+  /// Takes a topology with users and slot owners. An older one means that the cluster has gone back. Call it
+  /// only between rounds.
   void set_topology(TopologyPtr topology);
   /// Takes a cut as soon as every shard has a base, and repeats the attempt until one succeeds.
   void request_cut();
@@ -71,6 +74,7 @@ class Copier {
   std::vector<rpc::Maintenance> data_calls();
   std::optional<Position> awaited_mark(ShardId shard) const;
   std::vector<rpc::Maintenance> cut_calls();
+  void check_histories(std::vector<Result<std::string>>& answers, Round& round);
   Result<void> take_data(std::vector<Result<std::string>>& answers, Round& round);
   void take_marks(const std::vector<Result<std::string>>& answers, Round& round);
   void take_checks(const std::vector<Result<std::string>>& answers, Round& round);

@@ -13,6 +13,7 @@ struct Rules {
   SafetyRule log_has_chunks{};    // B5: and the position of each chunk
   SafetyRule stub_version{};      // B6: a stub must match a stored record's key and version
   SafetyRule owner_of_cut{};      // B7: the cut's topology picks each slot's chain
+  SafetyRule same_history{};      // B8: a chain continues only at a primary that has seen its last state
 };
 
 }  // namespace dkv::backup

@@ -3,6 +3,7 @@
 #include "tests/sim/backups.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/scenario_steps.hpp"
+#include "tests/sim/small_limits.hpp"
 
 namespace dkv::sim {
 
@@ -170,6 +171,36 @@ void promotion_loses_a_record_of_the_base(FailoverCluster& cluster) {
   if (cluster.result().chains_restarted != 1) cluster.violated("the backup continued a lost history");
 }
 
+/// The checks of one simulated cluster allow no position to repeat, so a twin plays the abandoned history.
+/// Both end with the same write at the same position.
+void another_history_repeats_the_positions(FailoverCluster& cluster) {
+  FailoverCluster abandoned(2, std::make_shared<const Topology>(cluster.world().topology()), small_limits(1));
+  for (FailoverCluster* one : {&abandoned, &cluster}) {
+    settle(*one);
+    one->put(kA, "key-1", one == &abandoned ? "abandoned" : "current");
+    one->run_for(300ms);
+    one->put(kA, "key-2", "same");
+    one->run_for(300ms);
+  }
+  Backups earlier(abandoned);
+  earlier.take_point();
+  Backups backups(cluster);
+  backups.continue_folder_of(earlier);
+  backups.take_point();
+}
+
+void failover_keeps_the_chain(FailoverCluster& cluster) {
+  fill_four_chunks(cluster);
+  Backups backups(cluster);
+  backups.take_point();
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+  backups.restart();
+  backups.take_point();
+  if (cluster.result().chains_restarted != 0) cluster.violated("the backup began a new chain");
+  cluster.world().start(kA);
+}
+
 }  // namespace
 
 const std::vector<Scenario>& backup_scenarios() {
@@ -183,6 +214,8 @@ const std::vector<Scenario>& backup_scenarios() {
       {.name = "last-chunk-changes-meanwhile", .script = last_chunk_changes_meanwhile},
       {.name = "promotion-loses-a-chunk", .script = promotion_loses_a_chunk},
       {.name = "promotion-loses-a-record-of-the-base", .script = promotion_loses_a_record_of_the_base},
+      {.name = "another-history-repeats-the-positions", .script = another_history_repeats_the_positions},
+      {.name = "failover-keeps-the-chain", .script = failover_keeps_the_chain},
   };
   return kAll;
 }

@@ -27,6 +27,12 @@ void Backups::restart() {
   requested_at_.reset();
 }
 
+void Backups::continue_folder_of(const Backups& other) {
+  durable_ = other.durable_;
+  durable_ends_ = other.durable_ends_;
+  restart();
+}
+
 void Backups::request_cut() {
   if (!requested_at_) requested_at_ = cluster_.world().now();
   copier_->request_cut();
@@ -81,7 +87,8 @@ Duration Backups::end_round(std::vector<Result<std::string>> answers) {
     durable_ = chains_;
     durable_ends_.clear();
     for (const backup::ShardCut& cut : round->point->shards)
-      durable_ends_.push_back({cut.shard, cut.base_start, chains_.chains.at(cut.shard).log_end});
+      durable_ends_.push_back(
+          backup::chain_end(cut, chains_.chains.at(cut.shard).log_end, *round->point->topology));
   }
   if (!round->setback) return {};
   topology_ =

@@ -32,6 +32,8 @@ class Backups {
   void take_point();
   /// The next run starts with the newest topology, and from the last restore point.
   void restart();
+  /// Likewise, from the last restore point of another cluster's backup.
+  void continue_folder_of(const Backups& other);
   /// Called before a query is sent. Returns how long that takes to arrive.
   std::function<Duration(ShardId, const backup::Query&)> delay_of;
   /// Acknowledged writes that are not in the cluster's history.

@@ -37,22 +37,19 @@ Result<void> delete_shared_files(
   return {};
 }
 
-Result<bool> delete_point_files_before(const std::filesystem::path& folder, PointInfo first_kept,
-                                       std::size_t max_files) {
-  const auto hours = names_in(folder / kPointsFolder);
-  if (!hours) return hours.error();
-  for (const std::string& hour : *hours) {
-    const auto points = point_files_in(folder, hour);
-    if (!points) return points.error();
-    for (const PointInfo& point : *points) {
-      if (point.number >= first_kept.number) return true;
-      if (max_files-- == 0) return false;
-      if (const auto deleted = delete_backup_file(folder / point_file(point)); !deleted)
-        return deleted.error();
-    }
-    ::rmdir((folder / kPointsFolder / hour).c_str());  // fails if it holds files that are not ours
+Result<bool> delete_point_files_before(const std::filesystem::path& folder, std::vector<PointInfo>& points,
+                                       PointInfo first_kept, std::size_t max_files) {
+  Result<void> deleted;
+  auto point = points.begin();
+  for (; point != points.end() && point->number < first_kept.number && max_files > 0; ++point, --max_files) {
+    const std::filesystem::path path = folder / point_file(*point);
+    deleted = delete_backup_file(path);
+    if (!deleted) break;
+    ::rmdir(path.parent_path().c_str());  // fails while it holds other files
   }
-  return true;
+  points.erase(points.begin(), point);
+  if (!deleted) return deleted.error();
+  return points.empty() || points.front().number >= first_kept.number;
 }
 
 }  // namespace
@@ -63,7 +60,8 @@ Result<void> delete_orphans(const std::filesystem::path& folder, PointInfo newes
   });
 }
 
-Result<bool> delete_expired(const std::filesystem::path& folder, PointInfo oldest, std::size_t max_files) {
+Result<bool> delete_expired(const std::filesystem::path& folder, std::vector<PointInfo>& points,
+                            PointInfo oldest, std::size_t max_files) {
   // NFS grants an exclusive lock only on a file that is open for writing.
   const Descriptor format(::open((folder / kFormatFile).c_str(), O_RDWR | O_CLOEXEC));
   if (format.get() < 0) return system_error(errno, "cannot open", folder / kFormatFile);
@@ -75,7 +73,7 @@ Result<bool> delete_expired(const std::filesystem::path& folder, PointInfo oldes
     return first_use.number <= oldest.number && std::find(used.begin(), used.end(), name) == used.end();
   });
   if (!deleted) return deleted.error();
-  return delete_point_files_before(folder, manifest->first_needed(), max_files);
+  return delete_point_files_before(folder, points, manifest->first_needed(), max_files);
 }
 
 }  // namespace dkv::backup

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <filesystem>
+#include <vector>
 
 #include "gateway/backup/folder/folder_reader.hpp"
 
@@ -13,6 +14,8 @@ Result<void> delete_orphans(const std::filesystem::path& folder, PointInfo newes
 
 /// Deletes what only the points before `oldest` need. A durable manifest must have declared them expired.
 /// Returns false if it has to be called again: it has deleted `max_files`, or a reader has pinned the folder.
-Result<bool> delete_expired(const std::filesystem::path& folder, PointInfo oldest, std::size_t max_files);
+/// `points` are all point files, ordered by number. The deleted ones are removed from it.
+Result<bool> delete_expired(const std::filesystem::path& folder, std::vector<PointInfo>& points,
+                            PointInfo oldest, std::size_t max_files);
 
 }  // namespace dkv::backup

@@ -86,7 +86,8 @@ Result<FolderCheck> check_folder(
   if (!pin) return pin.error();
   const auto points = all_point_files(folder);
   if (!points) return points.error();
-  const auto newest = last_intact_manifest(folder);
+  if (const auto single = check_not_merged(folder, *points); !single) return single.error();
+  const auto newest = last_intact_manifest(folder, *points);
   if (!newest) return newest.error();
   std::uint64_t first_needed = std::max<std::uint64_t>(newest->oldest.number, 1);
   for (const PointInfo& point : *points) {

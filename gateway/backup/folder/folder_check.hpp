@@ -20,7 +20,7 @@ struct FolderCheck {
   std::uint64_t bytes = 0;
 };
 
-/// Reports progress in bytes. Errors: those of list_points().
+/// Reports progress in bytes. Errors: those of list_points() and check_not_merged().
 Result<FolderCheck> check_folder(
     const std::filesystem::path& folder,
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);

@@ -9,7 +9,7 @@
 #include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
-#include "messages/limits.hpp"
+#include "gateway/backup/folder/point_times.hpp"
 
 namespace dkv::backup {
 
@@ -18,10 +18,10 @@ namespace {
 class FolderPoint final : public StoredPoint {
  public:
   FolderPoint(std::filesystem::path folder, Descriptor pin, Manifest manifest, TopologyPtr topology)
-      : folder_(std::move(folder)), pin_(std::move(pin)), manifest_(std::move(manifest)) {
-    point_.topology = std::move(topology);
-    for (const ShardEntry& entry : manifest_.shards) point_.shards.push_back(entry.cut);
-  }
+      : folder_(std::move(folder)),
+        pin_(std::move(pin)),
+        manifest_(std::move(manifest)),
+        point_{std::move(topology), manifest_.cuts()} {}
 
   PointInfo info() const override { return manifest_.self; }
   const RestorePoint& point() const override { return point_; }
@@ -144,26 +144,46 @@ Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& fol
       std::make_unique<FolderPoint>(folder, std::move(pin), std::move(*manifest), std::move(*topology)));
 }
 
-Error no_such_point_error(const std::filesystem::path& folder, std::uint64_t time_ms) {
+/// `wanted` follows the words "no restore point".
+Error no_such_point_error(const std::filesystem::path& folder, const std::string& wanted) {
   const auto points = list_points(folder);
   if (!points) return points.error();
   if (points->empty())
     return {Errc::not_found, folder.string() + " has no restore point: no backup into it has finished"};
-  return {Errc::not_found, folder.string() + " has no restore point at or before " + utc_text(time_ms) +
-                               "; its points range from " + utc_text(points->front().time_ms) + " to " +
-                               utc_text(points->back().time_ms)};
+  return {Errc::not_found, folder.string() + " has no restore point " + wanted + "; its points range from " +
+                               utc_text(points->front().time_ms) + " to " + utc_text(points->back().time_ms) +
+                               ", with the numbers " + std::to_string(points->front().number) + " to " +
+                               std::to_string(points->back().number)};
 }
 
-/// Fails if a missing file may be a better match for `time_ms` than `found`.
-Result<void> check_no_point_is_skipped(const std::filesystem::path& folder, PointInfo found,
-                                       std::uint64_t time_ms) {
-  const auto next = first_point_file_after(folder, time_ms);
-  if (!next) return next.error();
-  if (next->number <= found.number + 1 || time_ms == found.time_ms) return {};
+/// Fails if a missing file may be a better match than `found`.
+Result<void> check_no_point_is_skipped(const std::filesystem::path& folder, Points points, PointInfo found) {
+  const auto next = std::find(points.begin(), points.end(), found) + 1;
+  if (next == points.end() || next->number == found.number + 1) return {};
   const auto manifest = read_manifest(folder, *next);
   if (!manifest) return manifest.error();
   return Error{Errc::corrupt, (folder / point_file(manifest->previous)).string() +
                                   " is missing; the last point before the gap is " + utc_text(found.time_ms)};
+}
+
+/// `choose` picks one of all point files, or number 0.
+template <class Choose>
+Result<std::unique_ptr<StoredPoint>> open_point_by(const std::filesystem::path& folder,
+                                                   const std::string& wanted, const Choose& choose) {
+  auto pin = pin_folder(folder);
+  if (!pin) return pin.error();
+  const auto points = all_point_files(folder);
+  if (!points) return points.error();
+  const Result<PointInfo> info = choose(*points);
+  if (!info) return info.error();
+  if (info->number == 0) return no_such_point_error(folder, wanted);
+  auto point = load_point(folder, std::move(*pin), *info);
+  const auto newest = last_intact_manifest(folder, *points);
+  if (!newest) return newest.error();
+  // A copy of the folder from which nothing is deleted still has the files of expired points.
+  const bool is_gone = info->number < newest->oldest.number && !(point && (*point)->verify({}));
+  if (is_gone) return no_such_point_error(folder, wanted);
+  return point;
 }
 
 }  // namespace
@@ -173,31 +193,40 @@ Result<std::vector<PointInfo>> list_points(const std::filesystem::path& folder) 
   if (!pin) return pin.error();
   auto points = all_point_files(folder);
   if (!points) return points;
-  const auto newest = last_intact_manifest(folder);
+  const auto newest = last_intact_manifest(folder, *points);
   if (!newest) return newest.error();
   std::erase_if(*points, [&](const PointInfo& point) { return point.number < newest->oldest.number; });
   return points;
 }
 
 Result<std::unique_ptr<StoredPoint>> open_point(const std::filesystem::path& folder,
-                                                std::optional<std::uint64_t> time_ms) {
+                                                std::optional<std::uint64_t> time_ms, std::uint64_t now_ms) {
+  const auto choose = [&](const std::vector<PointInfo>& points) -> Result<PointInfo> {
+    if (points.empty()) return PointInfo{};
+    const PointInfo found = time_ms ? point_at(folder, points, *time_ms, now_ms) : points.back();
+    if (found.number == 0 || time_ms == found.time_ms) return found;
+    auto checked = check_not_merged(folder, points);
+    if (checked) checked = check_no_point_is_skipped(folder, points, found);
+    return checked ? Result<PointInfo>(found) : checked.error();
+  };
+  return open_point_by(folder, "at or before " + utc_text(time_ms.value_or(now_ms)), choose);
+}
+
+Result<std::unique_ptr<StoredPoint>> open_numbered_point(const std::filesystem::path& folder,
+                                                         std::uint64_t number) {
+  const auto choose = [&](const std::vector<PointInfo>& points) -> Result<PointInfo> {
+    if (const auto single = check_not_merged(folder, points); !single) return single.error();
+    const auto found = std::find_if(points.begin(), points.end(),
+                                    [&](const PointInfo& point) { return point.number == number; });
+    return found == points.end() ? PointInfo{} : *found;
+  };
+  return open_point_by(folder, "number " + std::to_string(number), choose);
+}
+
+Result<std::unique_ptr<StoredPoint>> open_known_point(const std::filesystem::path& folder, PointInfo info) {
   auto pin = pin_folder(folder);
   if (!pin) return pin.error();
-  const std::uint64_t latest_ms = time_ms.value_or(kMaxTimeMs);
-  const auto info = last_point_file(folder, latest_ms);
-  if (!info) return info.error();
-  if (info->number == 0) return no_such_point_error(folder, latest_ms);
-  auto point = load_point(folder, std::move(*pin), *info);
-  const auto newest = last_intact_manifest(folder);
-  if (!newest) return newest.error();
-  // A copy of the folder from which nothing is deleted still has the files of expired points.
-  const bool is_gone = info->number < newest->oldest.number && !(point && (*point)->verify({}));
-  if (is_gone) return no_such_point_error(folder, latest_ms);
-  if (point && time_ms) {
-    if (const auto checked = check_no_point_is_skipped(folder, *info, *time_ms); !checked)
-      return checked.error();
-  }
-  return point;
+  return load_point(folder, std::move(*pin), info);
 }
 
 }  // namespace dkv::backup

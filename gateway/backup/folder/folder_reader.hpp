@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gateway/backup/chain.hpp"
+#include "messages/limits.hpp"
 
 namespace dkv::backup {
 
@@ -36,9 +37,15 @@ class StoredPoint {
 /// Oldest first. Errors: not_found if `folder` is no backup; wrong_version; corrupt; io_error.
 Result<std::vector<PointInfo>> list_points(const std::filesystem::path& folder);
 
-/// The last point at or before `time_ms`, or the newest. Errors: those of list_points(); not_found, which names
-/// the available times.
+/// The last point at or before `time_ms`, or the newest. Points whose time is after `now_ms` are misdated:
+/// see point_at(). Errors: those of list_points(); not_found, which names the available times.
 Result<std::unique_ptr<StoredPoint>> open_point(const std::filesystem::path& folder,
-                                                std::optional<std::uint64_t> time_ms);
+                                                std::optional<std::uint64_t> time_ms,
+                                                std::uint64_t now_ms = kMaxTimeMs);
+/// Errors: the same.
+Result<std::unique_ptr<StoredPoint>> open_numbered_point(const std::filesystem::path& folder,
+                                                         std::uint64_t number);
+/// Errors: those of list_points(), and corrupt if its file is missing.
+Result<std::unique_ptr<StoredPoint>> open_known_point(const std::filesystem::path& folder, PointInfo info);
 
 }  // namespace dkv::backup

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <random>
+#include <set>
 #include <sys/file.h>
 #include <system_error>
 #include <utility>
@@ -12,7 +13,7 @@
 #include "gateway/backup/folder/base_file.hpp"
 #include "gateway/backup/folder/cleanup.hpp"
 #include "gateway/backup/folder/layout.hpp"
-#include "messages/limits.hpp"
+#include "gateway/backup/folder/point_times.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::backup {
@@ -24,7 +25,7 @@ constexpr const char* kUnfinishedFolder = "unfinished";
 /// A restore reads the whole log after its bases. These two bound that work.
 constexpr std::uint64_t kMaxLogFilesPerBase = 86'400;
 constexpr std::uint64_t kMinLogBytesPerBase = std::uint64_t{1} << 30;
-/// Looking for expired points lists a folder, so it is not done for each point.
+/// Looking for expired points reads manifests, so it is not done for each point.
 constexpr std::uint64_t kMaxExpiryIntervalMs = 60'000;
 
 /// Whether the folder is a backup already. Otherwise it is created or found empty.
@@ -91,24 +92,26 @@ Result<void> FolderWriter::lock() {
 }
 
 Result<void> FolderWriter::load_newest() {
-  const auto newest = last_point_file(folder_, kMaxTimeMs);
-  if (!newest) return newest.error();
-  newest_ = *newest;
-  if (newest_.number != 0) {
+  auto points = all_point_files(folder_);
+  if (!points) return points.error();
+  points_ = std::move(*points);
+  if (const auto single = check_not_merged(folder_, points_); !single)
+    return Error{Errc::bad_request, single.error().message};
+  if (newest().number != 0) {
     // A killed run may have renamed its point file without making the name durable.
-    const std::filesystem::path hour = (folder_ / point_file(newest_)).parent_path();
+    const std::filesystem::path hour = (folder_ / point_file(newest())).parent_path();
     for (const std::filesystem::path& path : {hour, hour.parent_path()}) {
       if (auto synced = sync_folder(path); !synced) return synced;
     }
   }
-  auto last = last_intact_manifest(folder_);
+  auto last = last_intact_manifest(folder_, points_);
   if (!last) return last.error();
   last_ = std::move(*last);
   const auto names = names_in(folder_ / kTopologiesFolder);
   if (!names) return names.error();
   for (auto name = names->rbegin(); name != names->rend() && !topology_; ++name) {
     const auto first_use = point_in_name(*name);
-    if (!first_use || first_use->number > newest_.number) continue;
+    if (!first_use || first_use->number > newest().number) continue;
     const auto topology = read_topology(folder_, *first_use);
     if (!topology && topology.error().code != Errc::corrupt) return topology.error();
     if (topology) topology_ = *topology;
@@ -122,18 +125,23 @@ Result<std::vector<ChainEnd>> FolderWriter::resume(
   log_.reset();
   unwritten_log_.clear();
   builds_on_last_ = false;
+  needed_ = NeededFiles(folder_);
   std::vector<ChainEnd> ends;
-  if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
-  if (newest_.number == 0) return ends;
-  const auto point = open_point(folder_, std::nullopt);
+  // New chains would not help here.
+  if (const auto format = check_format(folder_); !format)
+    return Error{Errc::io_error, format.error().message};
+  if (const auto deleted = delete_orphans(folder_, newest()); !deleted) return deleted.error();
+  if (newest().number == 0) return ends;
+  const auto point = open_known_point(folder_, newest());
   if (!point) return point.error();
+  needed_.follow(last_, points_);
   if (const auto verified = (*point)->verify(progress); !verified) return verified.error();
   builds_on_last_ = true;
   topology_ = (*point)->point().topology;
   for (const ShardEntry& entry : last_.shards) {
     Chain& chain = chains_[entry.cut.shard] = Chain{entry.chain, entry.log_end, entry.base.first_log};
     chain.bases.push_back({.start = entry.cut.base_start, .entry = entry.base, .is_complete = true});
-    ends.push_back({entry.cut.shard, entry.cut.base_start, entry.log_end});
+    ends.push_back(chain_end(entry.cut, entry.log_end, *topology_));
   }
   return ends;
 }
@@ -146,7 +154,7 @@ Result<void> FolderWriter::begin_chain(ShardId shard, Position start) {
 Result<void> FolderWriter::add_frames(ShardId shard, std::string_view frames, Position last) {
   if (frames.empty()) return {};
   Chain& chain = chains_.at(shard);
-  const PointInfo next{newest_.number + 1, 0};  // commit() adds its time
+  const PointInfo next{newest().number + 1, 0};  // commit() adds its time
   if (chain.first_log.number == 0) chain.first_log = next;
   chain.log_end = last;
   for (Base& base : chain.bases) {
@@ -200,9 +208,15 @@ bool FolderWriter::is_unchanged(const RestorePoint& point) const {
                     is_same);
 }
 
-Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t time_ms) {
-  const PointInfo info{newest_.number + 1, std::max(time_ms, newest_.time_ms + 1)};
-  Manifest manifest{info, newest_, last_.oldest, last_.topology};
+Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t now_ms) {
+  const PointTime time = time_of_new_point(folder_, points_, last_, point.shards, now_ms);
+  clock_lead_ms_ = time.clock_lead_ms;
+  const PointInfo info{newest().number + 1, time.time_ms};
+  if (info.time_ms <= newest().time_ms) {
+    if (const auto allowed = allow_unordered_times(folder_); !allowed) return allowed.error();
+    next_expiry_ms_ = 0;
+  }
+  Manifest manifest{info, newest(), last_.oldest, last_.topology};
   date_new_logs(info);
   if (const auto stored = store_topology(point.topology, manifest); !stored) return stored.error();
   for (const ShardCut& cut : point.shards) {
@@ -210,11 +224,14 @@ Result<PointInfo> FolderWriter::commit(const RestorePoint& point, std::uint64_t 
     if (!entry) return entry.error();
     manifest.shards.push_back(*entry);
   }
-  if (const auto expired = expire(manifest, info.time_ms); !expired) return expired.error();
+  expire(manifest, point.shards, now_ms);
+  std::set<std::uint64_t> earlier_chains;
+  for (const ShardEntry& entry : last_.shards) earlier_chains.insert(entry.chain);
   if (const auto stored = store_point(std::move(manifest)); !stored) return stored.error();
-  // A shard with a higher id was added after the cut.
+  // A shard with a higher id was added after the cut, unless the cluster has gone back to before it.
   std::erase_if(chains_, [&](const auto& chain) {
-    return chain.first <= topology_->last_shard && topology_->find_shard(chain.first) == nullptr;
+    return topology_->find_shard(chain.first) == nullptr &&
+           (chain.first <= topology_->last_shard || earlier_chains.contains(chain.second.id));
   });
   return info;
 }
@@ -224,24 +241,25 @@ Result<void> FolderWriter::store_point(Manifest manifest) {
   if (auto written = unwritten_log_.write_all(*file); !written) return written;
   if (auto added = file->add(kPlainStream, encode_manifest(manifest)); !added) return added;
   if (auto published = publish(*file, point_file(manifest.self)); !published) return published;
-  newest_ = manifest.self;
+  points_.push_back(manifest.self);
   last_ = std::move(manifest);
+  needed_.follow(last_, points_);
   builds_on_last_ = true;
   return {};
 }
 
-Result<bool> FolderWriter::abandon_and_expire(std::uint64_t now_ms) {
+Result<bool> FolderWriter::abandon_and_expire(std::uint64_t now_ms, const std::vector<ShardCut>& clocks) {
   chains_.clear();
   log_.reset();
   unwritten_log_.clear();
-  if (const auto deleted = delete_orphans(folder_, newest_); !deleted) return deleted.error();
-  if (!builds_on_last_) return false;
+  if (const auto deleted = delete_orphans(folder_, newest()); !deleted) return deleted.error();
+  if (has_lost_files(SIZE_MAX)) return false;
   // Only a new manifest can let points expire, so the newest point is repeated.
   Manifest repeated = last_;
-  repeated.previous = newest_;
-  repeated.self = {newest_.number + 1, newest_.time_ms + 1};
+  repeated.previous = newest();
+  repeated.self = {newest().number + 1, newest().time_ms + 1};
   next_expiry_ms_ = 0;
-  if (const auto expired = expire(repeated, now_ms); !expired) return expired.error();
+  expire(repeated, clocks.empty() ? last_.cuts() : clocks, now_ms);
   const std::uint64_t before = bytes_in_backup(folder_);
   Result<void> done = repeated.oldest != last_.oldest ? store_point(std::move(repeated)) : Result<void>{};
   if (done) done = prune(SIZE_MAX);
@@ -284,21 +302,23 @@ Result<ShardEntry> FolderWriter::store_base(const ShardCut& cut, PointInfo point
   return ShardEntry{cut, chain.id, chain.log_end, base.entry};
 }
 
-Result<void> FolderWriter::expire(Manifest& manifest, std::uint64_t now_ms) {
-  if (keep_ms_ == 0 || now_ms <= keep_ms_ || now_ms < next_expiry_ms_) return {};
+void FolderWriter::expire(Manifest& manifest, const std::vector<ShardCut>& clocks, std::uint64_t now_ms) {
+  if (keep_ms_ == 0 || now_ms < next_expiry_ms_) return;
   next_expiry_ms_ = now_ms + std::min(keep_ms_ / 16, kMaxExpiryIntervalMs);
-  const auto oldest = last_point_file(folder_, now_ms - keep_ms_);
-  if (!oldest) return oldest.error();
-  if (oldest->number > manifest.oldest.number) manifest.oldest = *oldest;
-  return {};
+  const PointInfo oldest = last_point_of_age(folder_, points_, keep_ms_, clocks, now_ms);
+  if (oldest.number > manifest.oldest.number) manifest.oldest = oldest;
 }
 
 Result<void> FolderWriter::prune(std::size_t max_files) {
   // Without retention, a copy of the folder keeps the expired points that it still has.
   if (keep_ms_ == 0 || pruned_up_to_ == last_.oldest) return {};
-  const auto is_done = delete_expired(folder_, last_.oldest, max_files);
+  const auto is_done = delete_expired(folder_, points_, last_.oldest, max_files);
   if (!is_done || *is_done) pruned_up_to_ = last_.oldest;
   return is_done ? Result<void>{} : is_done.error();
+}
+
+bool FolderWriter::has_lost_files(std::size_t max_points) {
+  return !builds_on_last_ || !check_format(folder_) || needed_.have_changed(max_points);
 }
 
 bool FolderWriter::wants_new_bases(std::uint64_t now_ms) const {
@@ -311,8 +331,10 @@ bool FolderWriter::wants_new_bases(std::uint64_t now_ms) const {
     base_bytes += base.bytes;
     log_bytes += base.log_bytes;
     if (base.first_log.time_ms == 0) continue;
-    has_old_log = has_old_log || (keep_ms_ != 0 && base.first_log.time_ms + keep_ms_ <= now_ms) ||
-                  base.first_log.number + kMaxLogFilesPerBase <= newest_.number;
+    const bool is_misdated = base.first_log.time_ms > newest().time_ms;
+    has_old_log = has_old_log ||
+                  (keep_ms_ != 0 && (is_misdated || base.first_log.time_ms + keep_ms_ <= now_ms)) ||
+                  base.first_log.number + kMaxLogFilesPerBase <= newest().number;
   }
   return has_old_log || log_bytes > std::max(base_bytes, kMinLogBytesPerBase);
 }

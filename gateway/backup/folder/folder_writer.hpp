@@ -14,6 +14,7 @@
 #include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/idle_compressor.hpp"
 #include "gateway/backup/folder/manifest.hpp"
+#include "gateway/backup/folder/needed_files.hpp"
 
 namespace dkv::backup {
 
@@ -25,7 +26,7 @@ class FolderWriter final : public ChainSink {
   FolderWriter(std::filesystem::path folder, std::uint64_t keep_ms);
 
   /// Creates the folder if needed, locks it, and removes what an interrupted run left. Errors: bad_request if
-  /// it holds something else; in_use; disk_full; those of list_points().
+  /// it holds something else, or two backups; in_use; disk_full; those of list_points().
   Result<void> open();
   /// Of the newest point that can be read. nullptr if there is none.
   const TopologyPtr& last_topology() const { return topology_; }
@@ -44,20 +45,24 @@ class FolderWriter final : public ChainSink {
 
   /// Whether it has the same contents as the newest point.
   bool is_unchanged(const RestorePoint& point) const;
-  /// Makes the point durable. Its time is `time_ms`, or just after the previous point's if that is later.
-  Result<PointInfo> commit(const RestorePoint& point, std::uint64_t time_ms);
+  /// Makes the point durable. Its time is `now_ms`, unless that is wrong: see time_of_new_point().
+  Result<PointInfo> commit(const RestorePoint& point, std::uint64_t now_ms);
+  /// PointTime::clock_lead_ms of the last commit().
+  std::int64_t clock_lead_ms() const { return clock_lead_ms_; }
   /// Deletes up to about `max_files` files of expired points. An error leaves the writer usable.
   Result<void> prune(std::size_t max_files);
   /// Makes room on a full disk: deletes what was written since the last point, and applies the retention
   /// without a new cut. Returns whether that has freed any space. It must be the last call.
-  Result<bool> abandon_and_expire(std::uint64_t now_ms);
+  /// `clocks` has the shards' clocks; without any, those of the newest point count.
+  Result<bool> abandon_and_expire(std::uint64_t now_ms, const std::vector<ShardCut>& clocks = {});
 
-  /// A quick look at the newest point's files. If some are gone, resume() names one and starts over.
-  bool has_lost_files() const { return !last_.seems_complete(folder_); }
+  /// Whether files of the newest point are gone or have changed. Then resume() names one and starts over.
+  /// Each call looks at `max_points` of its point files.
+  bool has_lost_files(std::size_t max_points);
   /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
   bool wants_new_bases(std::uint64_t now_ms) const;
   /// Number 0: none.
-  PointInfo newest() const { return newest_; }
+  PointInfo newest() const { return points_.empty() ? PointInfo{} : points_.back(); }
   /// The size of the files that this writer has completed.
   std::uint64_t stored_bytes() const { return stored_bytes_; }
 
@@ -82,22 +87,24 @@ class FolderWriter final : public ChainSink {
   Result<void> store_topology(const TopologyPtr& topology, Manifest& manifest);
   Result<ShardEntry> store_base(const ShardCut& cut, PointInfo point);
   void date_new_logs(PointInfo point);
-  Result<void> expire(Manifest& manifest, std::uint64_t now_ms);
+  void expire(Manifest& manifest, const std::vector<ShardCut>& clocks, std::uint64_t now_ms);
   Result<void> store_point(Manifest manifest);
 
   std::filesystem::path folder_;
   std::uint64_t keep_ms_;
   Descriptor lock_;
-  PointInfo newest_;
+  std::vector<PointInfo> points_;  // all point files, ordered by number
   Manifest last_;  // the newest that can be read
   TopologyPtr topology_;
   bool builds_on_last_ = false;  // its files are known to be intact
+  NeededFiles needed_{folder_};
   std::map<ShardId, Chain> chains_;
   std::unique_ptr<BlockWriter> log_;  // becomes the next point file
   IdleCompressor unwritten_log_;      // blocks for log_
   std::uint64_t files_begun_ = 0;
   std::uint64_t stored_bytes_ = 0;
   std::uint64_t next_expiry_ms_ = 0;
+  std::int64_t clock_lead_ms_ = 0;
   PointInfo pruned_up_to_;
 };
 

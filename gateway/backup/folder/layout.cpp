@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <system_error>
+#include <tuple>
 
 #include "actors/runtime/posix_disk.hpp"
 #include "messages/limits.hpp"
@@ -36,7 +37,7 @@ Error missing_format_error(const std::filesystem::path& folder) {
     return {Errc::not_found, "the folder " + folder.string() + " does not exist"};
   if (!std::filesystem::is_directory(folder, ignored))
     return {Errc::not_found, folder.string() + " is not a folder"};
-  if (const auto last = last_point_file(folder, kMaxTimeMs); last && last->number != 0)
+  if (const auto points = all_point_files(folder); points && !points->empty())
     return {Errc::corrupt, (folder / kFormatFile).string() + " is missing"};
   return {Errc::not_found, folder.string() + " is not a backup folder: it has no file " + kFormatFile};
 }
@@ -51,14 +52,15 @@ Result<Descriptor> open_format_file(const std::filesystem::path& folder) {
   const ssize_t size = ::read(file.get(), buffer.data(), buffer.size());
   if (size < 0) return system_error(errno, "cannot read", path);
   const std::string_view line(buffer.data(), static_cast<std::size_t>(size));
-  if (line == kFormatLine) return file;
+  if (line == kFormatLine || line == kUnorderedFormatLine) return file;
   const std::string_view words = kFormatLine.substr(0, kFormatLine.rfind(' ') + 1);
   unsigned version = 0;
   if (line.starts_with(words))
     std::from_chars(line.data() + words.size(), line.data() + line.size(), version);
-  if (version <= 1) return Error{Errc::corrupt, path + " is damaged"};
-  return Error{Errc::wrong_version, path + " names backup format " + std::to_string(version) +
-                                        ", but this release reads only format 1; use a newer distrikv"};
+  if (version <= 2) return Error{Errc::corrupt, path + " is damaged"};
+  return Error{Errc::wrong_version,
+               path + " names backup format " + std::to_string(version) +
+                   ", but this release reads only formats 1 and 2; use a newer distrikv"};
 }
 
 }  // namespace
@@ -108,62 +110,50 @@ Result<std::vector<std::string>> names_in(const std::filesystem::path& folder) {
   return names;
 }
 
-Result<std::vector<PointInfo>> point_files_in(const std::filesystem::path& folder, const std::string& hour) {
-  const auto names = names_in(folder / kPointsFolder / hour);
-  if (!names) return names.error();
-  const std::string parent = std::string(kPointsFolder) + '/' + hour + '/';
-  std::vector<PointInfo> points;
-  for (const std::string& name : *names) {
-    // Other names are not ours. rsync and rclone use them while they copy a file.
-    const auto point = point_in_name(name);
-    if (point && point_file(*point) == parent + name) points.push_back(*point);
-  }
-  return points;
-}
-
 Result<std::vector<PointInfo>> all_point_files(const std::filesystem::path& folder) {
   const auto hours = names_in(folder / kPointsFolder);
   if (!hours) return hours.error();
-  std::vector<PointInfo> all;
+  std::vector<PointInfo> points;
   for (const std::string& hour : *hours) {
-    const auto points = point_files_in(folder, hour);
-    if (!points) return points.error();
-    all.insert(all.end(), points->begin(), points->end());
-  }
-  return all;
-}
-
-Result<PointInfo> last_point_file(const std::filesystem::path& folder, std::uint64_t time_ms) {
-  const auto hours = names_in(folder / kPointsFolder);
-  if (!hours) return hours.error();
-  const std::string last_hour = hour_folder_of(std::min(time_ms, kMaxTimeMs));
-  for (auto hour = hours->rbegin(); hour != hours->rend(); ++hour) {
-    if (*hour > last_hour) continue;
-    const auto points = point_files_in(folder, *hour);
-    if (!points) return points.error();
-    const auto found = std::find_if(points->rbegin(), points->rend(),
-                                    [&](const PointInfo& point) { return point.time_ms <= time_ms; });
-    if (found != points->rend()) return *found;
-  }
-  return PointInfo{};
-}
-
-Result<PointInfo> first_point_file_after(const std::filesystem::path& folder, std::uint64_t time_ms) {
-  const auto hours = names_in(folder / kPointsFolder);
-  if (!hours) return hours.error();
-  const std::string first_hour = hour_folder_of(std::min(time_ms, kMaxTimeMs));
-  for (auto hour = std::lower_bound(hours->begin(), hours->end(), first_hour); hour != hours->end(); ++hour) {
-    const auto points = point_files_in(folder, *hour);
-    if (!points) return points.error();
-    for (const PointInfo& point : *points) {
-      if (point.time_ms > time_ms) return point;
+    const auto names = names_in(folder / kPointsFolder / hour);
+    if (!names) return names.error();
+    const std::string parent = std::string(kPointsFolder) + '/' + hour + '/';
+    for (const std::string& name : *names) {
+      // Other names are not ours. rsync and rclone use them while they copy a file.
+      const auto point = point_in_name(name);
+      if (point && point_file(*point) == parent + name) points.push_back(*point);
     }
   }
-  return PointInfo{};
+  std::sort(points.begin(), points.end(), [](const PointInfo& a, const PointInfo& b) {
+    return std::tie(a.number, a.time_ms) < std::tie(b.number, b.time_ms);
+  });
+  return points;
+}
+
+Result<void> check_not_merged(const std::filesystem::path& folder, const std::vector<PointInfo>& points) {
+  const auto twin =
+      std::adjacent_find(points.begin(), points.end(),
+                         [](const PointInfo& a, const PointInfo& b) { return a.number == b.number; });
+  if (twin == points.end()) return {};
+  return Error{Errc::corrupt,
+               (folder / point_file(twin[0])).string() + " and " + (folder / point_file(twin[1])).string() +
+                   " have the same number, so two backups were merged. Back up into a new "
+                   "folder. To restore from this one, give --at a time from distrikv backup list --all"};
 }
 
 Result<void> check_format(const std::filesystem::path& folder) {
   if (const auto file = open_format_file(folder); !file) return file.error();
+  return {};
+}
+
+// In place, because readers hold their locks on this file. Only one byte changes.
+Result<void> allow_unordered_times(const std::filesystem::path& folder) {
+  const std::string path = folder / kFormatFile;
+  const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const std::string_view line = kUnorderedFormatLine;
+  if (file.get() < 0 || ::write(file.get(), line.data(), line.size()) != std::ssize(line) ||
+      ::fdatasync(file.get()) != 0)
+    return system_error(errno, "cannot write to", path);
   return {};
 }
 

@@ -15,6 +15,8 @@ namespace dkv::backup {
 
 inline constexpr const char* kFormatFile = "FORMAT";
 inline constexpr std::string_view kFormatLine = "distri-kv backup format 1\n";
+/// The same, but times need not rise. Releases that order the points by time must not use such a folder.
+inline constexpr std::string_view kUnorderedFormatLine = "distri-kv backup format 2\n";
 inline constexpr const char* kPointsFolder = "points";
 inline constexpr const char* kBasesFolder = "bases";
 /// Like the bases, it sorts before the points, so rsync ships it first.
@@ -36,17 +38,16 @@ Result<std::vector<std::string>> names_in(const std::filesystem::path& folder);
 /// The size of all files in it and its subfolders. Files that cannot be examined are left out.
 std::uint64_t bytes_below(const std::filesystem::path& folder);
 
-/// The point files in one subfolder of kPointsFolder, oldest first.
-Result<std::vector<PointInfo>> point_files_in(const std::filesystem::path& folder, const std::string& hour);
-/// All point files, oldest first. Expired ones that still hold a needed log are included.
+/// All point files, ordered by number. Expired ones that still hold a needed log are included.
 Result<std::vector<PointInfo>> all_point_files(const std::filesystem::path& folder);
-/// The last point file at or before this time. Its number is 0 if there is none.
-Result<PointInfo> last_point_file(const std::filesystem::path& folder, std::uint64_t time_ms);
-/// Likewise, the first one after this time.
-Result<PointInfo> first_point_file_after(const std::filesystem::path& folder, std::uint64_t time_ms);
+/// Fails with corrupt if two of them have the same number, so that their order is unknown.
+Result<void> check_not_merged(const std::filesystem::path& folder, const std::vector<PointInfo>& points);
 
 /// Errors: not_found if `folder` is no backup; wrong_version; corrupt; io_error.
 Result<void> check_format(const std::filesystem::path& folder);
+
+/// Durably changes the format to kUnorderedFormatLine.
+Result<void> allow_unordered_times(const std::filesystem::path& folder);
 
 /// Checks the format. No file is deleted as long as the result is open.
 Result<Descriptor> pin_folder(const std::filesystem::path& folder);

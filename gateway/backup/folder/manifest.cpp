@@ -56,6 +56,13 @@ ShardEntry read_shard_entry(Unpacker& in, PointInfo point) {
 
 }  // namespace
 
+std::vector<ShardCut> Manifest::cuts() const {
+  std::vector<ShardCut> all;
+  all.reserve(shards.size());
+  for (const ShardEntry& entry : shards) all.push_back(entry.cut);
+  return all;
+}
+
 PointInfo Manifest::first_needed() const {
   PointInfo first = self;
   for (const ShardEntry& entry : shards) {
@@ -121,16 +128,11 @@ Result<TopologyPtr> read_topology(const std::filesystem::path& folder, PointInfo
   return Error{Errc::wrong_version, (folder / name).string() + " was written by a newer release of distrikv"};
 }
 
-Result<Manifest> last_intact_manifest(const std::filesystem::path& folder) {
-  const auto hours = names_in(folder / kPointsFolder);
-  if (!hours) return hours.error();
-  for (auto hour = hours->rbegin(); hour != hours->rend(); ++hour) {
-    const auto points = point_files_in(folder, *hour);
-    if (!points) return points.error();
-    for (auto point = points->rbegin(); point != points->rend(); ++point) {
-      auto manifest = read_manifest(folder, *point);
-      if (manifest || manifest.error().code != Errc::corrupt) return manifest;
-    }
+Result<Manifest> last_intact_manifest(const std::filesystem::path& folder,
+                                      const std::vector<PointInfo>& points) {
+  for (auto point = points.rbegin(); point != points.rend(); ++point) {
+    auto manifest = read_manifest(folder, *point);
+    if (manifest || manifest.error().code != Errc::corrupt) return manifest;
   }
   return Manifest{};
 }

@@ -36,6 +36,7 @@ struct Manifest {
   PointInfo topology{};  // names its file
   std::vector<ShardEntry> shards{};
 
+  std::vector<ShardCut> cuts() const;
   /// The point needs every point file from this one to its own.
   PointInfo first_needed() const;
   /// The names of its topology and its bases.
@@ -50,7 +51,8 @@ std::string encode_manifest(const Manifest& manifest);
 Result<Manifest> read_manifest(const std::filesystem::path& folder, PointInfo point);
 Result<TopologyPtr> read_topology(const std::filesystem::path& folder, PointInfo first_use);
 
-/// The newest manifest that is not damaged, or an empty one.
-Result<Manifest> last_intact_manifest(const std::filesystem::path& folder);
+/// The newest manifest of `points` that is not damaged, or an empty one.
+Result<Manifest> last_intact_manifest(const std::filesystem::path& folder,
+                                      const std::vector<PointInfo>& points);
 
 }  // namespace dkv::backup

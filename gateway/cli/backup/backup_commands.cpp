@@ -1,10 +1,12 @@
 // `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
 #include <algorithm>
 #include <cstdio>
+#include <ctime>
 
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
+#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/backup/backup_run.hpp"
 #include "gateway/cli/cluster/table.hpp"
@@ -145,6 +147,7 @@ class BackupListCommand final : public Command {
     if (!points) return report(points.error(), options.json);
     if (lacks_files(*points))
       warn("files are missing or damaged; run distrikv backup verify to see which points can be restored");
+    warn_about_times(*points);
     if (options.json) {
       print_json(*points);
     } else if (points->empty()) {
@@ -164,6 +167,17 @@ class BackupListCommand final : public Command {
            !newest->seems_complete(folder_);
   }
 
+  static void warn_about_times(const std::vector<backup::PointInfo>& points) {
+    const auto misdated =
+        backup::find_misdated(points, static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+    const auto first = std::find(misdated.begin(), misdated.end(), true);
+    if (first == misdated.end()) return;
+    warn("points whose time is too late, because of a wrong clock: " +
+         std::to_string(std::count(first, misdated.end(), true)) + ". The first has the number " +
+         std::to_string(points[static_cast<std::size_t>(first - misdated.begin())].number) +
+         "; choose such a point with distrikv restore --point");
+  }
+
   /// One point at a time, because there may be millions.
   static void print_json(const std::vector<backup::PointInfo>& points) {
     std::fputs("{\"points\": [", stdout);
@@ -173,15 +187,18 @@ class BackupListCommand final : public Command {
   }
 
   void print_table(const std::vector<backup::PointInfo>& points) const {
-    Table table({"TIME", "UNTIL", "POINTS"});
+    Table table({"TIME", "UNTIL", "POINTS", "NUMBER"});
     for (std::size_t first = 0, end = 0; first < points.size(); first = end) {
       for (end = first + 1; !shows_all_ && end < points.size(); ++end) {
         if (points[end].time_ms - points[end - 1].time_ms > kListedRangeGapMs) break;
       }
       if (end - first < kMinListedRangePoints) end = first + 1;
+      std::string numbers = std::to_string(points[first].number);
+      if (end - first > 1) numbers.append("-").append(std::to_string(points[end - 1].number));
       table.add({{backup::utc_text(points[first].time_ms)},
                  {end - first > 1 ? backup::utc_text(points[end - 1].time_ms) : "-"},
-                 {std::to_string(end - first)}});
+                 {std::to_string(end - first)},
+                 {numbers}});
     }
     table.print();
   }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "gateway/cli/restore/restore_marker.hpp"
+#include "messages/backup.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -47,13 +48,18 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     return admitted.error().code == Errc::forbidden ? Error{Errc::forbidden, "a backup needs the role admin"}
                                                     : admitted.error();
   }
-  std::multimap<std::uint64_t, std::string, std::greater<>> newest_first;
+  std::multimap<std::uint64_t, std::size_t, std::greater<>> newest_first;
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
-    if (statuses[i]) newest_first.emplace(statuses[i]->topology_version, endpoints[i]);
+    if (statuses[i]) newest_first.emplace(statuses[i]->topology_version, i);
   }
   Error failure{Errc::unavailable, "no node of the cluster answers"};
-  for (const auto& [version, endpoint] : newest_first) {
-    if (topology_ && version <= topology_->version && !must_confirm) return {};
+  for (const auto& [version, node] : newest_first) {
+    const std::string& endpoint = endpoints[node];
+    const NodeStatus& status = *statuses[node];
+    // An isolated node may only be behind.
+    const bool has_news = !topology_ || version > topology_->version ||
+                          (!status.isolated && status.topology_change != topology_->change);
+    if (!has_news && !must_confirm) return {};
     auto whole = scout_.any_topology_of(endpoint);
     if (!whole) {
       failure = whole.error();
@@ -61,7 +67,7 @@ Result<void> BackupLink::refresh(bool must_confirm) {
       failure = {Errc::unavailable,
                  "the node at " + endpoint + " is starting, or belongs to another cluster"};
     } else {
-      if (!topology_ || whole->version > topology_->version)
+      if (has_news || whole->version > topology_->version)
         topology_ = std::make_shared<const Topology>(std::move(*whole));
       return {};
     }
@@ -81,6 +87,20 @@ std::vector<Result<std::string>> BackupLink::ask_primaries(std::vector<rpc::Main
     addressed.push_back({primary->rpc, std::move(call)});
   }
   return client_.maintain(std::move(addressed));
+}
+
+std::vector<backup::ShardCut> BackupLink::read_clocks() {
+  std::vector<rpc::Maintenance> calls;
+  calls.reserve(topology_->shards.size());
+  for (const ShardInfo& shard : topology_->shards)
+    calls.push_back({shard.id, rpc::Service::backup, backup::encode(backup::Query{0, backup::MarkQuery{}})});
+  const auto answers = ask_primaries(std::move(calls));
+  std::vector<backup::ShardCut> clocks;
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    const auto marked = answers[i] ? backup::decode_marked(*answers[i]) : answers[i].error();
+    if (marked) clocks.push_back({topology_->shards[i].id, {}, marked->mark, marked->clock_ms});
+  }
+  return clocks;
 }
 
 void BackupLink::sample_usage() {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/backup/chain.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 
@@ -18,8 +19,8 @@ class BackupLink {
   explicit BackupLink(const ClientOptions& options);
 
   /// Fetches the newest whole topology. With `must_confirm` it asks for it even if no node has a newer one,
-  /// to prove that the nodes still belong to the same cluster. Errors: unavailable, forbidden,
-  /// unauthenticated.
+  /// to prove that the nodes still belong to the same cluster. The result is older than before if the cluster
+  /// has gone back. Errors: unavailable, forbidden, unauthenticated.
   Result<void> refresh(bool must_confirm);
   /// nullptr until refresh() has succeeded.
   const TopologyPtr& topology() const { return topology_; }
@@ -29,6 +30,8 @@ class BackupLink {
 
   /// Sends each call to its shard's primary.
   std::vector<Result<std::string>> ask_primaries(std::vector<rpc::Maintenance> calls);
+  /// The clocks of the shards that answer. Their writes pause briefly.
+  std::vector<backup::ShardCut> read_clocks();
 
   /// Updates the two estimates below, unless they are fresh.
   void sample_usage();

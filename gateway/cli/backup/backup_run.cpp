@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <random>
 #include <thread>
 #include <utility>
@@ -17,7 +18,7 @@ namespace {
 
 constexpr std::chrono::seconds kPointInterval{1};
 /// An idle cluster gets a point only this often. It would differ from the last one only in the TTLs left.
-constexpr std::uint64_t kIdlePointIntervalMs = 60'000;
+constexpr std::chrono::seconds kIdlePointInterval{60};
 constexpr std::chrono::seconds kLastPointGrace{5};
 constexpr std::chrono::milliseconds kFirstBackupRetry{50};
 constexpr std::chrono::milliseconds kLongestBackupRetry{1000};
@@ -36,8 +37,9 @@ constexpr int kBusyPauseFactor = 6;
 constexpr double kLogBytesPerRound = 768 << 10;
 static_assert(kLogBytesPerRound < kMaxChangesBytes, "one shard must be able to fill a round");
 constexpr std::chrono::milliseconds kShortestLogPause{5};
-/// Bounds the delay of the next point.
+/// These two bound the delay of the next point.
 constexpr std::size_t kFilesPrunedPerPoint = 1000;
+constexpr std::size_t kFilesWatchedPerPoint = 1000;
 
 std::uint64_t backup_time_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -50,6 +52,12 @@ bool ends_backup(const Error& error) {
 }
 
 Error backup_interrupted() { return {Errc::unavailable, "interrupted; no restore point was added"}; }
+
+Error backup_files_lost(const std::string& folder) {
+  return {Errc::io_error, "files in " + folder +
+                              " were deleted or changed during the run, so its newest point may not be "
+                              "restorable. Run the backup again"};
+}
 
 }  // namespace
 
@@ -76,7 +84,7 @@ Result<void> BackupRun::run() {
 
 /// Otherwise a full disk would stay full, because points expire only when one is added.
 Error BackupRun::make_room(Error full) {
-  const auto has_freed = writer_.abandon_and_expire(backup_time_ms());
+  const auto has_freed = writer_.abandon_and_expire(backup_time_ms(), link_.read_clocks());
   if (has_freed && *has_freed) {
     full.message += ". Expired restore points were deleted; run the backup again";
   } else {
@@ -127,10 +135,7 @@ Result<void> BackupRun::start_copier() {
     stored = std::vector<backup::ChainEnd>{};
   }
   totals_.is_incremental = !stored->empty();
-  if (writer_.newest().time_ms > backup_time_ms() + 1000) {
-    warn("the last restore point, " + backup::utc_text(writer_.newest().time_ms) +
-         ", is ahead of this machine's clock; new points get times just after it");
-  }
+  diverged_.clear();
   std::random_device source;
   backup::Copier::Options options{.id = std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX)(source)};
   if (const std::uint64_t rate = settings_.rate.bytes_per_second(); rate != 0)
@@ -147,6 +152,7 @@ Result<void> BackupRun::take_one_point() {
     const auto done = step();
     if (!done) return done.error();
     if (*done == Step::took_point) return {};
+    if (*done == Step::lost_files) return backup_files_lost(settings_.folder);
     if (*done == Step::idle) copier_->request_cut();
   }
   return backup_interrupted();
@@ -173,14 +179,15 @@ Result<void> BackupRun::follow() {
     const auto done = step();
     if (!done) return done.error();
     if (*done == Step::idle) await_log(next_cut);
-    if (*done != Step::took_point) continue;
-    if (is_last_cut) return {};
+    if (*done == Step::idle || *done == Step::worked) continue;
+    if (*done == Step::took_point && is_last_cut) return {};
     is_cutting = false;
-    if (writer_.has_lost_files()) {
+    if (*done == Step::lost_files) {
       if (auto started = start_copier(); !started) return started;
     }
     if (writer_.wants_new_bases(backup_time_ms())) copier_->renew_bases();
   }
+  if (writer_.has_lost_files(SIZE_MAX)) return backup_files_lost(settings_.folder);
   say("stopped without a last restore point; later writes are not in the backup");
   return {};
 }
@@ -216,17 +223,20 @@ Result<BackupRun::Step> BackupRun::step() {
   if (copier_->is_urgent()) return Step::worked;
   const auto took = Steady::now() - start;
   note_progress(*round);
-  Result<void> done = note_restarts(round->restarted);
-  if (done && round->point) done = store(*round->point);
+  Result<void> done = note_restarts(*round);
+  const Result<Step> outcome = done && round->point ? store(*round->point) : Step::worked;
+  if (!outcome) return outcome;
   if (done && round->setback) done = endure(*round->setback);
   if (done && round->setback) done = refresh_topology();
   if (!done) return done.error();
   if (settings_.follow || !round->point) pace(*round, took);
-  return round->point ? Step::took_point : Step::worked;
+  return outcome;
 }
 
-Result<void> BackupRun::note_restarts(const std::vector<ShardId>& shards) {
-  for (const ShardId shard : shards) {
+Result<void> BackupRun::note_restarts(const backup::Copier::Round& round) {
+  diverged_.insert(round.diverged.begin(), round.diverged.end());
+  if (diverged_.size() >= link_.topology()->shards.size()) totals_.is_incremental = false;
+  for (const ShardId shard : round.restarted) {
     // Another cluster at the same addresses would look the same.
     must_confirm_cluster_ = true;
     const std::string& name = link_.topology()->find_shard(shard)->name;
@@ -235,9 +245,11 @@ Result<void> BackupRun::note_restarts(const std::vector<ShardId>& shards) {
                                           " keeps dropping its log before the backup has read it; "
                                           "free disk space on its primary, or raise --max-rate"};
     }
-    // Between separate runs that is normal.
-    if (totals_.points > 0 || restarts_[shard] > 1)
+    if (std::find(round.diverged.begin(), round.diverged.end(), shard) != round.diverged.end()) {
+      say("shard " + name + " may have been put back to older data since the last point; reading it in full");
+    } else if (totals_.points > 0 || restarts_[shard] > 1) {  // between separate runs it is normal
       say("shard " + name + " no longer has the log that the backup needs; reading its records again");
+    }
   }
   return {};
 }
@@ -261,15 +273,21 @@ void BackupRun::note_progress(const backup::Copier::Round& round) {
   }
 }
 
-Result<void> BackupRun::store(const backup::RestorePoint& point) {
+Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
   meter_.reset();
   restarts_.clear();
   const bool is_redundant = totals_.points > 0 && writer_.is_unchanged(point) &&
-                            cut_time_ms_ < writer_.newest().time_ms + kIdlePointIntervalMs;
+                            Steady::now() < last_point_at_ + kIdlePointInterval;
   if (!is_redundant) {
-    const auto stored = writer_.commit(point, cut_time_ms_);
-    if (!stored) return stored.error();
-    totals_.last_point = *stored;
+    if (const auto stored = writer_.commit(point, cut_time_ms_); !stored) return stored.error();
+    last_point_at_ = Steady::now();
+    warn_about_clock();
+  }
+  // Before anything is reported or deleted: the older points may be the only intact ones.
+  const bool is_last = !settings_.follow || signals_->received() > 0;
+  if (writer_.has_lost_files(is_last ? SIZE_MAX : kFilesWatchedPerPoint)) return Step::lost_files;
+  if (!is_redundant) {
+    totals_.last_point = writer_.newest();
     totals_.stored_bytes = writer_.stored_bytes();
     ++totals_.points;
     on_point_(totals_);
@@ -278,10 +296,21 @@ Result<void> BackupRun::store(const backup::RestorePoint& point) {
     std::fprintf(stderr, "distrikv: the backup is current again at %s\n",
                  backup::utc_text(cut_time_ms_).c_str());
   next_warning_ = {};
-  (void)link_.ask_primaries(copier_->completion_calls(cut_time_ms_));
+  (void)link_.ask_primaries(copier_->completion_calls(std::max(cut_time_ms_, writer_.newest().time_ms)));
   if (const auto pruned = writer_.prune(settings_.follow ? kFilesPrunedPerPoint : SIZE_MAX); !pruned)
     warn("cannot delete expired restore points: " + pruned.error().message);
-  return {};
+  return Step::took_point;
+}
+
+void BackupRun::warn_about_clock() {
+  const std::int64_t lead_ms = writer_.clock_lead_ms();
+  if (std::exchange(is_clock_in_doubt_, lead_ms != 0) || lead_ms == 0) return;
+  const backup::PointInfo point = writer_.newest();
+  warn("this machine's clock is " + format_duration(std::chrono::milliseconds(std::abs(lead_ms))) +
+       (lead_ms > 0 ? " ahead of" : " behind") + " the cluster's, so the time of restore point " +
+       std::to_string(point.number) + ", " + backup::utc_text(point.time_ms) +
+       ", may be wrong. Check the clocks" +
+       (point.time_ms > cut_time_ms_ ? ". If this one is right, back up into a new folder" : ""));
 }
 
 void BackupRun::pace(const backup::Copier::Round& round, Steady::duration took) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,7 +49,7 @@ class BackupRun {
 
  private:
   using Steady = std::chrono::steady_clock;
-  enum class Step : std::uint8_t { idle, worked, took_point };
+  enum class Step : std::uint8_t { idle, worked, took_point, lost_files };
 
   Result<void> connect();
   Result<void> check_same_cluster() const;
@@ -59,9 +60,10 @@ class BackupRun {
   Error make_room(Error full);
 
   Result<Step> step();
-  Result<void> note_restarts(const std::vector<ShardId>& shards);
+  Result<void> note_restarts(const backup::Copier::Round& round);
   void note_progress(const backup::Copier::Round& round);
-  Result<void> store(const backup::RestorePoint& point);
+  Result<Step> store(const backup::RestorePoint& point);
+  void warn_about_clock();
   void pace(const backup::Copier::Round& round, Steady::duration took);
   Result<void> refresh_topology();
   Result<void> endure(const Error& setback);
@@ -77,16 +79,19 @@ class BackupRun {
   BackupTotals totals_;
 
   std::uint64_t cut_time_ms_ = 0;
+  Steady::time_point last_point_at_{};
   std::chrono::duration<double> log_pause_{};
   Steady::time_point last_log_pause_at_ = Steady::now();
   std::uint64_t bytes_since_log_pause_ = 0;
   bool must_confirm_cluster_ = false;
   std::map<ShardId, int> restarts_;  // since the last point
+  std::set<ShardId> diverged_;       // since the copier was started
   Steady::time_point last_progress_ = Steady::now();
   Steady::time_point stalled_since_{};
   Steady::time_point last_setback_{};
   Steady::time_point next_warning_{};
   bool has_warned_ = false;
+  bool is_clock_in_doubt_ = false;
 };
 
 }  // namespace dkv::cli

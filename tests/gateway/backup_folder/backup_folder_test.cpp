@@ -21,6 +21,8 @@ namespace {
 constexpr ShardId kBusyShard{1};
 constexpr ShardId kIdleShard{2};
 constexpr std::uint64_t kFirstPointMs = 1'800'003'590'000;  // ten seconds before a full hour
+constexpr std::uint64_t kYearMs = 31'536'000'000;
+constexpr std::uint64_t kMinuteMs = 60'000;
 
 class BackupFolder : public testing::Test {
  protected:
@@ -68,10 +70,23 @@ class BackupFolder : public testing::Test {
     return info;
   }
 
+  /// A minute after the last, with these errors of the machine's clock and of the shards' clocks.
+  PointInfo add_timed_point(std::int64_t error_ms = 0, std::int64_t shard_error_ms = 0) {
+    true_ms_ += kMinuteMs;
+    now_ms_ = true_ms_ + static_cast<std::uint64_t>(error_ms) - 1000;
+    shard_ms_ = true_ms_ + static_cast<std::uint64_t>(shard_error_ms);
+    return add_point();
+  }
+
+  std::uint64_t number_at(std::uint64_t time_ms) const {
+    const auto point = open_point(folder_, time_ms, true_ms_);
+    return point ? (*point)->info().number : 0;
+  }
+
   RestorePoint cut() {
     return {topology_,
-            {{kBusyShard, starts_[kBusyShard], heads_[kBusyShard]},
-             {kIdleShard, starts_[kIdleShard], heads_[kIdleShard]}}};
+            {{kBusyShard, starts_[kBusyShard], heads_[kBusyShard], shard_ms_},
+             {kIdleShard, starts_[kIdleShard], heads_[kIdleShard], shard_ms_}}};
   }
 
   /// The point's records and logs as one text, or the error's message.
@@ -126,6 +141,8 @@ class BackupFolder : public testing::Test {
   TopologyPtr topology_;
   std::unique_ptr<FolderWriter> writer_;
   std::uint64_t now_ms_ = kFirstPointMs;
+  std::uint64_t true_ms_ = kFirstPointMs;
+  std::uint64_t shard_ms_ = 0;  // 0: unknown
   std::map<ShardId, Position> heads_, starts_;
   std::map<ShardId, std::string> contents_;
   std::map<std::uint64_t, std::string> expected_;  // by time
@@ -203,6 +220,120 @@ TEST_F(BackupFolder, TimesRiseWhenTheClockGoesBack) {
   start_run();
   now_ms_ -= 86'400'000;
   EXPECT_EQ(add_point(), (PointInfo{2, first.time_ms + 1}));
+}
+
+TEST_F(BackupFolder, AClockThatIsAheadMisdatesOnlyItsOwnPoints) {
+  start_run();
+  add_timed_point();
+  EXPECT_EQ(writer_->clock_lead_ms(), 0);
+  add_timed_point(kYearMs);
+  EXPECT_EQ(writer_->clock_lead_ms(), kYearMs);
+  add_timed_point(kYearMs);
+  EXPECT_EQ(number_at(true_ms_), 3U);
+  start_run();
+  EXPECT_EQ(add_timed_point(), (PointInfo{4, kFirstPointMs + 4 * kMinuteMs}));
+  EXPECT_EQ(writer_->clock_lead_ms(), 0);
+  EXPECT_EQ(restore(std::nullopt), expected_[true_ms_]);
+  for (std::uint64_t number = 1; number <= 4; ++number) {
+    EXPECT_EQ(number_at(kFirstPointMs + number * kMinuteMs - 1), number - 1);
+    EXPECT_EQ(number_at(kFirstPointMs + number * kMinuteMs + 1), number);
+    EXPECT_EQ((*open_numbered_point(folder_, number))->info().number, number);
+  }
+  expect_listed_points_restore();
+  std::ifstream format(folder_ / kFormatFile);
+  EXPECT_EQ(std::string(std::istreambuf_iterator<char>(format), {}), kUnorderedFormatLine);
+}
+
+TEST_F(BackupFolder, AMisdatedFirstPointIsFoundByItsTrueTime) {
+  start_run();
+  add_timed_point(kYearMs);
+  EXPECT_EQ(writer_->clock_lead_ms(), kYearMs);
+  EXPECT_EQ(number_at(true_ms_), 1U);
+  EXPECT_EQ(add_timed_point().time_ms, kFirstPointMs + 2 * kMinuteMs);
+  EXPECT_EQ(number_at(true_ms_ - 1), 1U);
+}
+
+TEST_F(BackupFolder, AClockThatIsBehindDatesNoPointBeforeItsWrites) {
+  start_run();
+  add_timed_point();
+  for (const std::int64_t error_ms : {-30'000, -90'000, -86'400'000}) {
+    const PointInfo point = add_timed_point(error_ms);
+    EXPECT_EQ(point.time_ms, true_ms_);
+    EXPECT_EQ(writer_->clock_lead_ms(), error_ms);
+  }
+}
+
+TEST_F(BackupFolder, ShardClocksThatAreOffChangeNoTimeAndWarnOnce) {
+  for (const std::int64_t shard_error_ms : {86'400'000, -86'400'000}) {
+    std::filesystem::remove_all(folder_);
+    start_run();
+    for (const std::int64_t lead_ms : {-shard_error_ms, std::int64_t{0}}) {
+      const PointInfo point = add_timed_point(0, shard_error_ms);
+      EXPECT_EQ(point.time_ms, true_ms_);
+      EXPECT_EQ(writer_->clock_lead_ms(), lead_ms);
+    }
+    add_timed_point(kYearMs, shard_error_ms);
+    const PointInfo corrected = add_timed_point(0, shard_error_ms);
+    EXPECT_EQ(corrected.time_ms, true_ms_);
+  }
+}
+
+TEST_F(BackupFolder, APointExpiresOnlyWhenBothClocksSaySo) {
+  start_run(3 * kMinuteMs);
+  for (std::uint64_t number = 1; number <= 14; ++number) {
+    if (writer_->wants_new_bases(now_ms_)) add_base(kBusyShard);
+    add_timed_point(number == 5 || number == 6 ? kYearMs : 0);
+    ASSERT_TRUE(writer_->prune(100));
+    EXPECT_LE(list_points(folder_)->front().number, std::max<std::uint64_t>(number, 4) - 3);
+    expect_listed_points_restore();
+  }
+  EXPECT_EQ(list_points(folder_)->front().number, 11U);
+  EXPECT_GT(all_point_files(folder_)->front().number, 6U);
+  ASSERT_TRUE(writer_->abandon_and_expire(true_ms_ + kYearMs));
+  EXPECT_EQ(list_points(folder_)->front().number, 11U);
+}
+
+TEST_F(BackupFolder, TheWriterNoticesEveryNeededFileThatIsDeletedOrWrittenTo) {
+  // Two bases, a topology and three point files follow FORMAT.
+  for (std::size_t trial = 0; trial < 12; ++trial) {
+    std::filesystem::remove_all(folder_);
+    start_run();
+    for (int i = 0; i < 3; ++i) add_point();
+    EXPECT_FALSE(writer_->has_lost_files(SIZE_MAX));
+    const std::filesystem::path path = files().at(1 + trial / 2);
+    SCOPED_TRACE(path.string());
+    if (trial % 2 == 0) {
+      std::filesystem::remove(path);
+    } else {
+      const auto written = std::filesystem::last_write_time(path);
+      std::fstream(path, std::ios::in | std::ios::out) << "damage";
+      std::filesystem::last_write_time(path, written + std::chrono::seconds(1));  // file times are coarse
+    }
+    EXPECT_TRUE(writer_->has_lost_files(1) || writer_->has_lost_files(1) || writer_->has_lost_files(1));
+    const auto resumed = writer_->resume({});
+    ASSERT_FALSE(resumed);
+    EXPECT_NE(resumed.error().message.find(path), std::string::npos);
+    EXPECT_TRUE(writer_->has_lost_files(0));
+  }
+  std::filesystem::remove(folder_ / kFormatFile);
+  EXPECT_EQ(writer_->resume({}).error().code, Errc::io_error);
+}
+
+TEST_F(BackupFolder, MergedFoldersAreRefusedUnlessAPointIsNamedByItsTime) {
+  start_run();
+  add_point();
+  const PointInfo abandoned = add_point();
+  std::filesystem::rename(folder_ / point_file(abandoned), folder_ / "elsewhere");
+  start_run();
+  const PointInfo current = add_point();
+  writer_.reset();
+  std::filesystem::rename(folder_ / "elsewhere", folder_ / point_file(abandoned));
+  EXPECT_NE(problems().find("the same number"), std::string::npos);
+  EXPECT_NE(restore(std::nullopt).find("the same number"), std::string::npos);
+  EXPECT_FALSE(open_numbered_point(folder_, 2));
+  EXPECT_FALSE(FolderWriter(folder_, 0).open());
+  for (const PointInfo& point : {abandoned, current})
+    EXPECT_EQ((*open_point(folder_, point.time_ms))->info(), point);
 }
 
 TEST_F(BackupFolder, TheNextRunDeletesWhatAnInterruptedCommitLeft) {

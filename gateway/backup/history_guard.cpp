@@ -1,0 +1,31 @@
+#include "gateway/backup/history_guard.hpp"
+
+#include <utility>
+
+#include "messages/backup.hpp"
+
+namespace dkv::backup {
+
+bool HistoryGuard::take(Result<std::string>& answer, std::uint64_t registered) {
+  if (is_primary_old_) return true;
+  if (answer) {
+    const auto state = take_state(*answer);
+    if (state) {
+      state_ = *state;
+    } else {
+      answer = state.error();
+    }
+    return true;
+  }
+  if (answer.error().code == Errc::condition_failed) {
+    state_ = 0;
+    return false;
+  }
+  if (answer.error().code != Errc::bad_request) return true;
+  is_primary_old_ = true;
+  answer = Error{Errc::unavailable, "its primary runs an older release"};
+  const std::uint64_t stored = std::exchange(state_, registered);
+  return stored == 0 || stored == registered;
+}
+
+}  // namespace dkv::backup
