@@ -5,13 +5,16 @@ import pathlib
 import random
 import re
 import resource
+import shutil
 import signal
 import struct
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable
 from typing import Any
 
+import distrikv
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from system_test import SystemTest
 
@@ -67,6 +70,109 @@ class Backup(SystemTest):
     def assert_fails(self, result: subprocess.CompletedProcess[str], code: int, text: str) -> None:
         self.assertIn(text, result.stdout + result.stderr)
         self.assertEqual(result.returncode, code, result.stderr)
+
+    def write(self, cluster: Cluster, value: str) -> None:
+        """The same positions each time, and the same last write."""
+        with distrikv.Client([cluster.rpc("a")], timeout=PATIENCE_S) as client:
+            for i in range(20):
+                client.put(f"key{i}", value if i < 10 else "same")
+
+    def restart(self, cluster: Cluster, meanwhile: Callable[[], object] = lambda: None) -> None:
+        cluster.stop("a")
+        meanwhile()
+        cluster.start("a")
+        cluster.wait_ready("a")
+
+    def put_back(self, cluster: Cluster, part: str = "") -> None:
+        def replace() -> None:
+            shutil.rmtree(cluster.data("a") / part)
+            shutil.copytree(cluster.folder / "cold" / part, cluster.data("a") / part)
+        self.restart(cluster, replace)
+
+    def assert_holds_the_cluster(self, cluster: Cluster) -> None:
+        found = json.loads(self.succeeds(cluster.cli("restore", str(self.folder), "--prefix", "", "--dry-run", "--json")))
+        self.assertEqual([found["missing"], found["differing"], found["equal"]], [0, 0, 20])
+
+    def test_data_that_was_put_back_is_never_mixed_with_the_abandoned_history(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        self.write(cluster, "cold")
+        self.restart(cluster, lambda: shutil.copytree(cluster.data("a"), cluster.folder / "cold"))
+        self.write(cluster, "abandoned")
+        self.back_up(cluster)
+        self.put_back(cluster)
+        self.write(cluster, "current")
+        self.assertFalse(self.back_up(cluster)["incremental"])
+        self.assert_holds_the_cluster(cluster)
+
+        self.restart(cluster)
+        self.restart(cluster)
+        self.assertEqual(self.back_up(cluster)["records"], 0, "restarts alone keep the chain")
+        self.put_back(cluster, "shard-s1")
+        self.back_up(cluster)
+        self.assert_holds_the_cluster(cluster)
+
+        count = len(points(self.folder))
+        follower = self.start_backup(cluster, "--follow")
+        eventually(lambda: len(points(self.folder)) > count, "it follows")
+        for value in ("an older topology", "the same topology version and positions"):
+            follower.send_signal(signal.SIGSTOP)
+            count = len(points(self.folder))
+            self.put_back(cluster)
+            self.write(cluster, value)
+            follower.send_signal(signal.SIGCONT)
+            eventually(lambda: len(points(self.folder)) > count, "there is a new point")
+        follower.terminate()
+        self.assertEqual(follower.wait(PATIENCE_S), 0)
+        self.assert_holds_the_cluster(cluster)
+
+    def test_nodes_of_a_release_continue_a_chain_only_in_the_same_state(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        cluster.programs = cluster.folder / "programs"
+        cluster.programs.mkdir()
+        (cluster.programs / "distrikvd").symlink_to(self.release("1bbb26c") / "distrikvd")
+        (cluster.programs / "distrikv").symlink_to(PROGRAMS / "distrikv")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.restart(cluster, lambda: shutil.copytree(cluster.data("a"), cluster.folder / "cold"))
+        self.back_up(cluster)
+        self.write(cluster, "abandoned")
+        self.assertEqual(self.back_up(cluster)["records"], 0)
+        self.put_back(cluster)
+        self.write(cluster, "current")
+        self.back_up(cluster)
+        self.assert_holds_the_cluster(cluster)
+
+    def test_a_wrong_clock_is_noticed_and_costs_no_point(self) -> None:
+        faked = ["env", "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]
+        if subprocess.run([*faked, "true"], capture_output=True, check=False).stderr:
+            self.skipTest("libfaketime is missing")
+        cluster = self.single_node()
+        self.back_up(cluster)
+        for offset, warning in (("+400d", "ahead of the cluster's"), ("+0", ""), ("-400d", "behind the cluster's")):
+            self.succeeds(cluster.cli("set", "offset", "--", offset))
+            done = subprocess.run([*faked, f"FAKETIME={offset}", *cluster.command("backup", str(self.folder), "--keep", "1d")],
+                                  capture_output=True, text=True, check=False)
+            self.succeeds(done)
+            self.assertIn(warning, done.stderr)
+        listed = offline("list", self.folder, "--json")
+        self.assertIn("wrong clock", listed.stderr)
+        self.assertEqual([round((point["time_ms"] / 1000 - time.time()) / 86400) for point in json.loads(listed.stdout)["points"]],
+                         [0, 400, 0, 0])
+        for choice, value in ((["--point=2"], "+400d"), (["--point=3"], "+0"), ([], "-400d")):
+            self.succeeds(cluster.cli("restore", str(self.folder), "--prefix", "", "--overwrite", "--yes", *choice))
+            self.assertEqual(self.succeeds(cluster.cli("get", "offset")), value)
+        self.assert_fails(cluster.cli("restore", str(self.folder), "--point=5"), 1, "the numbers 1 to 4")
+        self.assertEqual(cluster.cli("restore", str(self.folder), "--point=1", "--at=now").returncode, 2)
+
+    def test_follow_succeeds_only_if_its_last_point_is_intact(self) -> None:
+        cluster = self.single_node()
+        process = self.start_backup(cluster, "--follow")
+        eventually(lambda: cluster.cli("incr", "n") and len(points(self.folder)) >= 4, "there are four points")
+        sorted(self.folder.glob("points/*/*"))[2].unlink()
+        process.terminate()
+        code = process.wait(PATIENCE_S)
+        intact = json.loads(offline("verify", self.folder, "--json").stdout)["newest_restorable"]["number"]
+        self.assertEqual(code, 0 if intact == points(self.folder)[-1] else 3, "a busy machine may have no time for a new base")
 
     def test_runs_add_private_files_and_change_none(self) -> None:
         cluster = self.single_node(secure=True)

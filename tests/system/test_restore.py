@@ -260,6 +260,33 @@ class Restore(RebuildTest):
         self.succeeds(target.cli("restore", folder, "--prefix", "", "--yes"))
         self.assertIsNone(client.get(MARKER))
 
+    def test_an_unfinished_restore_is_named_and_continues_only_with_its_own_point(self) -> None:
+        source, target = self.cluster(ONE_NODE, ["a"]), self.cluster(ONE_NODE, ["a"])
+        self.fill(source, {"k0000": "older"})
+        folder, client = self.back_up(source), self.client(target)
+        records = {f"k{i:04}": "v" * 1000 for i in range(400)}
+        self.fill(source, records)
+        self.back_up(source)
+        other_folder = str(source.folder / "other")
+        self.succeeds(source.cli("backup", other_folder))
+        with subprocess.Popen(target.command("restore", folder, "--at", "0s ago", "--max-rate", "1KiB")) as process:
+            try:
+                marker = eventually(lambda: client.get(MARKER), "the restore has begun")
+            finally:
+                process.kill()
+        self.assertRegex(self.succeeds(target.cli("status")), "! The restore of .* is unfinished.* --point 2")
+
+        self.fill(source, {"k0000": "newer"})
+        self.back_up(source)
+        for arguments in ([folder], [folder, "--at", "0.001s ago"], [folder, "--point", "1"], [other_folder, "--at", "0s ago"],
+                          [folder, "--prefix", "", "--yes"], [folder, "--prefix", "k", "--yes"]):
+            self.assertIn("--point 2", self.refused(target, 2, *arguments), arguments)
+        for arguments in (["--at", "0s ago"], ["--point", "2"], ["--at", "0s ago", "--prefix", "", "--yes"]):
+            client.put(MARKER, marker)
+            self.assertEqual(self.restored(target, folder, *arguments)["point"]["number"], 2)
+            self.assertEqual(self.contents(target), records)
+        self.assertNotIn("unfinished", self.succeeds(target.cli("status")))
+
     def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
         client = self.client(cluster)

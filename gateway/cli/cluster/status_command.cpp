@@ -8,12 +8,14 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv::cli {
 
@@ -140,6 +142,15 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
               view.answers.size(), topology.shards.size(), topology.shards.size());
 }
 
+/// Needs a grant to read the restore's key.
+void add_unfinished_restore(Client& client, const ClusterView& view, Diagnosis& diagnosis) {
+  if (!is_raised(view.topology->version)) return;  // a restore does that first
+  if (view.server_of(view.topology->owner_of(kRestoreMarkerKey)) == nullptr) return;
+  const auto found = client.get(kRestoreMarkerKey);
+  const auto marker = found ? RestoreMarker::decode(found->value) : found.error();
+  if (marker) diagnosis.problems.push_back(marker->advice());
+}
+
 class StatusCommand final : public Command {
  public:
   Help help() const override {
@@ -169,6 +180,7 @@ class StatusCommand final : public Command {
     const auto credentials = read_client_credentials(credentials_path(options));
     const SecurityFindings security = inspect_security(*view, credentials ? credentials->ca_pem : "", now);
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
+    add_unfinished_restore(client, *view, diagnosis);
     if (options.json) {
       print(report_json(*view, diagnosis, security));
     } else {

@@ -77,7 +77,7 @@ class ClusterRestore {
       return Error{Errc::forbidden, "a restore without --prefix needs the role admin"};
     if (!found && found.error().code != Errc::not_found) return found.error();
     if (auto usable = found ? adopt_marker(found->value) : check_empty(); !usable) return usable;
-    if (!marker_) marker_.emplace(*point_);
+    if (!marker_) marker_.emplace(*point_, job_.settings.choice());
     const auto target = client_.topology();
     if (!target) return target.error();
     if (makes_keys_volatile(*point_->point().topology, **target))
@@ -96,19 +96,10 @@ class ClusterRestore {
         "(--prefix '' for all keys)"};
   }
 
-  /// The folder may have newer points by now, so only an absolute --at overrides the marker's.
   Result<void> adopt_marker(const std::string& text) {
     auto marker = RestoreMarker::decode(text);
     if (!marker) return marker.error();
-    if (!job_.settings.at || job_.settings.at->is_relative) {
-      if (auto same = backup::open_point(job_.settings.folder, marker->point().time_ms))
-        point_ = std::move(*same);
-    }
-    if (!marker->is_of(*point_)) {
-      return Error{Errc::bad_request,
-                   "the cluster holds an incomplete restore of " + describe_point(marker->point()) +
-                       ". Resume it from the same backup without --at, or delete all keys first"};
-    }
+    if (auto same = continue_restore(job_.settings, *marker, point_); !same) return same;
     marker_ = std::move(*marker);
     is_resumed_ = true;
     earlier_ = std::accumulate(marker_->done().begin(), marker_->done().end(), std::uint64_t{0});
@@ -166,9 +157,12 @@ class ClusterRestore {
 
   Result<void> check_marker() {
     const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
-    if (found) return {};
-    if (found.error().code != Errc::not_found) return found.error();
+    if (!found && found.error().code != Errc::not_found) return found.error();
+    const auto stored = found ? RestoreMarker::decode(found->value) : found.error();
+    if (stored && stored->is_of(*point_)) return {};
     has_lost_marker_ = true;
+    if (found)
+      return Error{Errc::bad_request, "another restore has begun meanwhile. Delete all keys, and start over"};
     return Error{Errc::bad_request,
                  "the key " + std::string(kRestoreMarkerKey) +
                      " was deleted during the restore, and other keys may be missing too. Run the command "

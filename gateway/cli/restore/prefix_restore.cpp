@@ -115,9 +115,24 @@ class PrefixRestore {
   }
 
  private:
+  bool covers_all_keys() const { return prefix_.empty() && !settings_.is_narrowed(); }
+
+  /// The keys of an unfinished full restore must not be mixed with those of another point.
+  Result<void> join_unfinished_restore() {
+    const auto found = job_.client.get(kRestoreMarkerKey);
+    // Some keys can be restored without a grant on that one, and while its shard is down.
+    if (!found && found.error().code != Errc::not_found && covers_all_keys()) return found.error();
+    const auto marker = found ? RestoreMarker::decode(found->value) : found.error();
+    if (!marker) return {};
+    auto same = continue_restore(settings_, *marker, point_);
+    if (same || !settings_.is_dry_run) return same;
+    warn(same.error().message);
+    return {};
+  }
+
   /// Restoring all keys completes an interrupted full restore, which must not be resumed later.
   int finish() {
-    if (prefix_.empty() && !settings_.is_narrowed()) {
+    if (covers_all_keys()) {
       const auto removed = job_.client.remove(kRestoreMarkerKey);
       if (!removed && removed.error().code != Errc::not_found)
         warn("cannot delete the key " + std::string(kRestoreMarkerKey) + ": " + removed.error().message);
@@ -142,6 +157,7 @@ class PrefixRestore {
     target_ = *target;
     if (!settings_.shard.empty() && target_->find_shard(settings_.shard) == nullptr)
       return Error{Errc::bad_request, "the cluster has no shard " + printable(settings_.shard)};
+    if (auto joined = join_unfinished_restore(); !joined) return joined;
     if (auto verified = verify_for_restore(settings_, *point_); !verified) return verified;
     ProgressMeter meter("Comparing", ProgressMeter::Unit::records);
     if (prefix_.empty()) meter.set_total(point_->base_records());

@@ -37,9 +37,15 @@ class RestoreCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.argument("DIR", settings_.folder, "The backup folder").not_empty();
-    usage.parsed("--at", "TIME", settings_.at, parse_restore_time,
-                 "Use the last restore point at or before this time, which is local unless it has a zone "
-                 "(default: the newest)");
+    const Option at =
+        usage.parsed("--at", "TIME", settings_.at, parse_restore_time,
+                     "Use the last restore point at or before this time, which is local unless it has a zone "
+                     "(default: the newest)");
+    const Option point = usage
+                             .option("--point", "NUMBER", settings_.point,
+                                     "Use the restore point with this number; see backup list")
+                             .positive();
+    Option::exclusive({at, point});
     usage.parsed(
         "--prefix", "PREFIX", settings_.prefix,
         [](const std::string& text) { return Result<std::string>(text); },

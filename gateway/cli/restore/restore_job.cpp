@@ -1,5 +1,8 @@
 #include "gateway/cli/restore/restore_job.hpp"
 
+#include <ctime>
+#include <utility>
+
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "messages/retry.hpp"
@@ -7,9 +10,29 @@
 
 namespace dkv::cli {
 
+std::string RestoreSettings::choice() const {
+  if (point != 0) return "point " + std::to_string(point);
+  if (!at) return "newest";
+  return at->age_ms ? "age " + std::to_string(*at->age_ms) : "time " + std::to_string(at->unix_ms);
+}
+
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings) {
-  return backup::open_point(settings.folder,
-                            settings.at ? std::optional(settings.at->unix_ms) : std::nullopt);
+  if (settings.point != 0) return backup::open_numbered_point(settings.folder, settings.point);
+  return backup::open_point(settings.folder, settings.at ? std::optional(settings.at->unix_ms) : std::nullopt,
+                            static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+}
+
+Result<void> continue_restore(const RestoreSettings& settings, const RestoreMarker& marker,
+                              std::unique_ptr<backup::StoredPoint>& point) {
+  // The same command may select a newer point by now.
+  if (settings.choice() == marker.choice()) {
+    if (auto same = backup::open_known_point(settings.folder, marker.point())) point = std::move(*same);
+  }
+  if (marker.is_of(*point)) return {};
+  return Error{Errc::bad_request,
+               "the cluster holds an incomplete restore of " + describe_point(marker.point()) +
+                   ", but this command selects another point. Resume it from the same backup with --point " +
+                   std::to_string(marker.point().number) + ", or delete all keys first"};
 }
 
 Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredPoint& point) {

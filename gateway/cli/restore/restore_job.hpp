@@ -10,6 +10,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/cli/restore/restore_time.hpp"
 #include "gateway/client/client.hpp"
 
@@ -18,6 +19,7 @@ namespace dkv::cli {
 struct RestoreSettings {
   std::string folder;
   std::optional<RestoreTime> at;
+  std::uint64_t point = 0;  // its number; 0: not given
   std::optional<std::string> prefix;
   std::string after;   // with `prefix`: only keys above this one
   std::string before;  // and below this one, unless it is empty
@@ -30,6 +32,8 @@ struct RestoreSettings {
   RateLimit rate;
 
   bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
+  /// How the point was asked for. It is the same when the command is repeated.
+  std::string choice() const;
 };
 
 struct RestoreJob {
@@ -45,8 +49,12 @@ int restore_cluster(const RestoreJob& job);
 /// Brings keys back into a serving cluster. Returns the exit code.
 int restore_prefix(const RestoreJob& job);
 
-/// The point that --at selects. Errors: those of open_point().
+/// The point that --at or --point selects. Errors: those of open_point().
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings);
+/// Makes `point` the one of an unfinished restore, if the settings select that or repeat its command. Errors:
+/// bad_request, because the cluster would hold a mixture of two points.
+Result<void> continue_restore(const RestoreSettings& settings, const RestoreMarker& marker,
+                              std::unique_ptr<backup::StoredPoint>& point);
 /// Checks the scratch folder, and reads all files of the point.
 Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredPoint& point);
 /// Whether the backup was taken from this very cluster, and not from one with the same topology file.

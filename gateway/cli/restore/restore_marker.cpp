@@ -1,5 +1,8 @@
 #include "gateway/cli/restore/restore_marker.hpp"
 
+#include <utility>
+
+#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
 #include "messages/session.hpp"
 
@@ -18,8 +21,11 @@ std::string cut_text_of(const backup::RestorePoint& point) {
 
 }  // namespace
 
-RestoreMarker::RestoreMarker(const backup::StoredPoint& point)
-    : point_(point.info()), cut_(cut_text_of(point.point())), done_(point.point().shards.size()) {}
+RestoreMarker::RestoreMarker(const backup::StoredPoint& point, std::string choice)
+    : point_(point.info()),
+      choice_(std::move(choice)),
+      cut_(cut_text_of(point.point())),
+      done_(point.point().shards.size()) {}
 
 Result<RestoreMarker> RestoreMarker::decode(const std::string& text) {
   try {
@@ -27,6 +33,7 @@ Result<RestoreMarker> RestoreMarker::decode(const std::string& text) {
     RestoreMarker marker;
     fields.at("point").get_to(marker.point_.number);
     fields.at("time_ms").get_to(marker.point_.time_ms);
+    marker.choice_ = fields.value("choice", "newest");  // older releases do not record it
     fields.at("cut").get_to(marker.cut_);
     fields.at("done").get_to(marker.done_);
     if (fields.at("format") != kMarkerFormat) marker.done_.assign(marker.done_.size(), 0);
@@ -41,9 +48,17 @@ std::string RestoreMarker::encode() const {
   const Json fields{{"format", kMarkerFormat},
                     {"point", point_.number},
                     {"time_ms", point_.time_ms},
+                    {"choice", choice_},
                     {"cut", cut_},
                     {"done", done_}};
   return fields.dump();
+}
+
+std::string RestoreMarker::advice() const {
+  return "The restore of point " + backup::utc_text(point_.time_ms) +
+         " is unfinished, so keys are missing. Unless it is still running, resume it with: distrikv restore "
+         "BACKUP_DIR --point " +
+         std::to_string(point_.number);
 }
 
 bool RestoreMarker::is_of(const backup::StoredPoint& stored) const {

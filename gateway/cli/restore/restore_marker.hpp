@@ -17,13 +17,16 @@ inline constexpr std::string_view kRestoreMarkerKey = ".distrikv-restore";
 
 class RestoreMarker {
  public:
-  /// Of a restore that has written nothing.
-  explicit RestoreMarker(const backup::StoredPoint& point);
+  /// Of a restore that has written nothing. `choice` is RestoreSettings::choice().
+  RestoreMarker(const backup::StoredPoint& point, std::string choice);
   /// Errors: bad_request.
   static Result<RestoreMarker> decode(const std::string& text);
   std::string encode() const;
 
   const backup::PointInfo& point() const { return point_; }
+  const std::string& choice() const { return choice_; }
+  /// One line for `distrikv status`.
+  std::string advice() const;
   bool is_of(const backup::StoredPoint& stored) const;
   /// For each chain, how many of its first records are in the cluster.
   const std::vector<std::uint64_t>& done() const { return done_; }
@@ -34,6 +37,7 @@ class RestoreMarker {
   RestoreMarker() = default;
 
   backup::PointInfo point_;
+  std::string choice_;
   std::string cut_;  // tells the point from those of other backups
   std::vector<std::uint64_t> done_;
   std::map<std::pair<std::size_t, std::uint64_t>, std::uint64_t> early_;  // counts, by chain and first record

@@ -185,8 +185,10 @@ Result<RestoreTime> parse_restore_time(const std::string& text) {
     return refuse(R"(is not a time such as "2026-03-01 14:30:00", 2026-03-01T09:00:00Z or "10m ago")");
   // The newest point would be chosen, which may be from after the mistake.
   if (*time_ms > now_ms + kClockSlackMs)
-    return refuse("is in the future. A time without a zone is local, and one without a date is today's");
-  return RestoreTime{static_cast<std::uint64_t>(std::max<std::int64_t>(*time_ms, 0)), age.has_value()};
+    return refuse(
+        "is in the future. A time without a zone is local, and one without a date is today's. If a clock is "
+        "wrong, use --point");
+  return RestoreTime{static_cast<std::uint64_t>(std::max<std::int64_t>(*time_ms, 0)), age};
 }
 
 }  // namespace dkv::cli

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "messages/result.hpp"
@@ -10,7 +11,7 @@ namespace dkv::cli {
 
 struct RestoreTime {
   std::uint64_t unix_ms = 0;
-  bool is_relative = false;  // the same text means another time when it is typed again
+  std::optional<std::int64_t> age_ms{};  // if it was given as one: the same text means another time later
 };
 
 /// Accepts RFC 3339 with `T` or a space, where seconds, time, date or zone may be missing; `@` and Unix
