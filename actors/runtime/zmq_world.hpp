@@ -40,6 +40,8 @@ struct QueueLimits {
   std::size_t frame_bytes = std::size_t{80} << 20;
   /// Large events that subscribers of the watch port have not read.
   std::size_t watch_bytes = std::size_t{64} << 20;
+  /// Subscriptions to the watch port: see SubscriptionBudget.
+  std::size_t subscription_bytes = std::size_t{4} << 30;
   /// Received requests or frames, per connection. libzmq cannot limit their bytes.
   std::size_t received_messages = 64;
 };

@@ -80,6 +80,7 @@ PortShares port_shares(std::uint64_t budget) {
           .zmq = {.reply_bytes = std::min(zmq.reply_bytes, budget / 16),
                   .frame_bytes = std::min(zmq.frame_bytes, budget / 32),
                   .watch_bytes = std::min(zmq.watch_bytes, budget / 64),
+                  .subscription_bytes = std::min(zmq.subscription_bytes, budget / 4),
                   .received_messages = messages}};
 }
 

@@ -15,8 +15,9 @@ std::optional<std::string_view> watched_prefix(std::string_view topic) {
   return topic.substr(1);
 }
 
-WatchGuard::WatchGuard(zmq::socket_t& socket, PortGuard& port, AccessControl& access)
-    : socket_(socket), port_(port), access_(access) {
+WatchGuard::WatchGuard(zmq::socket_t& socket, PortGuard& port, AccessControl& access,
+                       SubscriptionBudget& budget)
+    : socket_(socket), port_(port), access_(access), budget_(budget) {
   socket_.set(zmq::sockopt::xpub_manual, true);
 }
 
@@ -35,7 +36,6 @@ void WatchGuard::take(const zmq::message_t& message, const OnChange& on_change) 
     return;
   }
   const std::string_view topic = text.substr(1);
-  if (!watched_prefix(topic)) return;
   text[0] == 1 ? subscribe(connection, message, topic, on_change) : cancel(connection, topic, on_change);
 }
 
@@ -48,15 +48,20 @@ void WatchGuard::subscribe(ConnectionId connection, const zmq::message_t& messag
     access_.log_refusal(port_.name(), address, caller.error().message);
     return disconnect(connection);
   }
-  const std::string_view prefix = *watched_prefix(topic);
-  const auto allowed = authorize_watch(*caller, prefix);
   Subscriber& subscriber =
       subscribers_.try_emplace(connection, Subscriber{std::string(public_key), std::string(address)})
           .first->second;
-  if (!subscriber.topics.emplace(topic, allowed.has_value()).second) return;
-  if (!allowed) return access_.log_refusal(port_.name(), address, allowed.error().message);
+  if (subscriber.topics.contains(topic)) return;
+  // libzmq also keeps a subscription that has no effect.
+  if (!budget_.add(topic, address)) return disconnect(connection);
+  bool& is_in_effect = subscriber.topics[std::string(topic)];
+  const auto prefix = watched_prefix(topic);
+  if (!prefix) return;
+  if (const auto allowed = authorize_watch(*caller, *prefix); !allowed)
+    return access_.log_refusal(port_.name(), address, allowed.error().message);
+  is_in_effect = true;
   socket_.set(zmq::sockopt::subscribe, topic);
-  on_change(prefix, true);
+  on_change(*prefix, true);
 }
 
 void WatchGuard::cancel(ConnectionId connection, std::string_view topic, const OnChange& on_change) {
@@ -69,6 +74,7 @@ void WatchGuard::cancel(ConnectionId connection, std::string_view topic, const O
     socket_.set(zmq::sockopt::unsubscribe, topic);
     on_change(*watched_prefix(topic), false);
   }
+  budget_.remove(topic);
   topics.erase(found);
   if (topics.empty()) subscribers_.erase(subscriber);
 }
@@ -79,8 +85,9 @@ void WatchGuard::end_burst(bool is_drained, const OnChange& on_change) {
   port_.catch_up();
   std::erase_if(subscribers_, [&](const auto& one) {
     if (port_.is_open(one.first)) return false;
-    for (const auto& [topic, is_authorized] : one.second.topics) {
-      if (is_authorized) on_change(*watched_prefix(topic), false);
+    for (const auto& [topic, is_in_effect] : one.second.topics) {
+      budget_.remove(topic);
+      if (is_in_effect) on_change(*watched_prefix(topic), false);
     }
     return true;
   });
@@ -102,7 +109,8 @@ bool WatchGuard::has_same_rights(const Subscriber& subscriber) const {
     return false;
   }
   return std::all_of(subscriber.topics.begin(), subscriber.topics.end(), [&](const auto& topic) {
-    return authorize_watch(*caller, *watched_prefix(topic.first)).has_value() == topic.second;
+    const auto prefix = watched_prefix(topic.first);
+    return !prefix || authorize_watch(*caller, *prefix).has_value() == topic.second;
   });
 }
 

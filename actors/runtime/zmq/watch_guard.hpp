@@ -18,6 +18,7 @@
 #include <zmq.hpp>
 
 #include "actors/runtime/zmq/port_guard.hpp"
+#include "actors/runtime/zmq/subscription_budget.hpp"
 
 namespace dkv::runtime {
 
@@ -34,7 +35,7 @@ class WatchGuard {
   using OnChange = std::function<void(std::string_view prefix, bool wanted)>;
 
   /// Puts the XPUB `socket` into manual mode. The arguments must outlive this object.
-  WatchGuard(zmq::socket_t& socket, PortGuard& port, AccessControl& access);
+  WatchGuard(zmq::socket_t& socket, PortGuard& port, AccessControl& access, SubscriptionBudget& budget);
 
   /// Takes each message of the socket, before any other call on the socket.
   void take(const zmq::message_t& message, const OnChange& on_change);
@@ -49,7 +50,7 @@ class WatchGuard {
   struct Subscriber {
     std::string public_key;
     std::string address;
-    std::map<std::string, bool, std::less<>> topics{};  // true: authorized
+    std::map<std::string, bool, std::less<>> topics{};  // true: in effect
   };
 
   void subscribe(ConnectionId connection, const zmq::message_t& message, std::string_view topic,
@@ -61,6 +62,7 @@ class WatchGuard {
   zmq::socket_t& socket_;
   PortGuard& port_;
   AccessControl& access_;
+  SubscriptionBudget& budget_;
   std::map<ConnectionId, Subscriber> subscribers_;
   std::uint64_t checked_generation_ = 0;
   bool are_pipes_shifted_ = false;

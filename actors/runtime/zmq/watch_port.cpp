@@ -1,8 +1,13 @@
 #include "actors/runtime/zmq/watch_port.hpp"
 
+#include <cstddef>
+#include <netinet/in.h>
+#include <sys/socket.h>
+
 #include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/sockets.hpp"
 #include "messages/limits.hpp"
+#include "topology/endpoint.hpp"
 
 namespace dkv::runtime {
 
@@ -16,32 +21,43 @@ constexpr std::size_t kMaxPrefixBytes = 1'024;
 constexpr Duration kCountsInterval = 1s;
 /// How soon a revoked subscriber is disconnected if nothing is published.
 constexpr Duration kRecheckInterval = 1s;
-/// What the system has taken of a large value may be under way for so long before the answer to a heartbeat
-/// comes.
-constexpr int kWatcherTimeoutMs = 10'000;
-constexpr int kHeartbeatMs = 500;
+// libzmq 4.3 aborts if it sends or answers a heartbeat on a connection that was reset while its receive queue
+// was full. So TCP detects dead subscribers, and the queue is unlimited, for those that send heartbeats. A
+// limit would save no memory: an XPUB moves all that arrives to an unlimited queue of its own.
 constexpr SocketOptions kWatchSocket{
     .type = zmq::socket_type::xpub,
     .max_part_bytes = kMaxPrefixBytes,
     .send_queue = kEventQueue,
-    .receive_queue = 1'000,  // subscriptions are small, and come in bursts
+    .receive_queue = 0,
+    .stall_timeout = 10s,
+    .keepalive = 5s,
     .io_thread = IoThread::watchers,
 };
+
+/// The sender's descriptor may have been reused since. If that was for another subscriber, it reconnects.
+void disconnect_sender(const zmq::message_t& message, std::uint16_t own_port) {
+  static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
+  const auto descriptor = static_cast<int>(connection_of(message).descriptor);
+  sockaddr_in6 local{};
+  socklen_t size = sizeof local;
+  if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&local), &size) == 0 &&
+      ntohs(local.sin6_port) == own_port)
+    ::shutdown(descriptor, SHUT_RDWR);
+}
 }  // namespace
 
 WatchPort::WatchPort(zmq::context_t& context, Shared& shared)
     : shared_(shared), socket_(make_socket(context, kWatchSocket)) {
-  // Without a time after which subscribers end the connection: they decide by themselves how long a value may
-  // take.
-  socket_.set(zmq::sockopt::heartbeat_ivl, kHeartbeatMs);
-  socket_.set(zmq::sockopt::heartbeat_timeout, kWatcherTimeoutMs);
-  if (PortGuard* port = guard_port(shared, socket_, "watch", PortGuard::Admits::users_and_nodes))
-    guard_.emplace(socket_, *port, *shared.options.access);
+  if (PortGuard* port = guard_port(shared, socket_, "watch", PortGuard::Admits::users_and_nodes)) {
+    guard_.emplace(socket_, *port, *shared.options.access, budget_);
+  } else {
+    // A topic that was refused to its first subscriber may fit when the second one comes.
+    socket_.set(zmq::sockopt::xpub_verbose, true);
+  }
 }
 
 Result<void> WatchPort::bind() { return bind_socket(socket_, shared_.self().watch, "watch"); }
 
-/// On an open port, libzmq tells of the first subscriber to a topic, and when its last one has gone.
 void WatchPort::drain(std::vector<Envelope>& arrived) {
   const Address watcher{shared_.options.self, Role::watcher, {}};
   const Address door{shared_.options.self, Role::client, {}};
@@ -53,14 +69,27 @@ void WatchPort::drain(std::vector<Envelope>& arrived) {
   zmq::message_t part;
   int taken = 0;
   for (; taken < kMostPerTurn && awaited_.receive(part); ++taken) {
-    const std::string_view text = part.to_string_view();
-    if (guard_) {
-      guard_->take(part, on_change);
-    } else if (is_subscription_change(text)) {
-      if (const auto prefix = watched_prefix(text.substr(1))) on_change(*prefix, text[0] == 1);
-    }
+    guard_ ? guard_->take(part, on_change) : take_unguarded(part, on_change);
   }
   if (guard_) guard_->end_burst(taken < kMostPerTurn, on_change);
+}
+
+/// On an open port, libzmq reports each subscription to a topic, and when its last subscriber has gone.
+void WatchPort::take_unguarded(const zmq::message_t& message, const WatchGuard::OnChange& on_change) {
+  const std::string_view text = message.to_string_view();
+  if (!is_subscription_change(text)) return;
+  const std::string topic(text.substr(1));
+  const bool wanted = text[0] == 1;
+  if (wanted == unguarded_topics_.contains(topic)) return;
+  if (!wanted) {
+    budget_.remove(topic);
+    unguarded_topics_.erase(topic);
+  } else if (budget_.add(topic, peer_address_of(message))) {
+    unguarded_topics_.insert(topic);
+  } else {
+    return disconnect_sender(message, parse_endpoint(shared_.self().watch)->port);
+  }
+  if (const auto prefix = watched_prefix(topic)) on_change(*prefix, wanted);
 }
 
 /// Whether it is a new one.

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 #include <zmq.hpp>
@@ -43,6 +44,7 @@ class WatchPort {
     bool is_new = false;       // some since they were counted out
   };
 
+  void take_unguarded(const zmq::message_t& message, const WatchGuard::OnChange& on_change);
   bool subscribe(const std::string& prefix);
   bool unsubscribe(const std::string& prefix);
   void count(std::string_view key);
@@ -51,6 +53,8 @@ class WatchPort {
   Shared& shared_;
   zmq::socket_t socket_;
   Awaited awaited_{socket_};
+  SubscriptionBudget budget_{shared_};
+  std::set<std::string> unguarded_topics_;  // that budget_ has accepted on an open port
   std::optional<WatchGuard> guard_;                                 // unless the port is open
   std::map<std::string, Subscription, std::less<>> subscriptions_;  // by prefix
   std::map<std::size_t, std::size_t> lengths_;                      // of their prefixes: how many have it
