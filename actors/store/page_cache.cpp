@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cerrno>
 #include <climits>
 #include <ctime>
 #include <fcntl.h>
@@ -10,6 +11,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include <system_error>
 #include <unistd.h>
 #include <utility>
 
@@ -104,6 +106,16 @@ long major_faults_of_thread() {
   rusage usage{};
   ::getrusage(RUSAGE_THREAD, &usage);
   return usage.ru_majflt;
+}
+
+Result<void> check_mincore() {
+  // An empty range is valid, so only a filter or the kernel's configuration refuses it.
+  unsigned char state = 0;
+  const auto page_bytes = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
+  if (::mincore(&state - reinterpret_cast<std::uintptr_t>(&state) % page_bytes, 0, &state) == 0) return {};
+  return Error{Errc::io_error, "the system call mincore fails (" + std::generic_category().message(errno) +
+                                   "), so each read from disk blocks the whole node. Allow it in the "
+                                   "system call filter of the service or container"};
 }
 
 PageCache::PageCache(std::span<char> map, int descriptor)

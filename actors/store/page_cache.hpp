@@ -17,11 +17,15 @@
 #include <vector>
 
 #include "actors/runtime/cached_file.hpp"
+#include "messages/result.hpp"
 
 namespace dkv {
 
 /// How often the calling thread has waited for the disk in a page fault.
 long major_faults_of_thread();
+
+/// io_error if this process may not call mincore(). Then a PageCache reports every page as cached.
+Result<void> check_mincore();
 
 /// Each thread needs its own.
 class PageCache {

@@ -11,6 +11,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq_world.hpp"
+#include "actors/store/page_cache.hpp"
 #include "gateway/coordinator/coordinator.hpp"
 #include "gateway/diagnosis/cluster_monitor.hpp"
 #include "gateway/http/server/server.hpp"
@@ -481,6 +482,7 @@ class Node::Impl {
                  "--memory exceeds the " + std::to_string(available >> 20) +
                      " MiB of this machine or cgroup, so the node may be killed; lower it");
     }
+    if (const auto works = check_mincore(); !works) setup_.log(LogLevel::warning, works.error().message);
     warn_if_over_budget();  // no refusal: the shards may have been added while it ran
     std::vector<std::string> clocks;
     for (const ShardInfo& shard : setup_.topology->shards) clocks.push_back(clock_file(shard));

@@ -103,26 +103,45 @@ class Sandbox(SystemTest):
             calls |= self.system_calls(re.findall(r"(?m)^ +([@\w-]+)$", output("systemd-analyze", "syscall-filter", *groups)))
         return calls
 
-    def test_the_unit_allows_the_system_calls_and_sockets_of_a_secure_node(self) -> None:
-        if not shutil.which("systemd-analyze") or subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
-            self.skipTest("needs systemd-analyze and the right to trace")
-        unit = (ROOT / "scripts/debian/distrikv.service").read_text()
-        allowed: set[str] = set()
-        for denies, names in re.findall(r"(?m)^SystemCallFilter=(~?)(.*)", unit):
-            (allowed.difference_update if denies else allowed.update)(self.system_calls(names.split()))
+    def setUp(self) -> None:
+        if not shutil.which("systemd-analyze"):
+            self.skipTest("needs systemd-analyze")
+        self.unit = (ROOT / "scripts/debian/distrikv.service").read_text()
+        self.allowed: set[str] = set()
+        for denies, names in re.findall(r"(?m)^SystemCallFilter=(~?)(.*)", self.unit):
+            (self.allowed.difference_update if denies else self.allowed.update)(self.system_calls(names.split()))
 
+    def test_the_unit_allows_every_system_call_that_the_node_links(self) -> None:
+        # This covers the paths that no test run takes.
+        program = PROGRAMS / "distrikvd"
+        libraries = re.findall(r"=> (\S+/lib(?:lmdb|zmq)\S+)", output("ldd", program))
+        imported = set(re.findall(r"(?m) U (\w+?)(?:64)?(?:@|$)", output("nm", "-D", program, *libraries)))
+        self.assertIn("mincore", imported)
+        only_in_libc = {"gethostname", "getpagesize", "syscall"}  # system calls on other architectures
+        self.assertEqual((imported & self.system_calls(["@known"])) - only_in_libc - self.allowed, set())
+
+    def test_the_unit_allows_the_system_calls_files_and_sockets_of_a_secure_node(self) -> None:
+        if subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
+            self.skipTest("needs the right to trace")
         cluster = self.cluster({"s": ["a", "b"]}, ["a"], start=False, secure=True)
+        cluster.options = ["--idle-after", "0.1", "--scrub-interval", "1s"]
         cluster.launcher = lambda node: ["strace", "-D", "-f", "-o", str(cluster.folder / "trace")] if node == "a" else []
         cluster.start("a", "b")
         cluster.wait_healthy()
         eventually(lambda: cluster.http("a", "PUT", "/v1/kv/key", b"value").status < 300, "a key is stored")
-        self.assertEqual(cluster.http("a", "GET", "/metrics").status, 200)
+        eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total"), "the store has the key")
+        self.succeeds(cluster.cli("compact"))
+        self.succeeds(cluster.cli("verify"))
+        eventually(lambda: cluster.metric("a", "distrikv_last_scrub_timestamp_seconds"), "a scrub has ended")
         self.assertEqual(cluster.stop("a"), 0)
         trace = (cluster.folder / "trace").read_text(errors="replace")
         used = set(re.findall(r"(?m)^\d+ +(\w+)\(", trace))
-        self.assertIn("fdatasync", used)
-        self.assertEqual(used - allowed, set())
-        [families] = re.findall(r"(?m)^RestrictAddressFamilies=(.*)", unit)
+        self.assertLessEqual({"fdatasync", "mincore"}, used)
+        self.assertEqual(used - self.allowed, set())
+        self.assertNotIn("PROT_WRITE|PROT_EXEC", trace, "MemoryDenyWriteExecute")
+        written = re.findall(r'openat\(AT_FDCWD, "([^"]+)", O_(?:WRONLY|RDWR)', trace)
+        self.assertEqual([path for path in written if not path.startswith((str(cluster.data("a")), "/proc/self/"))], [], "ProtectSystem")
+        [families] = re.findall(r"(?m)^RestrictAddressFamilies=(.*)", self.unit)
         self.assertLessEqual(set(re.findall(r" socket\((AF_\w+)", trace)), set(families.split()))
 
 
