@@ -48,7 +48,8 @@ struct DiskRoom {
 
 DiskRoom disk_room(const std::string& path) {
   struct statvfs about {};
-  if (::statvfs(path.c_str(), &about) != 0) return {};
+  // ramfs, an unlimited tmpfs and some FUSE file systems report no size.
+  if (::statvfs(path.c_str(), &about) != 0 || about.f_blocks == 0) return {};
   const std::uint64_t all = std::uint64_t{about.f_blocks} * about.f_frsize;
   return {std::uint64_t{about.f_bavail} * about.f_frsize, std::min(kMostReservedBytes, all / kReservedShare)};
 }

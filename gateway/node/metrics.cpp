@@ -248,8 +248,9 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
     page.sample("", static_cast<std::uint64_t>(trust->renewal_due));
   one("distrikv_access_refusals_total", "counter",
       "Connections and requests that were refused for their credentials or rights.", levels.access_refusals);
-  one("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.",
-      levels.disk_free_bytes);
+  // A file system that reports no size must not look full.
+  page.family("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.");
+  if (levels.disk_bytes > 0) page.sample("", levels.disk_free_bytes);
   one("distrikv_disk_bytes", "gauge", "Size of the data folder's file system.", levels.disk_bytes);
   one("process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", levels.resident_bytes);
   one("process_cpu_seconds_total", "counter", "User and system CPU time in seconds.",

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import os
 import pathlib
 import subprocess
 import sys
@@ -28,6 +29,7 @@ PATH=$PATH:/usr/sbin
 mkdir -p "$1" && truncate -s 128M "$1.image" && mkfs.btrfs --quiet --mixed "$1.image" && mount -o loop "$1.image" "$1" &&
 shift && exec "$@"
 """
+ON_RAMFS = 'mkdir -p "$1" && mount -t ramfs none "$1" && shift && exec "$@"'
 
 
 def heap_mib(pid: int) -> int:
@@ -75,6 +77,24 @@ class MachineLimitsTest(SystemTest):
         self.assertIn("C", attributes, "a write to the mapped lock file may need space")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/large", bytes(8 << 20)).status, 507)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv/k").status, 200)
+
+    def test_a_file_system_without_a_size_is_not_full(self) -> None:
+        cluster: Cluster = self.cluster({"s": ["a"]}, keepers=["a"], start=False)
+        launcher = ["unshare", "--mount", "sh", "-c", ON_RAMFS, "sh", str(cluster.data("a"))]
+        if subprocess.run([*launcher, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("mounting needs root")
+        setattr(cluster, "launcher", lambda node: launcher)
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"v").status, 201)
+        self.succeeds(cluster.cli("compact"))
+        self.assertNotRegex(cluster.http("a", "GET", "/metrics").body.decode(), r"(?m)^distrikv_disk_free_bytes")
+
+    def test_a_node_warns_if_it_may_not_ask_for_cached_pages(self) -> None:
+        if subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
+            self.skipTest("needs the right to trace")
+        cluster = self.one_node("strace", "-D", "-o", os.devnull, "-e", "trace=mincore", "-e", "inject=mincore:error=EPERM")
+        self.assertIn("mincore fails (Operation not permitted)", cluster.log("a"))
 
     def test_idle_connections_release_their_buffers(self) -> None:
         cluster = self.one_node()

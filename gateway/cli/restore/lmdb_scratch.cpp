@@ -153,7 +153,7 @@ std::filesystem::path default_scratch_folder() {
   for (const char* folder : {named, "/var/tmp", "/tmp"}) {
     struct statfs system {};
     if (folder == nullptr || ::access(folder, W_OK | X_OK) != 0 || ::statfs(folder, &system) != 0) continue;
-    if (system.f_type != TMPFS_MAGIC) return folder;
+    if (system.f_type != TMPFS_MAGIC && static_cast<unsigned>(system.f_type) != RAMFS_MAGIC) return folder;
     if (fallback == nullptr) fallback = folder;
   }
   return fallback != nullptr ? fallback : "/var/tmp";
