@@ -18,19 +18,27 @@ namespace dkv {
 
 namespace {
 
+/// The part of a volatile shard's log that its share of the memory budget pays for.
+std::uint64_t usual_log_bytes(const CopyOptions& copy) { return copy.share->unwritten.cap(copy.max_bytes); }
+
 /// Of a volatile shard: nothing on disk, so that every process begins with a new, empty folder.
 Result<MemberStorage> volatile_storage(const NodeOptions& options) {
-  return MemberStorage{std::make_unique<MemoryDisk>(), std::make_shared<MemoryStore>(), options.process | 1,
+  const auto& quota = options.copy.share->volatile_data;
+  return MemberStorage{std::make_unique<MemoryDisk>(quota, usual_log_bytes(options.copy)),
+                       std::make_shared<MemoryStore>(quota), options.process | 1,
                        std::make_shared<ShardClock>(std::nullopt, options.machine)};
 }
 
 /// Its log and memtables are memory beside its store, and a checkpoint costs it little: so they are smaller.
 NodeOptions volatile_limits(NodeOptions limits) {
   constexpr std::size_t kShare = 8;
+  // Two checkpoints' worth of log should fit into usual_log_bytes().
+  const Ceiling& memtable = limits.copy.share->memtable;
+  limits.copy.is_volatile = true;
   limits.copy.freeze_bytes /= kShare;
-  limits.copy.freeze_log_bytes /= kShare;
+  limits.copy.freeze_log_bytes = memtable.cap(limits.copy.freeze_log_bytes / kShare);
   limits.copy.max_bytes /= kShare;
-  limits.log_segment_bytes /= kShare;
+  limits.log_segment_bytes = memtable.cap(limits.log_segment_bytes / kShare);
   limits.log_retain_bytes /= kShare;
   limits.retains_idle_log = true;
   limits.scrub.interval = {};
@@ -62,11 +70,12 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   NodeOptions options = node_options;
   options.process ^= shard.change;
   const bool is_volatile = shard.store == StoreKind::memory;
+  if (is_volatile) options = volatile_limits(options);
   auto storage = is_volatile ? volatile_storage(options) : open_storage(shard);
   if (!storage && storage.error().code != Errc::corrupt) return storage.error();
   options.copy.health = options.track_health(shard);
   if (!storage) return assemble_unopened_copy(shard, node, options, storage.error());
-  NodeOptions limits = is_volatile ? volatile_limits(options) : options;
+  NodeOptions limits = options;
   limits.copy.clock = storage->clock;
   limits.primary.history = storage->history;
   limits.copy.measures = options.measures->of(shard.name);

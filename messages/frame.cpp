@@ -144,6 +144,8 @@ FrameBytes FramePacker::finish(ShardId shard, Epoch epoch, Position prev, Seq co
   append_little_endian(header, std::uint64_t{XXH3_64bits(out.data() + kFrameHeaderBytes, body_size)});
   out.replace(kTopicBytes, header.size(), header);
   events_.clear();
+  // Each shard has a packer, so none may keep the memory of a large value.
+  if (events_.capacity() > 4 * kTargetFrameBytes) events_.shrink_to_fit();
   count_ = 0;
   return std::make_shared<const std::string>(std::move(out));
 }

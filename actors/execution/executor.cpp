@@ -39,7 +39,9 @@ std::optional<rpc::Reply> Executor::refuse_batch(const rpc::Request& request, Ti
   if (const std::string_view key = operations.front().key; !state_.owns(key))
     return rpc::Reply{request.request_id, Results(operations.size(), moved_result(*state_.topology, key))};
   if (!rpc::has_writes(request)) return std::nullopt;
-  auto error = records_.refusal(std::any_of(operations.begin(), operations.end(), adds_data));
+  std::size_t value_bytes = 0;
+  for (const Operation& operation : operations) value_bytes += operation.value.size();
+  auto error = records_.refusal(std::any_of(operations.begin(), operations.end(), adds_data), value_bytes);
   if (!error) return std::nullopt;
   const OnceId id = batch_id(request);
   if (id && IdempotentWrite(state_, id, operations, now).has_outcome()) return std::nullopt;

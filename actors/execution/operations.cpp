@@ -126,7 +126,8 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
                               std::size_t& room) {
   if (const auto valid = check(operation, max_value_bytes); !valid) return failed_result(valid.error());
   if (writes(operation)) {
-    if (const auto error = records.refusal(adds_data(operation))) return failed_result(*error);
+    if (const auto error = records.refusal(adds_data(operation), operation.value.size()))
+      return failed_result(*error);
   }
   switch (operation.code) {  // no default, so that the compiler reports a missing operation
     case OpCode::get:

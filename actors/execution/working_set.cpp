@@ -104,13 +104,13 @@ Result<void> WorkingSet::confirm_expired(std::string_view key) {
 
 // ---- writes
 
-std::optional<Error> WorkingSet::refusal(bool adds_data) const {
+std::optional<Error> WorkingSet::refusal(bool adds_data, std::size_t value_bytes) const {
   if (state_.lacks_copies()) {
     return Error{Errc::unavailable, describe_shortage(*state_.topology, *state_.shard) +
                                         "; writes are refused until a replica is back in sync"};
   }
   if (auto error = journal_.backpressure()) return error;
-  return adds_data ? state_.copy.no_room_to_add() : std::nullopt;
+  return adds_data ? state_.copy.no_room_to_add(value_bytes) : std::nullopt;
 }
 
 Position WorkingSet::put(const RecordWrite& record) {

@@ -55,8 +55,8 @@ class WorkingSet {
   // Writes. Each returns the new version, and makes the reply depend on it.
 
   /// Why a write is refused now: unavailable, disk_full or overloaded. Deletes are accepted for longer than
-  /// writes that add data.
-  std::optional<Error> refusal(bool adds_data) const;
+  /// writes that add data. `value_bytes` is the size of its values.
+  std::optional<Error> refusal(bool adds_data, std::size_t value_bytes) const;
   Position put(const RecordWrite& record);
   Position remove(std::string_view key);
   /// Writes one of the store's own records, which have no content type. Key and value are not copied.

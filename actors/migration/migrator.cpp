@@ -131,8 +131,11 @@ std::string Migrator::problem(TimePoint now) const {
   if (next_source_ == ShardId{} || now < had_room_at_ + kReportPauseAfter) return {};
   const NodeId node = node_without_room_(needed_bytes_);
   if (node == NodeId{}) return {};
-  return "migration to this shard is paused: the disk of node " + state_.topology->find_node(node)->name +
-         " is nearly full. Free some space there, or cancel the migration with `distrikv rebalance --stop`";
+  const bool is_volatile = state_.shard->store == StoreKind::memory;
+  return std::string("migration to this shard is paused: the ") + (is_volatile ? "memory" : "disk") +
+         " of node " + state_.topology->find_node(node)->name + " is nearly full. " +
+         (is_volatile ? "Raise --memory" : "Free some space") +
+         " there, or cancel the migration with `distrikv rebalance --stop`";
 }
 
 }  // namespace dkv

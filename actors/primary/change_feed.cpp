@@ -14,6 +14,8 @@ constexpr Duration kHold = 1s;
 constexpr Duration kAsksAgain = 5s;
 // Some from every node of the largest cluster.
 constexpr std::size_t kMaxQuestions = 4096;
+// A frame is larger only with a large value, and a node cannot keep one of those for each shard.
+constexpr std::size_t kMaxKeptFrameBytes = 2 * kTargetFrameBytes;
 
 std::uint64_t most_bytes(const peer::ChangesRequest& request) {
   return std::clamp<std::uint64_t>(request.max_bytes, 1, kMaxChangesBytes);
@@ -75,8 +77,8 @@ void ChangeFeed::answer(Position at, TimePoint now, std::uint64_t& next_token, E
     reading_.emplace(token, std::move(question));
     return true;
   });
-  if (now < wanted_until_ || !waiting_.empty() || !reading_.empty()) return;
-  wanted_ = false;
+  wanted_ = now < wanted_until_ || !waiting_.empty() || !reading_.empty();
+  if (wanted_ && recent_bytes_ <= std::max(max_recent_bytes_, kMaxKeptFrameBytes)) return;
   recent_.clear();
   recent_bytes_ = 0;
 }

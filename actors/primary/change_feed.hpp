@@ -16,7 +16,7 @@ namespace dkv {
 class ChangeFeed {
  public:
   /// The first frame that is committed() will follow `end`.
-  /// At most so many bytes of frames are kept in memory, or one frame.
+  /// At most so many bytes of frames are kept in memory, or one frame: a large one only until answer().
   ChangeFeed(Address self, std::size_t max_recent_bytes, Position end)
       : self_(self), max_recent_bytes_(max_recent_bytes), recent_end_(end) {}
 

@@ -139,6 +139,8 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (waiting_.may_resume()) resume_waiting(now, out);
+  if (is_serving() && state_.shard->store == StoreKind::memory)
+    state_.copy.note_replica_room(replicas_.least_room_in_sync());
   if (is_serving()) write_in_background(now, out);
   if (is_leading()) {
     const Seq limit =

@@ -47,15 +47,27 @@ bool ReplicaTracker::went_back(NodeId node, Seq commit) const {
          replica->second.durable < std::min(replica->second.previous_durable, commit);
 }
 
+/// A replica with ample room stops reporting it.
+std::uint64_t ReplicaTracker::room_of(NodeId node) const {
+  const auto room = rooms_.find(node);
+  if (room == rooms_.end()) return UINT64_MAX;
+  const auto replica = progress_.find(node);
+  const bool is_current =
+      replica == progress_.end() || replica->second.heard_at < room->second.heard_at + kRoomReportLifetime;
+  return is_current ? room->second.bytes : UINT64_MAX;
+}
+
 NodeId ReplicaTracker::replica_without_room(std::uint64_t bytes) const {
   for (const NodeId node : state_.shard->replicas) {
-    const auto room = rooms_.find(node);
-    if (room == rooms_.end() || room->second.bytes > bytes) continue;
-    const auto replica = progress_.find(node);
-    if (replica == progress_.end() || replica->second.heard_at < room->second.heard_at + kRoomReportLifetime)
-      return node;
+    if (room_of(node) <= bytes) return node;
   }
   return {};
+}
+
+std::uint64_t ReplicaTracker::least_room_in_sync() const {
+  std::uint64_t least = UINT64_MAX;
+  for (const NodeId node : state_.shard->in_sync) least = std::min(least, room_of(node));
+  return least;
 }
 
 std::vector<ReplicaStatus> ReplicaTracker::status(TimePoint now) const {

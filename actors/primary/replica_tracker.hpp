@@ -37,6 +37,8 @@ class ReplicaTracker {
   bool went_back(NodeId node, Seq commit) const;
   /// A replica that has recently reported room for no more than `bytes`, or NodeId{}.
   NodeId replica_without_room(std::uint64_t bytes) const;
+  /// As the replicas report it. UINT64_MAX if none is short of room.
+  std::uint64_t least_room_in_sync() const;
   /// One entry for each replica in the topology.
   std::vector<ReplicaStatus> status(TimePoint now) const;
 
@@ -52,6 +54,8 @@ class ReplicaTracker {
     std::uint64_t bytes = 0;
     TimePoint heard_at;
   };
+
+  std::uint64_t room_of(NodeId node) const;
 
   const PrimaryState& state_;
   std::vector<NodeId> counted_;

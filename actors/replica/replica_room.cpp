@@ -109,8 +109,10 @@ std::string ReplicaActor::pause_problem(TimePoint now) const {
   if (!lasts(log_pause_) && !lasts(chunk_pause_)) return {};
   const NodeInfo* node = topology_->find_node(self_.node);
   if (node == nullptr) return {};
-  return "catching up is paused: the disk is nearly full. Free some space there, or remove this replica with "
-         "`distrikv shard remove-copy " +
+  const std::string cause = is_volatile() ? "the memory for volatile shards is full. Raise --memory"
+                                          : "the disk is nearly full. Free some space";
+  return "catching up is paused: " + cause +
+         " there, or remove this replica with `distrikv shard remove-copy " +
          topology_->find_shard(self_.shard)->name + " " + node->name + "`";
 }
 

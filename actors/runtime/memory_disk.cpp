@@ -8,16 +8,19 @@ Error missing(const std::string& name) { return {Errc::io_error, "no such file i
 
 class MemoryFile final : public File {
  public:
-  explicit MemoryFile(std::shared_ptr<std::string> content) : content_(std::move(content)) {}
+  MemoryFile(std::shared_ptr<std::string> content, std::shared_ptr<MemoryCharge> charge)
+      : content_(std::move(content)), charge_(std::move(charge)) {}
 
   std::uint64_t size() const override { return content_->size(); }
 
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override {
     DKV_ASSERT(offset <= content_->size());
+    const std::size_t before = content_->size();
     for (const std::string_view part : parts) {
       content_->replace(offset, part.size(), part);
       offset += part.size();
     }
+    charge_->add(content_->size() - before);
     return {};
   }
 
@@ -30,6 +33,7 @@ class MemoryFile final : public File {
 
  private:
   std::shared_ptr<std::string> content_;
+  std::shared_ptr<MemoryCharge> charge_;
 };
 
 }  // namespace
@@ -44,7 +48,7 @@ Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& name, bool cre
   if (!create && !files_.contains(name)) return missing(name);
   auto& content = files_[name];
   if (!content) content = std::make_shared<std::string>();
-  return std::unique_ptr<File>(std::make_unique<MemoryFile>(content));
+  return std::unique_ptr<File>(std::make_unique<MemoryFile>(content, charge_));
 }
 
 Result<void> MemoryDisk::rename(const std::string& from, const std::string& to) {
@@ -57,7 +61,7 @@ Result<void> MemoryDisk::rename(const std::string& from, const std::string& to) 
 }
 
 Result<void> MemoryDisk::remove(const std::string& name) {
-  files_.erase(name);
+  if (const auto file = files_.extract(name)) charge_->remove(file.mapped()->size());
   return {};
 }
 

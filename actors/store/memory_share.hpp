@@ -6,6 +6,9 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+
+#include "actors/runtime/memory_quota.hpp"
 
 namespace dkv {
 
@@ -25,6 +28,10 @@ struct MemoryShare {
   Ceiling unwritten;    // the active and the frozen memtable
   Ceiling uncommitted;  // a primary's writes in flight, or a replica's unapplied frames
   Ceiling waiting;      // each of: requests that wait for the disk; owed replies, or frames beyond a gap
+  /// For all copies together: what their memtables hold beyond `unwritten`, because a write was that large.
+  std::shared_ptr<MemoryQuota> overdraft = std::make_shared<MemoryQuota>();
+  /// For all volatile copies together: their stores and logs.
+  std::shared_ptr<MemoryQuota> volatile_data = std::make_shared<MemoryQuota>();
   /// Counts how often a copy has released memory, so that the node can return it to the system.
   std::atomic<std::uint64_t> releases{0};
 };

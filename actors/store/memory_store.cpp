@@ -4,6 +4,15 @@
 
 namespace dkv {
 
+namespace {
+/// With the nodes of the trees, and malloc's headers and padding.
+std::uint64_t footprint_of(std::string_view key, std::string_view value, std::uint64_t expires_ms) {
+  constexpr std::uint64_t kRecordOverhead = 160;
+  constexpr std::uint64_t kExpiryOverhead = 96;
+  return kRecordOverhead + key.size() + value.size() + (expires_ms != 0 ? kExpiryOverhead + key.size() : 0);
+}
+}  // namespace
+
 Result<std::optional<StoredRecord>> MemoryStore::get(std::string_view key, std::size_t most_bytes) {
   const std::lock_guard lock(mutex_);
   const auto at = records_.find(key);
@@ -53,6 +62,7 @@ Result<void> MemoryStore::scan_expiries(const Expiry& after, const ExpiryVisitor
 void MemoryStore::put(const RecordView& record) {
   remove(record.key);
   bytes_ += record.key.size() + record.value.size();
+  charge_.add(footprint_of(record.key, record.value, record.expires_ms));
   std::string key(record.key);
   if (record.expires_ms != 0) expiries_.insert({record.expires_ms, key});
   records_.insert_or_assign(std::move(key),
@@ -64,12 +74,20 @@ void MemoryStore::remove(std::string_view key) {
   if (at == records_.end()) return;
   if (at->second.expires_ms != 0) expiries_.erase({at->second.expires_ms, at->first});
   bytes_ -= at->first.size() + at->second.value.size();
+  charge_.remove(footprint_of(key, at->second.value, at->second.expires_ms));
   records_.erase(at);
 }
 
 Position MemoryStore::applied() const {
   const std::lock_guard lock(mutex_);
   return applied_;
+}
+
+/// Memory needs no reserve for deletes. So a replica may catch up until it is a little over the quota, and
+/// can copy a full primary that has the same one.
+std::uint64_t MemoryStore::reusable_bytes() const {
+  const MemoryQuota& quota = charge_.quota();
+  return quota.used() - quota.used() / 16 < quota.limit() ? UINT64_MAX : 0;
 }
 
 std::uint64_t MemoryStore::records() {
@@ -105,6 +123,7 @@ Result<void> MemoryStore::begin_import(Position at) {
   const std::lock_guard lock(mutex_);
   records_.clear();
   bytes_ = 0;
+  charge_.set(0);
   expiries_.clear();
   applied_ = at;
   import_ = Import::starting_at(at);

@@ -6,12 +6,17 @@
 #include <set>
 #include <string>
 
+#include "actors/runtime/memory_quota.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {
 
 class MemoryStore : public Store {
  public:
+  /// The records count against `quota`, which room() reports. No write fails for that.
+  explicit MemoryStore(std::shared_ptr<MemoryQuota> quota = std::make_shared<MemoryQuota>())
+      : charge_(std::move(quota)) {}
+
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
   using Store::scan;
@@ -21,6 +26,8 @@ class MemoryStore : public Store {
   Position applied() const override;
   Position reached() const override { return applied(); }
   Result<void> write(const Memtable& memtable, Position applied) override;
+  std::uint64_t room() const override { return charge_.quota().room(); }
+  std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
   std::uint64_t bytes() override;
   Result<void> begin_import(Position at) override;
@@ -44,6 +51,7 @@ class MemoryStore : public Store {
   mutable std::mutex mutex_;  // the reader and the writer are two threads
   Records records_;
   std::uint64_t bytes_ = 0;  // of their keys and values
+  MemoryCharge charge_;
   std::set<Expiry> expiries_;
   Position applied_;
   std::optional<Import> import_;

@@ -179,6 +179,7 @@ void ShardCopy::apply(const Event& event, Position position) {
   const std::uint64_t bytes = event.key.size() + event.value.size() + kEventOverheadBytes;
   log_bytes_ += bytes;
   const bool may_free_space = event.type == EventType::remove && !is_reserved(event.key);
+  has_removals_ = has_removals_ || may_free_space;
   idle_.note_write(may_free_space ? kDeletedBytesGuess : bytes);
   reserved_.observe(event);
   switch (event.type) {
@@ -189,6 +190,8 @@ void ShardCopy::apply(const Event& event, Position position) {
       // Else its place in the queue comes early enough: a key that is written again and again has one.
       if (event.expires_ms != 0 && (set.expired_ms == 0 || event.expires_ms < set.expired_ms))
         active_due_.push({event.expires_ms, set.key});
+      // At once, because other shards take their writes in the same turn.
+      if (event.value.size() >= kTargetFrameBytes) charge_overdraft();
       break;
     }
     case EventType::remove:
@@ -335,6 +338,7 @@ double ShardCopy::room_taken() const {
 /// when the checkpoint should be through, 15/16 after half as long again, 31/32 after two and a half times as
 /// long. How long it takes is a guess.
 TimePoint ShardCopy::answer_at() const {
+  if (awaits_memory()) return kNever;
   if (!frozen_ || frozen_at_ == kNever) return {};
   const double taken = room_taken();
   if (taken >= 1) return kNever;
@@ -356,6 +360,7 @@ void ShardCopy::drop(Effects& out) {
   }
   out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
   held_.clear();
+  charge_overdraft();
   forget_expiries();
 }
 
@@ -369,6 +374,11 @@ void ShardCopy::restart(Position at) {
 /// Full is a disk that has no room when all is in the store, and the log has given back what it can: what is
 /// in memory is in the log too, and goes from there.
 void ShardCopy::look_for_room(TimePoint now) {
+  if (options_.is_volatile) {
+    room_ = store_->room();
+    has_just_checkpointed_ = now < log_is_trimmed_at_;
+    return;
+  }
   if (now < looks_at_ && unwritten_bytes() < looks_from_) return;
   room_ = store_->room();
   looks_at_ = now + kLookInterval;
@@ -380,8 +390,9 @@ void ShardCopy::look_for_room(TimePoint now) {
   }
 }
 
-std::optional<Error> ShardCopy::no_room_to_add() const {
-  if (!is_short_of_room()) return std::nullopt;
+std::optional<Error> ShardCopy::no_room_to_add(std::size_t bytes) const {
+  if (auto error = no_memory_to_add(bytes)) return error;
+  if (options_.is_volatile || !is_short_of_room()) return std::nullopt;
   if (disk_is_full())
     return Error{Errc::disk_full, "the disk is full: only deletes are accepted until space is freed"};
   return Error{Errc::overloaded, "the disk is nearly full, and space is being reclaimed; retry shortly"};
@@ -404,11 +415,17 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     frozen_at_ = kNever;
     log_is_trimmed_at_ = now + kLookInterval;
     looks_at_ = now;
+    // Large values have taken it past the copy's share, so it cannot stay as a cache.
+    if (written_->bytes() > share().unwritten.bytes())
+      out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
   }
   measures().memory_bytes.set(unwritten_bytes());
   if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) read_note();
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
+  // Deletes free a volatile store's memory only at a checkpoint, which is cheap.
+  const bool may_refuse = std::min(room_, replica_room_) < 2 * kMaxRequestBytes;
+  if (options_.is_volatile && has_removals_ && may_refuse && !has_just_checkpointed_) now_please = true;
   tend_memory(now, out);
   const bool time_to_freeze =
       bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
@@ -420,6 +437,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     if (written_ && written_->bytes() > freeze_bytes() / 4 * 5)
       out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
     idle_.note_freeze();
+    has_removals_ = false;
     if (options_.checkpoints_outcomes) held_.spill(*active_);
     active_->seal();
     frozen_ = std::move(active_);

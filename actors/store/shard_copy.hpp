@@ -51,6 +51,8 @@ struct CopyOptions {
   std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
   /// The node has reader actors. Without them, reads wait for the disk on the member's thread.
   bool has_readers = false;
+  /// The store and the log are in memory, and count against MemoryShare::volatile_data.
+  bool is_volatile = false;
   /// See ReservedSummary.
   std::shared_ptr<bool> has_types{};
 
@@ -174,9 +176,11 @@ class ShardCopy {
   bool knows_moves() const { return !reserved_.note_error(); }
   /// The store is a state of the shard, opened or copied: reads its note, its size, and whether it has types.
   void read_note();
-  /// Why nothing but removals may be added: with more, the checkpoint that makes room of them would find
-  /// none.
-  std::optional<Error> no_room_to_add() const;
+  /// Why a write of values of `bytes` is refused, for lack of disk or memory. Removals are still accepted.
+  std::optional<Error> no_room_to_add(std::size_t bytes = 0) const;
+  /// For a volatile primary: the least room_for_moves() among its in-sync replicas, which take all that it
+  /// sends.
+  void note_replica_room(std::uint64_t bytes) { replica_room_ = bytes; }
   /// How many bytes of records from another shard may be added now. It reaches 0 before clients' writes are
   /// refused.
   std::uint64_t room_for_moves() const;
@@ -253,6 +257,8 @@ class ShardCopy {
   std::shared_ptr<SpareMemory> new_spare() const;
   void tend_memory(TimePoint now, Effects& out);
   void release_memory(bool with_cache, Effects& out);
+  void charge_overdraft();
+  std::optional<Error> no_memory_to_add(std::size_t bytes) const;
 
   void look_for_room(TimePoint now);
   bool is_short_of_room() const { return unwritten_bytes() >= room_; }
@@ -268,6 +274,7 @@ class ShardCopy {
   IdleTimer idle_{options_.idle_after};
   bool is_cache_unused_ = false;                           // in the period that made the shard idle
   std::size_t memtable_share_ = share().memtable.bytes();  // at the last turn
+  MemoryCharge overdraft_{share().overdraft};
   std::shared_ptr<SpareMemory> spare_;
   std::unique_ptr<Memtable> active_;
   std::shared_ptr<Memtable> frozen_;
@@ -310,6 +317,9 @@ class ShardCopy {
   bool disk_is_full_ = false;
   bool is_unwritable_ = false;  // the last checkpoint met damage
   bool found_no_room_ = false;
+  bool has_removals_ = false;           // in active_
+  bool has_just_checkpointed_ = false;  // the log may not have been trimmed yet
+  std::uint64_t replica_room_ = UINT64_MAX;
   std::uint64_t room_ = UINT64_MAX;  // as the store said last
   TimePoint log_is_trimmed_at_{};    // after a checkpoint: by then
   TimePoint looks_at_{};             // for it again, at the latest, ...

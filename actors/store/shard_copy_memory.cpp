@@ -1,11 +1,37 @@
-// The part of ShardCopy that releases memory: when the shard is idle, and when its share of the budget
-// changes.
+// The part of ShardCopy that keeps it within the memory budget. It refuses writes that do not fit, and
+// releases memory when the shard is idle or its share changes.
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "actors/store/shard_copy.hpp"
 
 namespace dkv {
+
+namespace {
+// Every write needs this much room in a volatile store, so that it is full for all ordinary writes at once.
+constexpr std::uint64_t kLeastVolatileRoom = std::uint64_t{256} << 10;
+}  // namespace
+
+/// A copy whose checkpoints fail must not stop large writes to the others.
+void ShardCopy::charge_overdraft() {
+  overdraft_.set(awaits_memory() ? unwritten_bytes() - share().unwritten.bytes() : 0);
+}
+
+std::optional<Error> ShardCopy::no_memory_to_add(std::size_t bytes) const {
+  if (bytes > share().unwritten.bytes() && overdraft_.quota().room() == 0)
+    return Error{Errc::overloaded, "too many large values are waiting for a checkpoint; retry shortly"};
+  if (!options_.is_volatile) return std::nullopt;
+  const std::uint64_t room = store_->room();
+  const bool fits_here = unwritten_bytes() + std::max<std::uint64_t>(bytes, kLeastVolatileRoom) <= room;
+  if (fits_here && bytes / 2 < replica_room_) return std::nullopt;  // a replica reports half of its room
+  const bool will_freeze = last_ > store_applied_ && (has_removals_ || unwritten_bytes() >= room / 2);
+  if (frozen_ || will_freeze || has_just_checkpointed_)
+    return Error{Errc::overloaded,
+                 "the volatile shard is nearly full, and memory is being reclaimed; retry shortly"};
+  return Error{Errc::disk_full,
+               "the volatile shard is full: delete keys, or raise --memory on all its nodes"};
+}
 
 /// Freeing takes a while, so the checkpoint actor does it.
 void ShardCopy::release_memory(bool with_cache, Effects& out) {
@@ -24,6 +50,7 @@ std::shared_ptr<SpareMemory> ShardCopy::new_spare() const {
 }
 
 void ShardCopy::tend_memory(TimePoint now, Effects& out) {
+  charge_overdraft();
   const bool is_unused = idle_.tick(now);
   const std::size_t before = std::exchange(memtable_share_, share().memtable.bytes());
   if (memtable_share_ != before || (is_unused && written_))

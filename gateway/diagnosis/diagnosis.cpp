@@ -92,6 +92,7 @@ std::string problem_of(const ClusterView& view, const std::string& node, const M
   if (member.ready && member.problem.empty()) return {};
   const std::string where = describe_copy(node, member) + ": ";
   if (is_read_only(member)) {
+    if (member.is_volatile) return where + member.problem + ".";
     const bool has_heir = std::ranges::any_of(member.replicas, [&](const ReplicaStatus& one) {
       const NodeInfo* heir = view.topology->find_node(one.node);
       const MemberStatus* copy = heir == nullptr ? nullptr : view.member(heir->id, member.shard);

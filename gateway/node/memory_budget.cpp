@@ -31,24 +31,28 @@ MemoryBudget::MemoryBudget(const MemoryOptions& memory, NodeOptions& limits)
   divide();
 }
 
-void MemoryBudget::add_copy(ShardId shard) {
-  copies_.insert(shard);
+void MemoryBudget::add_copy(const ShardInfo& shard) {
+  copies_.insert(shard.id);
+  if (shard.store == StoreKind::memory) volatile_copies_.insert(shard.id);
   divide();
 }
 
 void MemoryBudget::remove_copy(ShardId shard) {
   copies_.erase(shard);
+  volatile_copies_.erase(shard);
   divide();
   ++limits_.copy.share->releases;
 }
 
 void MemoryBudget::divide() {
-  shares_ = copy_shares(memory_, configured_, copies_.size());
+  shares_ = copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty());
   MemoryShare& share = *limits_.copy.share;
   share.memtable.set(shares_.memtable);
   share.unwritten.set(shares_.unwritten);
   share.uncommitted.set(shares_.uncommitted);
   share.waiting.set(shares_.waiting);
+  share.overdraft->set_limit(overdraft_limit(memory_.budget));
+  share.volatile_data->set_limit(volatile_data_limit(memory_, shares_, copies_.size()));
   limits_.primary.max_recent_bytes = shares_.change_feed;
   // A huge page is resident as a whole, however little of it a small memtable uses.
   constexpr std::size_t kLeastForHugePages = 8 * SpareMemory::kBlockBytes;
@@ -57,12 +61,14 @@ void MemoryBudget::divide() {
 
 std::string MemoryBudget::description() const {
   const std::size_t memtable = shares_.memtable;
+  const std::string volatile_mib = std::to_string(limits_.copy.share->volatile_data->limit() >> 20);
   return "memory budget: " + std::to_string(memory_.budget >> 20) + " MiB (" +
          (memory_.is_explicit ? "--memory" : "default for this machine or cgroup; see --memory") +
          "); memtables of up to " +
          (memtable >> 20 > 0 ? std::to_string(memtable >> 20) + " MiB"
                              : std::to_string(memtable >> 10) + " KiB") +
-         " per shard";
+         " per shard" +
+         (volatile_copies_.empty() ? "" : "; " + volatile_mib + " MiB for the records of volatile shards");
 }
 
 void MemoryBudget::tend() {

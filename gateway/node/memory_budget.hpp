@@ -23,7 +23,7 @@ class MemoryBudget {
   MemoryBudget(const MemoryOptions& memory, NodeOptions& limits);
 
   /// Before a copy opens. The shares of the others shrink.
-  void add_copy(ShardId shard);
+  void add_copy(const ShardInfo& shard);
   void remove_copy(ShardId shard);
   /// See check_memory_budget().
   Result<void> check() const { return check_memory_budget(memory_, configured_, copies_.size()); }
@@ -42,6 +42,7 @@ class MemoryBudget {
   NodeOptions configured_;
   NodeOptions& limits_;
   std::set<ShardId> copies_;
+  std::set<ShardId> volatile_copies_;  // some of copies_
   CopyShares shares_;
   std::uint64_t releases_ = 0;
   bool trims_again_ = false;

@@ -84,9 +84,10 @@ PortShares port_shares(std::uint64_t budget) {
                   .received_messages = messages}};
 }
 
-CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies) {
-  const std::uint64_t room =
-      std::max(kLeastCopyBytes, room_for_copies(memory.budget) / std::max<std::size_t>(1, copies));
+CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies,
+                       bool has_volatile) {
+  const std::uint64_t for_all = room_for_copies(memory.budget) / (has_volatile ? 4 : 1);
+  const std::uint64_t room = std::max(kLeastCopyBytes, for_all / std::max<std::size_t>(1, copies));
   const PrimaryOptions& primary = limits.primary;
   CopyShares shares;
   shares.uncommitted = std::min(primary.max_in_flight_bytes, memory.keeps_in_flight ? SIZE_MAX : room / 5);
@@ -97,6 +98,20 @@ CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, s
   shares.transaction = std::min({LmdbOptions{}.transaction_bytes, room / 8, memory.budget / 64});
   share_memtables(memory, limits.copy, left_of(room, total_of(shares)), shares);
   return shares;
+}
+
+std::uint64_t overdraft_limit(std::uint64_t budget) {
+  return std::max<std::uint64_t>(budget / 8, kMaxRequestBytes);
+}
+
+std::uint64_t volatile_data_limit(const MemoryOptions& memory, const CopyShares& shares, std::size_t copies) {
+  // The kernel, and large values in transit, need some of the machine too.
+  const std::uint64_t safe =
+      std::max(kLeastMemoryBudget, left_of(memory.machine, std::max(memory.machine / 8, kLeastMemoryBudget)));
+  const std::uint64_t all = memory.is_explicit ? std::min(memory.budget, safe) : safe;
+  // A volatile copy has a log in memory, in place of a transaction.
+  const std::uint64_t copy = total_of(shares) + left_of(shares.unwritten, shares.transaction);
+  return std::max(all / 8, left_of(all, memory.budget - room_for_copies(memory.budget) + copies * copy));
 }
 
 Result<void> check_memory_budget(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies) {

@@ -3,6 +3,7 @@
 // First come the program itself, an eighth for what cannot be counted (malloc's fragments, libzmq's receive
 // queues, chunks of snapshots, migrations and recovery), and the queues of the node's ports. The copies share
 // the rest equally. No share exceeds its consumer's default, so a large budget changes nothing.
+// On a node with a volatile shard they share only a quarter of the rest, and its records get what they leave.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +20,7 @@ inline constexpr std::uint64_t kLeastMemoryBudget = std::uint64_t{64} << 20;
 struct MemoryOptions {
   std::uint64_t budget = 0;
   bool is_explicit = false;
+  std::uint64_t machine = UINT64_MAX;  // see machine_memory()
   // Which limits the operator has set. The budget does not lower them.
   bool keeps_memtable = false;
   bool keeps_memtable_max = false;
@@ -50,7 +52,15 @@ struct CopyShares {
   std::size_t transaction = 0;  // LMDB's dirty pages
 };
 /// For each of `copies`. A copy gets the least that it can work with, even if that exceeds the budget.
-CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies);
+CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies,
+                       bool has_volatile = false);
+
+/// For MemoryShare::overdraft.
+std::uint64_t overdraft_limit(std::uint64_t budget);
+
+/// For MemoryShare::volatile_data, if each of `copies` has `shares`. Only a budget that the operator has set
+/// limits it: the default leaves half of the machine to the page cache, which volatile shards do not use.
+std::uint64_t volatile_data_limit(const MemoryOptions& memory, const CopyShares& shares, std::size_t copies);
 
 /// bad_request if the shares exceed the budget. The message says what to change.
 Result<void> check_memory_budget(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies);

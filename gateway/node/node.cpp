@@ -24,7 +24,6 @@
 #include "gateway/node/history_files.hpp"
 #include "gateway/node/known_identity.hpp"
 #include "gateway/node/layout.hpp"
-#include "gateway/node/machine_memory.hpp"
 #include "gateway/node/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/repairs.hpp"
@@ -395,7 +394,7 @@ class Node::Impl {
   }
 
   Result<void> start_copy(const ShardInfo& shard) {
-    memory_.add_copy(shard.id);
+    memory_.add_copy(shard);
     // A rebuilt copy must not inherit the acknowledgements of the one that it replaces.
     NodeOptions options = options_;
     options.process = random_number();
@@ -473,10 +472,10 @@ class Node::Impl {
                                         "priority as primary for this node's shards");
     }
     for (const ShardInfo& shard : setup_.topology->shards) {
-      if (is_member(shard, self_.id)) memory_.add_copy(shard.id);
+      if (is_member(shard, self_.id)) memory_.add_copy(shard);
     }
     setup_.log(LogLevel::info, memory_.description());
-    if (const std::uint64_t available = machine_memory();
+    if (const std::uint64_t available = setup_.memory.machine;
         setup_.memory.is_explicit && setup_.memory.budget > available) {
       setup_.log(LogLevel::warning,
                  "--memory exceeds the " + std::to_string(available >> 20) +

@@ -119,7 +119,8 @@ void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
 /// Fills in the defaults that depend on the machine and on other options.
 void choose_memory(const CLI::App& app, MemoryOptions& memory, CopyOptions& copy) {
   memory.is_explicit = app.count("--memory") > 0;
-  if (!memory.is_explicit) memory.budget = default_memory_budget(machine_memory());
+  memory.machine = machine_memory();
+  if (!memory.is_explicit) memory.budget = default_memory_budget(memory.machine);
   const bool must_grow = copy.most_growth > 1;
   memory.keeps_memtable = must_grow || app.count("--memtable") > 0;
   memory.keeps_memtable_max = app.count("--memtable-max") > 0;

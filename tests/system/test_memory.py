@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import http.client
 import pathlib
 import re
 import subprocess
@@ -97,6 +98,20 @@ class Memory(SystemTest):
             eventually(lambda: anonymous_bytes(cluster, node) < 32 * MIB, f"{node} has released its memory")
         self.assert_has(cluster, 3_200)
 
+    def test_shards_keep_no_large_value_in_memory(self) -> None:
+        cluster = self.cluster({f"s{number}": ["a"] for number in range(8)}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "128MiB", "--idle-after", "0")
+        value = bytes(8 * MIB)
+        client = self.enterContext(distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S))
+        watch = self.enterContext(contextlib.closing(http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)))
+        watch.request("GET", "/v1/watch?prefix=other")
+        self.enterContext(watch.getresponse())
+        with sampling(cluster) as samples:
+            for number in range(12):
+                client.put(f"key-{number}", value)
+        self.assertLess(max(samples), 128 * MIB)
+        eventually(lambda: anonymous_bytes(cluster, "a") < 32 * MIB, "the values are only on disk")
+
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
         for options, message in ((["--memory", "256"], "at least 64MiB"),
@@ -113,3 +128,62 @@ class Memory(SystemTest):
         crowded = self.cluster({f"s{number}": ["a"] for number in range(10)}, keepers=["a"], start=False)
         self.start(crowded, "--memory", "64MiB")  # shards that were added later must not prevent a restart
         self.assertIn("10 shards need 60 MiB; raise --memory", crowded.log("a"))
+
+
+class VolatileShards(SystemTest):
+    def volatile_cluster(self, **budgets: str) -> Cluster:
+        """One shard with a replica on each of the named nodes."""
+        cluster = self.cluster({"cache": list(budgets)}, keepers=["a"], start=False)
+        with cluster.topology_file.open("a", encoding="utf-8") as topology:
+            topology.write('store = "memory"\n')
+        for node, budget in budgets.items():
+            cluster.options = ["--memory", budget]
+            cluster.start(node)
+        cluster.wait_healthy()
+        return cluster
+
+    def fill(self, cluster: Cluster, client: distrikv.Client) -> int:
+        """Returns how many values were accepted."""
+        with sampling(cluster) as samples, self.assertRaisesRegex(distrikv.DiskFull, "volatile shard is full.*--memory"):
+            for number in range(2_000):
+                client.put(f"key-{number}", 5 * VALUE)
+        self.assertLess(max(samples), 64 * MIB)
+        self.assertGreater(number, 100)
+        return number
+
+    def test_a_full_shard_refuses_puts_and_serves_reads_and_deletes(self) -> None:
+        cluster = self.volatile_cluster(a="64MiB")
+        client = self.enterContext(distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S))
+        with sampling(cluster) as samples:
+            for _ in range(80):
+                client.put("overwritten", bytes(MIB // 2))
+        self.assertLess(max(samples), 48 * MIB, "the log is counted too")
+        accepted = self.fill(cluster, client)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/small", b"v").status, 507)
+        self.assertIn("the volatile shard is full", cluster.cli("status").stdout)
+        self.assertEqual(client.count("key-"), accepted)
+        self.assertTrue(client.delete("overwritten"))
+        client.put("small", b"v")
+        self.succeeds(cluster.cli("del-all", "key-"))
+        client.put("large", bytes(10 * MIB))
+
+    def test_a_migration_pauses_before_it_fills_its_destination(self) -> None:
+        cluster = self.volatile_cluster(a="1GiB")
+        cluster.options = ["--memory", "64MiB"]
+        cluster.join("b", "a")
+        with distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S) as client:
+            client.put_many({f"key-{number}": 5 * VALUE for number in range(500)})
+        cluster.wait_ready("b")
+        command = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "more", "b", "--volatile"), stdout=subprocess.DEVNULL))
+        self.addCleanup(command.kill)
+        eventually(lambda: "the memory of node b is nearly full" in cluster.cli("status").stdout, "the migration pauses")
+        self.assertLess(anonymous_bytes(cluster, "b"), 64 * MIB)
+
+    def test_the_smallest_replica_limits_a_shard_and_can_copy_it_when_it_is_full(self) -> None:
+        cluster = self.volatile_cluster(a="1GiB", b="64MiB")
+        client = self.enterContext(distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S))
+        accepted = self.fill(cluster, client)
+        cluster.kill("b")
+        cluster.start("b")
+        cluster.wait_ready("b")
+        self.assertEqual(cluster.http("b", "GET", f"/v1/kv/key-{accepted - 1}?read=replica").body, 5 * VALUE)

@@ -45,6 +45,49 @@ TEST(ShardCopy, GathersMoreAboveALargeStore) {
   EXPECT_EQ(gathered(2 * kFreezeBytes * 100), 4U);
 }
 
+TEST(ShardCopy, RefusesALargeValueWhileOtherCopiesHaveUsedUpTheOverdraft) {
+  const std::string large(std::size_t{1} << 20, 'v');
+  CopyOptions options;
+  options.share->memtable.set(kFreezeBytes);
+  options.share->unwritten.set(2 * kFreezeBytes);
+  options.share->overdraft->set_limit(large.size() / 2);
+  ShardCopy busy({NodeId{1}, Role::member, ShardId{1}}, std::make_shared<MemoryStore>(), options);
+  const ShardCopy other({NodeId{1}, Role::member, ShardId{2}}, std::make_shared<MemoryStore>(), options);
+  EXPECT_FALSE(other.no_room_to_add(large.size()));
+
+  const Position position{Epoch{1}, Seq{1}};
+  busy.apply({EventType::put, "key", large}, position);
+  EXPECT_EQ(busy.answer_at(), kNever) << "the writer waits for the checkpoint";
+  EXPECT_EQ(other.no_room_to_add(large.size()).value_or(Error{}).code, Errc::overloaded);
+  EXPECT_FALSE(other.no_room_to_add(kFreezeBytes));
+
+  Effects out;
+  busy.end_turn(position.seq, {}, out);
+  busy.handle(CheckpointWritten{position}, out);
+  busy.end_turn(position.seq, {}, out);
+  EXPECT_FALSE(other.no_room_to_add(large.size()));
+}
+
+TEST(ShardCopy, VolatileStoresShareAQuotaAndGiveItBack) {
+  const std::string value(std::size_t{1} << 20, 'v');
+  CopyOptions options;
+  options.is_volatile = true;
+  const auto& quota = options.share->volatile_data;
+  quota->set_limit(2 * value.size());
+  ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, std::make_shared<MemoryStore>(quota), options);
+  {
+    MemoryStore other(quota);
+    ASSERT_TRUE(other.begin_import({}));
+    ASSERT_TRUE(other.import({{"key", {}, value}}, "", {}));
+    EXPECT_EQ(copy.no_room_to_add(value.size()).value_or(Error{}).code, Errc::disk_full);
+    EXPECT_FALSE(copy.no_room_to_add(value.size() / 2));
+    Effects out;
+    copy.end_turn(Seq{}, {}, out);
+    EXPECT_EQ(copy.room_for_moves(), 0U);
+  }
+  EXPECT_EQ(quota->used(), 0U);
+}
+
 TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
   constexpr ShardId kShard{1};
   constexpr int kStored = 20'000;

@@ -53,6 +53,21 @@ TEST(MemoryShares, KeepAnExplicitLimitAtTheExpenseOfTheOthers) {
   EXPECT_NE(refused.error().message.find("lower --in-flight"), std::string::npos);
 }
 
+TEST(MemoryShares, LimitVolatileDataByAnExplicitBudgetOrElseByTheMachine) {
+  const auto limit_of = [](const MemoryOptions& memory) {
+    return volatile_data_limit(memory, copy_shares(memory, {}, 1, true), 1);
+  };
+  const std::uint64_t machine = budget_mib(2'048);
+  const std::uint64_t within_budget =
+      limit_of({.budget = machine / 2, .is_explicit = true, .machine = machine});
+  EXPECT_GT(within_budget, budget_mib(400));
+  EXPECT_LT(within_budget, budget_mib(700));
+  const std::uint64_t by_default = limit_of({.budget = machine / 2, .machine = machine});
+  EXPECT_GT(by_default, machine / 2);
+  EXPECT_LT(by_default, machine / 4 * 3);
+  EXPECT_LT(limit_of({.budget = 4 * machine, .is_explicit = true, .machine = machine}), machine / 4 * 3);
+}
+
 TEST(MemoryShares, RefuseMoreCopiesThanFit) {
   EXPECT_TRUE(check_memory_budget({.budget = kLeastMemoryBudget}, {}, 1));
   const auto refused = check_memory_budget({.budget = kLeastMemoryBudget}, {}, 20);
