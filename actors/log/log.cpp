@@ -305,7 +305,7 @@ Result<void> Log::check_begin(Position applied) const {
   if (segments_.front().header.prev.seq <= applied.seq) return {};
   return Error{Errc::corrupt, "the log begins after " + to_string(segments_.front().header.prev) +
                                   ", but the checkpoint ends at " + to_string(applied) +
-                                  ": log files are missing"};
+                                  ": the store is outdated, or log files are missing"};
 }
 
 /// Whether it ends there, or later.
