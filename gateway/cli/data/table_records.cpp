@@ -106,11 +106,13 @@ class TableReader {
 
   Result<void> check_header() {
     const std::string expected = "key, value and optionally ttl or ttl_ms, and content_type";
-    if (!has_column(names_, "key") && !has_column(names_, "value"))
-      return sink_.error(quoted_name(names_.front()) +
-                         " is neither JSON nor a table header. Remove titles and comments; a table begins "
-                         "with the columns " +
-                         expected);
+    if (!has_column(names_, "key") && !has_column(names_, "value")) {
+      // Not quoted: the wrong file may hold a secret.
+      return sink_.error(
+          "it is neither JSON nor a table header. Remove titles and comments; a table begins with the "
+          "columns " +
+          expected);
+    }
     constexpr std::size_t kMaxListBytes = 1000;
     std::string wrong;
     for (const std::string& name : names_) {

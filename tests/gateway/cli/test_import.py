@@ -168,6 +168,11 @@ class ImportTest(OneNodeTest):
         finished = self.distrikv("import", "--json", text=b"key,value\na,1\n" + b"b,2\n" * 1500 + b"a,3\n")
         self.assertEqual((json.loads(finished.stdout), self.stored()), ({"imported": 2, "repeated": 1500}, {"a": "3", "b": "2"}))
 
+    def test_does_not_quote_a_file_that_has_no_records(self):
+        said = self.refused(b"n0de-key-0r-0ther-secret\n")
+        self.assertIn("line 1: it is neither JSON nor a table header", said)
+        self.assertNotIn("secret", said)
+
     def test_names_a_format_that_it_cannot_read(self):
         table, zipped, tarred = b"key,value\na,1\n", io.BytesIO(), io.BytesIO()
         with zipfile.ZipFile(zipped, "w") as archive:
