@@ -129,7 +129,8 @@ class NameTable {
   void finish(const std::string& name, LookupAnswer answer) {
     const std::lock_guard lock(mutex_);
     Entry& entry = names_[name];
-    if (answer.code == 0 || answer.code == EAI_NONAME) entry.known.addresses = std::move(answer.addresses);
+    // Even EAI_NONAME may be an outage: glibc reports it if another source follows dns in nsswitch.conf.
+    if (answer.code == 0) entry.known.addresses = std::move(answer.addresses);
     entry.known.problem =
         answer.code == 0 ? "" : "cannot resolve " + name + ": " + ::gai_strerror(answer.code);
     entry.is_running = false;

@@ -16,8 +16,8 @@
 namespace dkv {
 
 struct Resolution {
-  /// Numeric. The one that last worked is first; then loopback comes last, and IPv4 before IPv6. While DNS
-  /// fails, these are the last known addresses.
+  /// Numeric. The one that last worked is first; then loopback comes last, and IPv4 before IPv6. While
+  /// lookups fail, these are the last known addresses.
   std::vector<std::string> addresses{};
   /// "cannot resolve NAME: ...", if the last lookup failed or the first one is slow.
   std::string problem{};

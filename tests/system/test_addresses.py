@@ -1,11 +1,13 @@
 """Host names, --listen, and clusters whose addresses change. Each test has its own network and /etc/hosts."""
 
+import asyncio
 import contextlib
 import json
 import pathlib
 import tempfile
 
 import distrikv
+from distrikv import resolver
 from named_machines import NamedMachines, isolate
 from nodes import PATIENCE_S, eventually, request
 from system_test import RING, SystemTest
@@ -147,6 +149,34 @@ class AddressesTest(SystemTest):
         cluster.set_names({"b.test": [cluster.addresses["b"]]})
         cluster.wait_healthy()
         self.assertEqual([cluster.log(node).count("cannot resolve") for node in "ab"], [1, 1])
+
+    def test_known_addresses_stay_in_use_while_names_do_not_resolve(self):
+        # glibc reports a missing name and an outage of DNS alike, if another source follows dns in nsswitch.conf.
+        cluster = self.machines({"s1": ["x"], "s2": ["y"]}, ["x"], secure=True)
+        cluster.start("x", "y")
+        cluster.wait_ready("x", "y")
+        client = self.client(cluster, "x")
+        client.put_many(KEYS)
+        cluster.set_names({"y.test": []})
+        cluster.kill("y")
+        self.wait_for_line(cluster, "x", "cannot resolve y.test")
+        cluster.options = ["--listen", cluster.addresses["y"]]
+        cluster.start("y")
+        eventually(lambda: cluster.http("x", "GET", "/v1/kv?count").json() == {"count": len(KEYS)}, "x reaches y")
+
+        def has_failed(endpoint):
+            resolver.Destination(endpoint).choose()
+            return resolver.lookup_problem(endpoint)
+
+        async def first_event():
+            async with distrikv.AsyncClient(cluster.rpc("x"), PATIENCE_S, credentials=cluster.credentials) as other:
+                return await anext(other.watch("new"))
+
+        cluster.set_names({"x.test": []})
+        eventually(lambda: has_failed(cluster.rpc("x")) and has_failed(cluster.rpc("y")), "the client's lookups fail")
+        with contextlib.closing(client.watch("new")) as watch:
+            self.assertEqual(next(watch).kind, "open")
+        self.assertEqual(asyncio.run(first_event()).kind, "open")
 
     def test_a_node_whose_own_name_is_debians_loopback_address_needs_listen(self):
         cluster = self.machines({"s1": ["a"], "s2": ["b"]}, ["a"])
