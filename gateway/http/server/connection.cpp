@@ -27,6 +27,8 @@ constexpr int kReadsPerTurn = 64;
 constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
 /// An idle connection keeps buffers up to this size, so that small requests allocate nothing.
 constexpr std::size_t kIdleBufferBytes = std::size_t{4} << 10;
+/// An answer up to this size fits TCP's initial window, so it has left before the connection closes.
+constexpr std::size_t kOneFlightBytes = std::size_t{4} << 10;
 
 /// Assigning an empty or short string would keep the capacity.
 void free_buffer(std::string& buffer) { std::string().swap(buffer); }
@@ -342,8 +344,9 @@ void Connection::end_request() {
   scanner_.reset();
   input_deadline_.reset();
   phase_ = close ? Phase::closing : Phase::head;
-  // Closing with bytes unread resets the connection, and the client may lose the answer.
-  drains_ = close && !input_.view().empty();
+  // Input that is unread at the close, or arrives after it, resets the connection and discards the unsent
+  // part of the answer. A TLS client may send close_notify at any time, and keep reading (RFC 8446, 6.1).
+  drains_ = close && (!input_.view().empty() || transport_.is_tls() || output_bytes() > kOneFlightBytes);
 }
 
 /// Nothing more is read: a stream is the last answer of its connection.

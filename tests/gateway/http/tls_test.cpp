@@ -61,6 +61,23 @@ TEST_F(Tls, ALastAnswerEndsWithCloseNotify) {
   EXPECT_NE(SSL_get_shutdown(client.tls()) & SSL_RECEIVED_SHUTDOWN, 0);
 }
 
+TEST_F(Tls, ALastAnswerArrivesWholeWhateverTheClientSendsMeanwhile) {
+  secure(SecurityMode::allow);
+  const std::string value(std::size_t{2} << 20, 'v');
+  ASSERT_EQ(ask("PUT", path, value).status, 201);
+  for (const bool uses_tls : {true, false}) {
+    RawClient client = uses_tls ? connect_tls(4096) : RawClient(server().port(), 4096);
+    client.send(request("GET", path, "", "Connection: close\r\n"));
+    ASSERT_EQ(client.line(), "HTTP/1.1 200 OK");
+    if (uses_tls) {
+      SSL_shutdown(client.tls());  // sends close_notify
+    } else {
+      client.send("\r\n");
+    }
+    EXPECT_TRUE(client.receive_all().ends_with(value)) << uses_tls;
+  }
+}
+
 TEST_F(Tls, AHandshakeHasADeadline) {
   options.head_timeout = std::chrono::milliseconds(50);
   auto silent = connect();
