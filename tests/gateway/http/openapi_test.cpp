@@ -45,6 +45,10 @@ class OpenApi : public SecureServerTest {
   /// Empty, or where and how the value is not as the schema says. Of JSON Schema it knows what is used here.
   std::string mismatch(const Json& value, const Json& given) {
     const Json& schema = resolve(given);
+    if (schema.contains("oneOf")) {
+      const auto fits = [&](const Json& one) { return mismatch(value, one).empty(); };
+      return std::ranges::count_if(schema["oneOf"], fits) == 1 ? "" : value.dump() + " fits no single schema";
+    }
     const std::string type = schema.at("type");
     if (type == "string") return check_string(value, schema);
     if (type == "boolean") return value.is_boolean() ? "" : value.dump() + " is no boolean";
@@ -163,8 +167,8 @@ class OpenApi : public SecureServerTest {
     auto asked = question(path, method, status == "307" ? foreign : status == "201" ? "new-" + key : key);
     if (status == "404" && path == "/v1/users/{user}") asked.target = "/v1/users/ghost";
     if (status == "201" && method == "put") asked.target = "/v1/kv/" + key_of_shard("delhi", "new");
-    if (status == "304")
-      asked.fields = "If-None-Match: " + ServerTest::ask("GET", "/v1/kv/" + key).header("etag") + "\r\n";
+    if (status == "304") asked.fields = "If-None-Match: " + ask(asked).header("etag") + "\r\n";
+    if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
     if (const auto error = kErrors.find(status); error != kErrors.end()) {
       backend.answers_all = OperationResult::failed(error->second, "for a test");
@@ -194,11 +198,11 @@ class OpenApi : public SecureServerTest {
     if (content.empty()) {
       EXPECT_EQ(response.body, "");
     }
-    for (const auto& [type, body] : content.items()) {
-      EXPECT_EQ(response.header("content-type"), type);
-      if (type == "application/json") {
-        EXPECT_EQ(mismatch(Json::parse(response.body), body.at("schema")), "");
-      }
+    if (content.empty() || content.contains("*/*")) return;
+    const std::string type = response.header("content-type");
+    ASSERT_TRUE(content.contains(type)) << type;
+    if (type == "application/json") {
+      EXPECT_EQ(mismatch(Json::parse(response.body), content[type].at("schema")), "");
     }
   }
 
@@ -229,6 +233,13 @@ class OpenApi : public SecureServerTest {
 };
 
 TEST_F(OpenApi, NamesThisVersion) { EXPECT_EQ(doc.at("info").at("version"), DKV_VERSION); }
+
+TEST_F(OpenApi, ListsEveryErrorCode) {
+  for (int number = 1; name_of(static_cast<Errc>(number)) != "unknown_error"; ++number) {
+    const Json error = {{"code", name_of(static_cast<Errc>(number))}, {"message", ""}};
+    EXPECT_EQ(mismatch(error, doc.at("components").at("schemas").at("ErrorDetail")), "");
+  }
+}
 
 // Generators of clients make a type of each, under this name.
 TEST_F(OpenApi, NoParameterHasASchemasName) {
