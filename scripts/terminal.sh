@@ -61,3 +61,6 @@ script() { display_path "$here/$1"; }
 
 # required_value OPTION ARGUMENTS-LEFT: an option that takes a value must have one.
 required_value() { (($2 >= 2)) || usage_error "$1 needs a value."; }
+
+# required_folder OPTION [VALUE]...: an unset variable must not select the default or the current folder.
+required_folder() { [[ -n ${2:-} ]] || usage_error "$1 needs a folder."; }

@@ -43,3 +43,12 @@ class ScriptStarts(SystemTest):
         self.succeeds(script("stop"))
         self.assertIn("Node b was removed from the cluster", self.succeeds(script("run-multi")))
         self.assertFalse((run / "b").exists())
+
+    def test_an_empty_run_folder_is_a_usage_error(self) -> None:
+        for words in (["add-shard"], ["bench", "engine"], ["load-test"], ["namespaces", "down"], ["race"], ["remove-all"], ["remove-shard"],
+                      ["run-multi"], ["stop"]):
+            # Should a script accept the folder, --help ends it before it does anything.
+            done = subprocess.run([ROOT / "scripts" / words[0], *words[1:], "--run-dir", "", "--help"], text=True,
+                                  capture_output=True, timeout=PATIENCE_S, check=False)
+            self.assertIn("--run-dir needs a folder", done.stderr, words)
+            self.assertEqual(done.returncode, 2)
