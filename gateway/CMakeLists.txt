@@ -1,7 +1,7 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
   find_library(UNISTRING_LIBRARY unistring REQUIRED)
-  dkv_library(dkv_utf8 SOURCES utf8.cpp USES ${UNISTRING_LIBRARY})
+  dkv_library(dkv_utf8 SOURCES escaping.cpp utf8.cpp USES ${UNISTRING_LIBRARY})
   add_subdirectory(backup)
   add_subdirectory(coordinator)
   add_subdirectory(diagnosis)

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "gateway/escaping.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv::cli {
@@ -43,28 +44,32 @@ int exit_code_of(Errc code) {
   }
 }
 
+void print_escaped(std::string_view text, std::FILE* stream) {
+  std::fprintf(stream, "%s\n", escape_controls(text, "\n\t").c_str());
+}
+
 int report(const Error& error, bool json) {
   const std::string code(name_of(error.code));
   const std::string message = without_tokens(error.message);
-  std::fprintf(stderr, "distrikv: %s: %s\n", code.c_str(), message.c_str());
+  print_escaped("distrikv: " + code + ": " + message, stderr);
   if (json) print({{"error", {{"code", code}, {"message", message}}}});
   return exit_code_of(error.code);
 }
 
 void print(const Json& json) {
   const std::string text = json.dump(2, ' ', false, Json::error_handler_t::replace);
-  std::printf("%s\n", text.c_str());
+  std::puts(escape_json_controls(text).c_str());
 }
 
 int print_message(const std::string& message, bool json) {
   if (json) {
     print({{"message", message}});
   } else {
-    std::printf("%s\n", message.c_str());
+    print_escaped(message);
   }
   return kOk;
 }
 
-void warn(const std::string& text) { std::fprintf(stderr, "distrikv: warning: %s\n", text.c_str()); }
+void warn(const std::string& text) { print_escaped("distrikv: warning: " + text, stderr); }
 
 }  // namespace dkv::cli

@@ -1,8 +1,10 @@
 // Standard input, error reports, JSON output and exit codes, shared by all commands.
 #pragma once
 
+#include <cstdio>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <string_view>
 
 #include "messages/result.hpp"
 
@@ -22,6 +24,10 @@ using Json = nlohmann::ordered_json;
 Result<std::string> read_stdin(std::size_t most_bytes);
 
 int exit_code_of(Errc code);
+
+/// Prints the text and a newline, with control characters other than newlines and tabs escaped. Use it for
+/// all text that comes from a user, a node or a file.
+void print_escaped(std::string_view text, std::FILE* stream = stdout);
 
 /// Prints the error to stderr and, with `json`, also to stdout. Returns its exit code.
 int report(const Error& error, bool json);

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "gateway/escaping.hpp"
 #include "gateway/json_bytes.hpp"
 #include "topology/placement.hpp"
 
@@ -14,7 +15,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 std::string text(const Json& json, int indent = -1) {
-  return json.dump(indent, ' ', false, Json::error_handler_t::replace) + "\n";
+  return escape_json_controls(json.dump(indent, ' ', false, Json::error_handler_t::replace)) + "\n";
 }
 
 /// A cluster's or a change's, as node.json writes it: 16 hex digits in a string. A JSON number over 2^53 is

@@ -6,6 +6,7 @@
 #include <spdlog/spdlog.h>
 #include <utility>
 
+#include "gateway/escaping.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv {
@@ -21,7 +22,7 @@ std::string json_log_message(std::string_view text) {
 
 std::string log_message(std::string_view text) {
   const std::string shown = without_tokens(std::string(text));
-  return logs_as_json ? json_log_message(shown) : single_line(shown);
+  return logs_as_json ? escape_json_controls(json_log_message(shown)) : escape_controls(single_line(shown));
 }
 
 }  // namespace

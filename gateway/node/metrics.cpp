@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/node_usage.hpp"
+#include "gateway/escaping.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -109,7 +110,15 @@ void add_requests(const Measures& measures, Page& page) {
                [&](const std::string& labels, const RequestMeasures& one) { page.sample(labels, one.took); });
 }
 
-std::string shard_label(const std::string& shard) { return "shard=\"" + shard + '"'; }
+/// The name may be that of any folder in the data folder. One malformed label would fail the whole scrape.
+std::string shard_label(const std::string& shard) {
+  std::string label = "shard=\"";
+  for (const char c : escape_controls(shard)) {
+    if (c == '\\' || c == '"') label += '\\';
+    label += c;
+  }
+  return label + '"';
+}
 
 void add_measures(const Measures& measures, Page& page) {
   const auto shards = measures.shards();

@@ -259,7 +259,7 @@ class BackupVerifyCommand final : public Command {
 
  private:
   static void print_text(const backup::FolderCheck& check) {
-    for (const std::string& problem : check.problems) std::puts(problem.c_str());
+    for (const std::string& problem : check.problems) print_escaped(problem);
     if (check.points == 0) {
       std::puts("No restore points: no backup into this folder has finished.");
       return;

@@ -65,7 +65,7 @@ void print_problems(const Problems& problems, const char* mark) {
     const std::string place =
         problem.offset ? " at offset " + std::to_string(*problem.offset) : std::string();
     const std::string file = problem.file.empty() ? "" : problem.file + place + ": ";
-    std::printf("  %s %s%s\n", mark, file.c_str(), problem.what.c_str());
+    print_escaped(std::string("  ").append(mark).append(" ").append(file).append(problem.what));
   }
   const std::uint64_t more = problems.count - problems.first.size();
   if (more > 0) std::printf("  %s and %llu more\n", mark, static_cast<unsigned long long>(more));

@@ -221,8 +221,8 @@ class CompactCommand final : public Command {
     std::printf("\nFreed %s.\n", format_size(freed_bytes()).c_str());
     for (const CompactedCopy& copy : copies_) {
       if (!copy.error) continue;
-      std::printf("! Shard %s on %s was not compacted: %s\n", copy.shard->name.c_str(),
-                  copy.node->node->name.c_str(), copy.error->message.c_str());
+      print_escaped("! Shard " + copy.shard->name + " on " + copy.node->node->name +
+                    " was not compacted: " + copy.error->message);
     }
   }
 

@@ -116,7 +116,7 @@ void print_copy_findings(const CopyFindings& copy, bool is_primary) {
   if (!copy.problem.empty())
     facts.push_back((copy.is_bad() ? "the rest is not compared: " : "not compared: ") + copy.problem);
   if (facts.empty()) facts.emplace_back(is_primary ? "all records are readable" : "equal");
-  std::printf("  %s %s: %s\n", is_primary ? "primary" : "replica", copy.node.c_str(), list(facts).c_str());
+  print_escaped((is_primary ? "  primary " : "  replica ") + copy.node + ": " + list(facts));
   for (std::size_t i = 0; i < std::min(copy.differences.size(), kMaxPrintedFindings); ++i)
     print_found_key(difference_name(copy.differences[i].kind), copy.differences[i].key);
   print_unnamed_count(copy.difference_count);

@@ -240,7 +240,7 @@ int change_layout(const GlobalOptions& options, rpc::Control command) {
   std::string told, shown;         // last
   const auto tell = [](std::string text, std::string& last) {
     if (text.empty() || text == last) return;
-    std::fprintf(stderr, "%s\n", text.c_str());
+    print_escaped(text, stderr);
     last = std::move(text);
   };
   LayoutProgress progress;

@@ -133,10 +133,10 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   print_redundancy(topology);
   if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
   for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
-    for (const std::string& warning : *warnings) std::printf("Warning: %s\n", warning.c_str());
+    for (const std::string& warning : *warnings) print_escaped("Warning: " + warning);
   }
-  for (const std::string& notice : diagnosis.notices) std::printf("%s\n", notice.c_str());
-  for (const std::string& problem : diagnosis.problems) std::printf("! %s\n", problem.c_str());
+  for (const std::string& notice : diagnosis.notices) print_escaped(notice);
+  for (const std::string& problem : diagnosis.problems) print_escaped("! " + problem);
   if (!diagnosis.problems.empty()) return;
   std::printf("All is well: %zu of %zu nodes reachable, %zu of %zu shards available.\n", view.answers.size(),
               view.answers.size(), topology.shards.size(), topology.shards.size());

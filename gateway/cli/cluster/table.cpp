@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <unistd.h>
 
+#include "gateway/escaping.hpp"
+
 namespace dkv::cli {
 
 namespace {
@@ -36,6 +38,7 @@ Table::Table(std::vector<std::string> headings) : coloured_(wants_colour()) {
 
 void Table::add(std::vector<Cell> row) {
   row.resize(headings_.size());
+  for (Cell& cell : row) cell.text = escape_controls(cell.text);
   rows_.push_back(std::move(row));
 }
 

@@ -5,6 +5,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/escaping.hpp"
 #include "gateway/http/kv/batch.hpp"
 #include "messages/limits.hpp"
 
@@ -63,7 +64,7 @@ class BatchCommand final : public Command {
       }
       http::set_once(*request, call.once);
       const auto results = client.execute_request(*request, call.session);
-      std::fputs(http::batch_json(request->operations, results).c_str(), stdout);
+      std::fputs(escape_json_controls(http::batch_json(request->operations, results)).c_str(), stdout);
       int code = kOk;
       for (const OperationResult& result : results) {
         // What was aborted says nothing of why.

@@ -100,9 +100,11 @@ class GetCommand final : public Command {
         print(answer);
         return kOk;
       }
-      std::fwrite(got->value.data(), 1, got->value.size(), stdout);
-      // Scripts get the bytes and nothing else.
-      if (isatty(STDOUT_FILENO) != 0) std::fputc('\n', stdout);
+      if (isatty(STDOUT_FILENO) != 0) {
+        print_escaped(got->value);
+      } else {
+        std::fwrite(got->value.data(), 1, got->value.size(), stdout);
+      }
       return kOk;
     });
   }

@@ -6,6 +6,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/client/watch.hpp"
+#include "gateway/escaping.hpp"
 #include "gateway/json_bytes.hpp"
 
 namespace dkv::cli {
@@ -46,12 +47,12 @@ void print_json(const WatchEvent& event, bool keys_only, const std::string& plac
   }
   if (!event.text.empty()) json["message"] = event.text;
   json["place"] = place;
-  std::printf("%s\n", json.dump().c_str());
+  std::puts(escape_json_controls(json.dump()).c_str());
 }
 
 void print_line(const WatchEvent& event, bool keys_only) {
   if (event.kind == WatchEvent::Kind::gap) {
-    std::fprintf(stderr, "distrikv: %s\n", event.text.c_str());
+    print_escaped("distrikv: " + event.text, stderr);
     return;
   }
   if (event.kind == WatchEvent::Kind::open) return;
@@ -96,8 +97,7 @@ class WatchCommand final : public Command {
       const auto outage = watch.disconnected_for();
       if (!event && has_begun && event.error().code == Errc::unavailable &&
           outage < kReconnectTimeouts * patience) {
-        if (outage >= patience)
-          std::fprintf(stderr, "distrikv: %s; retrying\n", event.error().message.c_str());
+        if (outage >= patience) print_escaped("distrikv: " + event.error().message + "; retrying", stderr);
         continue;
       }
       if (!event) return report(event.error(), options.json);

@@ -45,6 +45,11 @@ TEST_F(Metrics, CountOperationsByDoorKindAndOutcome) {
   EXPECT_FALSE(shows("distrikv_operations_total{door=\"http\",operation=\"get\",outcome=\"ok\"} 0"));
 }
 
+TEST_F(Metrics, AFoldersNameCannotBreakALabel) {
+  levels_.folders.push_back({"a\"} 1\n\\\xFF", 7, 0});
+  EXPECT_TRUE(shows(R"(distrikv_log_bytes{shard="a\"} 1\\n\\\\xff"} 7)"));
+}
+
 TEST_F(Metrics, ShowWhetherAFailoverIsPossible) {
   MemberStatus& primary = status_.members.emplace_back();
   primary.shard_name = "delhi";
