@@ -75,11 +75,33 @@ void refuse_empty_options(int argc, char** argv) {
   }
 }
 
+/// Refuses `--start --end x`, as an unset and unquoted shell variable leaves it. CLI11 takes the second
+/// option for the value of the first.
+void refuse_options_as_values(const CLI::App& app, int argc, char** argv) {
+  const auto find = [&](const std::string& word) {
+    return word.starts_with("--") ? app.get_option_no_throw(word.substr(0, word.find('='))) : nullptr;
+  };
+  for (int i = 1; i + 1 < argc; ++i) {
+    const std::string word = argv[i];
+    if (word == "--") break;
+    const CLI::Option* option = word.find('=') == std::string::npos ? find(word) : nullptr;
+    if (option == nullptr || option->get_items_expected_min() == 0 || find(argv[i + 1]) == nullptr) continue;
+    throw CLI::ValidationError(word,
+                               "the value is missing; to give an option's name, write " + word + "=VALUE");
+  }
+  for (const CLI::App* command : app.get_subcommands()) refuse_options_as_values(*command, argc, argv);
+}
+
 /// The app, or the command of commands, that was given none; nullptr when none is missing.
 const CLI::App* without_command(const CLI::App& app) {
   if (app.get_require_subcommand_min() == 0) return nullptr;
   const auto chosen = app.get_subcommands();
   return chosen.empty() ? &app : without_command(*chosen.front());
+}
+
+int refuse_usage(const std::string& problem) {
+  print_escaped(without_tokens(problem) + "\nRun with --help for more information.", stderr);
+  return kUsage;
 }
 
 /// CLI11 says only that a command is required: this names the word that is none, and those that are.
@@ -94,9 +116,7 @@ int report_no_command(const CLI::App& app, const CLI::App& at) {
     commands += (commands.empty() ? "" : ", ") + command->get_name();
   }
   const std::string whose = &at == &app ? "" : " of " + at.get_name();
-  std::fprintf(stderr, "distrikv: %s; the commands%s are %s\nRun with --help for more information.\n",
-               without_tokens(problem).c_str(), whose.c_str(), commands.c_str());
-  return kUsage;
+  return refuse_usage("distrikv: " + problem + "; the commands" + whose + " are " + commands);
 }
 
 constexpr const char* kBehind = "; put -- before a value that starts with a dash";
@@ -111,10 +131,8 @@ std::string unknown_option(const CLI::App& command) {
 
 int report_usage(const CLI::App& app, const CLI::ParseError& error) {
   const auto kind = static_cast<CLI::ExitCodes>(error.get_exit_code());
-  if (kind != CLI::ExitCodes::RequiredError && kind != CLI::ExitCodes::ExtrasError) {
-    (void)app.exit(error);
-    return kUsage;
-  }
+  if (kind != CLI::ExitCodes::RequiredError && kind != CLI::ExitCodes::ExtrasError)
+    return refuse_usage(error.what());
   if (const CLI::App* at = without_command(app)) return report_no_command(app, *at);
   // An unknown option first: that a value is missing, as CLI11 says, may be because it was taken for one.
   std::string problem = unknown_option(app);
@@ -136,9 +154,7 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
     // (It may have been given, and taken for an option that there is.)
     if (!command->parse_order().empty() && !command->get_options(is_missing).empty()) problem += kBehind;
   }
-  std::fprintf(stderr, "distrikv: %s\nRun with --help for more information.\n",
-               without_tokens(problem).c_str());
-  return kUsage;
+  return refuse_usage("distrikv: " + problem);
 }
 
 }  // namespace
@@ -155,6 +171,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   try {
     refuse_empty_options(argc, argv);
     app.parse(argc, argv);
+    refuse_options_as_values(app, argc, argv);
     if (!options.nodes.empty() && !options.topology_file.empty())
       throw CLI::ExcludesError("--topology", "--node");
   } catch (const CLI::ParseError& error) {

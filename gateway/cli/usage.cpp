@@ -33,6 +33,8 @@ Option Option::range(std::int64_t min, std::int64_t max) {
   }));
 }
 
+bool Option::is_given() const { return option_->count() > 0; }
+
 void Option::exclusive(const std::vector<Option>& options) {
   for (std::size_t i = 0; i < options.size(); ++i) {
     for (std::size_t j = 0; j < i; ++j) options[i].option_->excludes(options[j].option_);

@@ -30,6 +30,9 @@ class Option {
   /// Both bounds are inclusive.
   Option range(std::int64_t min, std::int64_t max);
 
+  /// Whether the command line has it, even with an empty value. Call it after parsing.
+  bool is_given() const;
+
   /// Allows at most one of these on a command line.
   static void exclusive(const std::vector<Option>& options);
 

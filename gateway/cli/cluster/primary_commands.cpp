@@ -310,7 +310,7 @@ class FailoverCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.argument("SHARD", shard_name_, "Shard name");
-    usage.option("--to", "NODE", to_, "New primary (default: any in-sync replica)");
+    usage.option("--to", "NODE", to_, "New primary (default: any in-sync replica)").not_empty();
   }
 
   int run(const GlobalOptions& options) override {

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <functional>
 #include <future>
+#include <unistd.h>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -11,6 +12,8 @@
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/empty_bound.hpp"
+#include "gateway/escaping.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -19,11 +22,22 @@ namespace {
 
 constexpr const char* kRangeExitCodes = "0 success, 2 usage error, 3 cluster unavailable";
 
+struct RangeOptions {
+  Option prefix{nullptr};
+  Option start{nullptr};
+  Option end{nullptr};
+
+  GivenBounds given() const {
+    return {prefix.is_given() ? "PREFIX" : "", start.is_given() ? "--start" : "",
+            end.is_given() ? "--end" : ""};
+  }
+};
+
 template <class Range>
-void declare_range(Usage& usage, Range& range) {
-  usage.argument("PREFIX", range.prefix, "Only keys with this prefix").optional();
-  usage.option("--start", "KEY", range.start, "Start of the range (inclusive)");
-  usage.option("--end", "KEY", range.end, "End of the range (exclusive)");
+RangeOptions declare_range(Usage& usage, Range& range) {
+  return {usage.argument("PREFIX", range.prefix, "Only keys with this prefix").optional(),
+          usage.option("--start", "KEY", range.start, "Start of the range (inclusive)"),
+          usage.option("--end", "KEY", range.end, "End of the range (exclusive)")};
 }
 
 /// Calls `take` with each page until that returns false or there is no more. With std::launch::async,
@@ -95,6 +109,7 @@ class ScanCommand final : public Command {
           append(buffer, item, range_.keys_only);
           --left;
         }
+        if (options.json) buffer = escape_json_controls(buffer);
         return write_page(buffer) && left > 0;
       });
       return done ? kOk : report(done.error(), options.json);
@@ -165,13 +180,15 @@ class DelAllCommand final : public Command {
   }
 
   void declare(Usage& usage) override {
-    declare_range(usage, range_);
+    bounds_ = declare_range(usage, range_);
     usage.flag("--everything", range_.everything,
                "Delete every key; required if no prefix or range is given");
     settings_.declare_ack(usage);
   }
 
   int run(const GlobalOptions& options) override {
+    if (const auto bounded = check_empty_bounds(range_, bounds_.given()); !bounded)
+      return report(bounded.error(), options.json);
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
       std::uint64_t removed = 0;
       ProgressMeter progress("Deleting", ProgressMeter::Unit::records);
@@ -201,6 +218,7 @@ class DelAllCommand final : public Command {
 
  private:
   RemoveOptions range_;
+  RangeOptions bounds_;
   CallSettings settings_;
 };
 
@@ -222,6 +240,10 @@ class ExportCommand final : public Command {
   }
 
   int run(const GlobalOptions& options) override {
+    const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+    if (is_terminal && format_ == Format::msgpack)
+      return report({Errc::bad_request, "msgpack is binary; redirect stdout to a file or a pipe"},
+                    options.json);
     range_.limit = kMaxScanItems;
     return settings_.with_client(options, [&](Client& client, const CallOptions&) {
       ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
@@ -235,6 +257,7 @@ class ExportCommand final : public Command {
           }
         }
         progress.add(page.items.size());
+        if (is_terminal) buffer = escape_json_controls(buffer);
         return write_page(buffer);
       };
       const auto done = for_each_page(client, range_, write, std::launch::async);

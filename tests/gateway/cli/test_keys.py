@@ -49,6 +49,19 @@ class KeysTest(OneNodeTest):
         self.assertEqual(self.distrikv("del-all", "--everything", "--json").stdout, b'{\n  "deleted": 3\n}\n')
         self.assertEqual(self.stored(), {})
 
+    def test_an_unset_variable_does_not_widen_a_delete(self):
+        for key in ("a", "m/1", "z"):
+            self.distrikv("set", key, "v")
+        for words in (["--start", "m", "--end", ""], ["--start", "", "--end", "n"], ["", "--end", "n"], ["", "--start", "m"],
+                      ["--start", "--end", "m"], ["--start", "--json"]):
+            refused = self.distrikv("del-all", *words)
+            self.assertEqual(refused.returncode, 2, words)
+            self.assertRegex(refused.stderr, b"is empty|is missing")
+        self.assertIn(b"is empty", self.distrikv("failover", "s", "--to", "").stderr)
+        self.assertEqual(self.distrikv("count", "--start=--end", "--end", "").stdout, b"3\n")
+        for words in (["m/", "--end", ""], ["--start", "n"], ["--start", "", "--end", "b", "--everything"]):
+            self.assertEqual(self.distrikv("del-all", *words).stdout, b"deleted 1 keys\n", words)
+
     def test_lines_for_people_cannot_be_forged(self):
         self.distrikv("set", "a", "x\nb\ty")
         self.distrikv("set", "b", "ordinary: \\n 'quoted' \"too\", Köln")
