@@ -2,6 +2,8 @@
 
 import concurrent.futures
 import os
+import pathlib
+import re
 import socket
 from unittest import mock
 
@@ -93,6 +95,25 @@ class RequestsTest(SystemTest):
         self.assertEqual(self.value(), b"1")
         self.succeeds(self.nodes.cli("set", "--", "k", "--text="))
         self.assertEqual(self.raw("DELETE /v1/kv?all"), (200, b'{"deleted":1}\n'))
+
+    def test_a_malformed_batch_costs_little_more_memory_than_its_size(self) -> None:
+        self.start()
+        size = 8 << 20
+
+        def peak() -> int:
+            status = pathlib.Path(f"/proc/{self.nodes.processes['a'].pid}/status").read_text(encoding="utf-8")
+            return int(re.findall(r"VmHWM:\s*(\d+) kB", status)[0]) << 10
+
+        before = peak()
+        for start, filler, end in ((b"", b"\n", b"x"), (b"", b"[", b""), (b"[", b"0,", b"0]"), (b"", b"1", b""),
+                                   (b'"', b"a", b""), (b'["', b"a", b'" x'), (b'"', b"a", b'\\ud800"'), (b'"', b"a", b'\xff"')):
+            body = start + filler * (size // len(filler)) + end
+            self.assertEqual(self.nodes.http("a", "POST", "/v1/batch", body).status, 400)
+            self.assertLess(peak() - before, 4 * size, (start, filler, end))
+        padded = "\n" * (1 << 20) + '{"operations": [{"op": "get", "key": "k", "' + "x" * (1 << 20) + '": 1}]}'
+        for error in (self.nodes.http("a", "POST", "/v1/batch", padded.encode()).body.decode(),
+                      self.nodes.cli("batch", text=padded).stderr):
+            self.assertRegex(error, "unexpected field 'x{40}'")
 
     def test_the_node_option_takes_a_list(self) -> None:
         self.start("b")

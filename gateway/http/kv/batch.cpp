@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <deque>
 
+#include "gateway/escaping.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/json_check.hpp"
+#include "gateway/http/kv/value_writer.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
@@ -19,30 +22,10 @@ using Json = nlohmann::ordered_json;
 
 Error bad(std::string message) { return {Errc::bad_request, std::move(message)}; }
 
-/// What is made of JSON takes many times what its text does: so the text may hold no more than a batch can.
-bool is_within_bounds(std::string_view text) {
-  constexpr std::size_t kMostDepth = 3;  // the body, its operations, one of them
-  constexpr std::size_t kMostParts = 16 * kMaxOperations;
-  std::size_t depth = 0;
-  std::size_t parts = 0;
-  bool in_string = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (in_string) {
-      if (c == '\\') ++i;
-      in_string = c != '"';
-    } else if (c == '"') {
-      in_string = true;
-    } else if (c == '[' || c == '{') {
-      if (++depth > kMostDepth) return false;
-    } else if (c == ']' || c == '}') {
-      depth -= depth > 0;
-    } else if (c == ',' && ++parts > kMostParts) {
-      return false;
-    }
-  }
-  return true;
-}
+/// The depth is that of the body, its operations, and one of them.
+constexpr JsonLimits kBatchJsonLimits{.depth = 3, .elements = 16 * kMaxOperations};
+/// An error quotes this much of an unknown field's name.
+constexpr std::size_t kQuotedFieldBytes = 40;
 
 /// Takes the field out of the object; nothing when it is not there.
 std::optional<Tree> take(Tree& object, const char* name) {
@@ -63,7 +46,7 @@ Result<std::optional<std::string>> take_string(Tree& object, const char* name) {
 /// What was meant by a field that nobody has taken is not known, so nothing is done.
 Result<void> expect_empty(const Tree& object) {
   if (object.empty()) return {};
-  return bad("unexpected field '" + object.begin().key() + "'");
+  return bad("unexpected field '" + escape_controls(object.begin().key().substr(0, kQuotedFieldBytes)) + "'");
 }
 
 class Reader {
@@ -165,7 +148,7 @@ Result<void> read_modes(Tree& json, rpc::Request& request) {
   return {};
 }
 
-Json result_json(const Operation& operation, const OperationResult& result) {
+Json result_json(const Operation& operation, const OperationResult& result, ValueWriter& values) {
   Json json;
   const bool is_creation = operation.code == OpCode::put && result.created;
   json["status"] = is_creation ? 201 : http_status(result.code);
@@ -173,7 +156,7 @@ Json result_json(const Operation& operation, const OperationResult& result) {
   if (result.code != Errc::ok) {
     json["error"] = {{"code", name_of(result.code)}, {"message", result.message}};
   } else if (kind_of(operation.code).answers_value) {
-    set_bytes(json, "value", result.value);
+    values.set(json, result.value);
     if (result.ttl_ms != 0) json["ttl_ms"] = result.ttl_ms;
     if (result.content_type) json["content_type"] = *result.content_type;
   }
@@ -183,9 +166,10 @@ Json result_json(const Operation& operation, const OperationResult& result) {
 }  // namespace
 
 Result<rpc::Request> read_batch(std::string_view body) {
-  if (!is_within_bounds(body))
+  const JsonVerdict verdict = check_json(body, kBatchJsonLimits);
+  if (verdict == JsonVerdict::too_complex)
     return bad("the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations");
-  Tree json = Tree::parse(body, nullptr, false);
+  Tree json = verdict == JsonVerdict::valid ? Tree::parse(body, nullptr, false) : Tree();
   if (!json.is_object()) return bad("the body must be a JSON object: {\"operations\": [...]}");
   auto operations = take(json, "operations");
   if (!operations || !operations->is_array() || operations->empty())
@@ -228,7 +212,9 @@ std::string batch_json(const std::vector<Operation>& operations, std::span<const
   json["done"] = std::all_of(results.begin(), results.end(),
                              [](const OperationResult& result) { return is_answer(result.code); });
   Json& all = json["results"] = Json::array();
-  for (std::size_t i = 0; i < results.size(); ++i) all.push_back(result_json(operations[i], results[i]));
+  ValueWriter values;
+  for (std::size_t i = 0; i < results.size(); ++i)
+    all.push_back(result_json(operations[i], results[i], values));
   std::string text = json.dump(-1, ' ', false, Json::error_handler_t::replace);
   text += '\n';
   return text;

@@ -2,7 +2,9 @@
 
 #include <charconv>
 
+#include "gateway/empty_bound.hpp"
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/value_writer.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
 #include "topology/access/keys.hpp"
@@ -121,6 +123,11 @@ Result<RemoveAsked> read_remove(const Target& target) {
   const auto everything = read_confirmation(parameters, "all");
   if (!everything) return everything.error();
   asked.options.everything = *everything;
+  const auto given = [&](const std::string& name) {
+    return parameters.find(name) != nullptr ? "the parameter '" + name + "'" : "";
+  };
+  const auto bounded = check_empty_bounds(asked.options, {given("prefix"), given("start"), given("end")});
+  if (!bounded) return bounded.error();
   const auto ack = parse_ack_mode(parameters.find("ack"));
   if (!ack) return ack.error();
   asked.ack = *ack;
@@ -130,6 +137,7 @@ Result<RemoveAsked> read_remove(const Target& target) {
 std::string page_json(const ScanResult& page, bool keys_only) {
   Json json;
   Json& items = json["items"] = Json::array();
+  ValueWriter values;
   for (const rpc::ScanItem& item : page.items) {
     Json& one = items.emplace_back(Json::object());
     if (item.is_group()) {
@@ -137,7 +145,7 @@ std::string page_json(const ScanResult& page, bool keys_only) {
       continue;
     }
     set_bytes(one, "key", item.key);
-    if (!keys_only) set_bytes(one, "value", item.value);
+    if (!keys_only) values.set(one, item.value);
     one["etag"] = etag(item.version);
     if (item.ttl_ms != 0) one["ttl_ms"] = item.ttl_ms;
     if (!item.content_type.empty()) one["content_type"] = item.content_type;

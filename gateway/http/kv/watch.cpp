@@ -5,6 +5,7 @@
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/http/kv/value_writer.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
 
@@ -68,7 +69,7 @@ std::string event_data(const WatchedEvent& event, bool keys_only) {
   Json data = Json::object();
   const bool is_put = event.type == EventType::put;
   set_bytes(data, "key", event.key);
-  if (is_put && !keys_only) set_bytes(data, "value", event.value);
+  if (is_put && !keys_only) ValueWriter().set(data, event.value);
   data["etag"] = etag(event.position);
   if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
   return lines(is_put ? "put" : "delete", data);

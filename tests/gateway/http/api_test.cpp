@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "gateway/http/server/target.hpp"
+#include "messages/codec/base64.hpp"
 #include "messages/once.hpp"
 #include "tests/gateway/http/fixture.hpp"
 
@@ -382,6 +383,18 @@ TEST_F(Api, DeletesEveryKeyOnlyWhenThatIsSaid) {
   EXPECT_EQ(ask("DELETE", "/v1/kv?all=true").body, "{\"deleted\":1}\n");
 }
 
+TEST_F(Api, AnEmptyValueDoesNotWidenARangeDelete) {
+  for (const auto* query :
+       {"start=x&end=", "start=x&end", "start=&end=x", "prefix=&end=x", "prefix=&start=x"}) {
+    const auto refused = ask("DELETE", "/v1/kv?"s + query);
+    EXPECT_EQ(refused.status, 400) << query;
+    EXPECT_NE(refused.body.find("is empty"), std::string::npos) << query;
+  }
+  for (const auto* query : {"start=x", "end=x", "prefix=a/&end=", "prefix=a/&start=&end=",
+                            "prefix=&start=a&end=b", "start=x&end=&all=true"})
+    EXPECT_EQ(ask("DELETE", "/v1/kv?"s + query).status, 200) << query;
+}
+
 TEST_F(Api, ADeleteOfManyThatDoesNothingSaysWhy) {
   backend.page.items = {{key, {Epoch{7}, Seq{3}}, ""}};
   backend.answers_all = OperationResult::failed(Errc::unavailable, "nobody is there");
@@ -389,6 +402,17 @@ TEST_F(Api, ADeleteOfManyThatDoesNothingSaysWhy) {
   backend.answers_all.reset();
   backend.refuses_all = Error{Errc::unavailable, "nobody is there"};
   EXPECT_EQ(ask("DELETE", "/v1/kv?prefix=k").status, 503);
+}
+
+TEST_F(Api, EscapesDoNotMultiplyTheSizeOfALargeReply) {
+  const std::string zeros(std::size_t{1} << 20, '\0');
+  ask("PUT", path, zeros);
+  backend.page.items = {{"a", {Epoch{7}, Seq{3}}, zeros}, {"b", {Epoch{7}, Seq{4}}, "\x01"}};
+  const auto items = nlohmann::json::parse(ask("GET", "/v1/kv").body).at("items");
+  EXPECT_TRUE(items[0].at("value_b64") == to_base64(zeros));
+  EXPECT_EQ(items[1].at("value"), "\x01");
+  const auto batch = ask("POST", "/v1/batch", R"({"operations": [{"op": "get", "key": ")" + key + "\"}]}");
+  EXPECT_NE(batch.body.find(items[0].at("value_b64").get<std::string>()), std::string::npos);
 }
 
 TEST_F(Api, AnAtomicBatchHasOneOutcome) {

@@ -1,0 +1,43 @@
+// Writes the values of one reply. JSON takes up to six bytes for a control character, but the budget for
+// replies allows for one and a half per byte. So a reply's escapes are limited, and base64 is used beyond
+// that.
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+
+#include "gateway/json_bytes.hpp"
+
+namespace dkv::http {
+
+class ValueWriter {
+ public:
+  /// Sets "value" or "value_b64". A UTF-8 value is text, unless escapes would add more than half to its size
+  /// and exceed the reply's allowance.
+  template <class Json>
+  void set(Json& json, std::string_view value) {
+    const std::size_t added = added_by_escapes(value);
+    if (added > value.size() / 2) {
+      if (added > allowance_bytes_) {
+        json["value_b64"] = to_base64(value);
+        return;
+      }
+      allowance_bytes_ -= added;
+    }
+    set_bytes(json, "value", value);
+  }
+
+ private:
+  static std::size_t added_by_escapes(std::string_view value) {
+    std::size_t added = 0;
+    for (const char c : value) {
+      const bool is_short = c == '"' || c == '\\' || c == '\n' || c == '\r' || c == '\t';
+      added += is_short ? 1U : static_cast<unsigned char>(c) < 0x20 ? 5U : 0U;
+    }
+    return added;
+  }
+
+  std::size_t allowance_bytes_ = std::size_t{4} << 20;
+};
+
+}  // namespace dkv::http
