@@ -30,14 +30,19 @@ class OpenApiTest(SystemTest):
             return {"responses": {"default": {"$ref": "#/components/responses/Refused"}}}
         return self.description["paths"][max(known, key=len)][method.lower()]
 
+    def connect(self, node, plain=False):
+        return connect(f"{self.nodes.hosts[node]}:8080", PATIENCE_S, None if plain else self.nodes.credentials)
+
     def send(self, method, target, body=None, headers=None, node="a", plain=False):
-        connection = connect(f"{self.nodes.hosts[node]}:8080", PATIENCE_S, None if plain else self.nodes.credentials)
+        is_kept = node == "a" and not plain  # TLS handshakes would take most of the test's time
+        connection = self.kept if is_kept else self.connect(node, plain)
         connection.request(method, target, body, headers or {})
         reply = connection.getresponse()
         is_stream = reply.headers.get_content_type() == "text/event-stream"
         response = Response(reply.status, reply.headers, b"" if is_stream else reply.read())
         reply.close()
-        connection.close()
+        if is_stream or not is_kept:
+            connection.close()
         return response
 
     def check(self, method, target, reply):
@@ -81,6 +86,8 @@ class OpenApiTest(SystemTest):
 
     def test_replies_are_as_described(self):
         self.nodes = self.cluster({"s": ["a", "b"]}, ["a", "b", "c"], secure=True)
+        self.kept = self.connect("a")
+        self.addCleanup(self.kept.close)
         self.description = self.send("GET", "/v1/openapi.json").json()
         self.resolver = jsonschema.RefResolver.from_schema(self.description)
         for schema in self.description["components"]["schemas"].values():
