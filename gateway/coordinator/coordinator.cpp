@@ -1,5 +1,7 @@
 #include "gateway/coordinator/coordinator.hpp"
 
+#include <algorithm>
+
 #include "actors/runtime/zmq_world.hpp"
 #include "messages/limits.hpp"
 
@@ -8,7 +10,10 @@ namespace dkv {
 namespace {
 
 /// Batches and scans that run at once. Each client has a connection to every node.
-constexpr std::size_t kMaxClients = 16;
+constexpr std::uint64_t kMaxClients = 16;
+constexpr std::uint64_t kMinClients = 2;
+/// A client may receive a largest value from each of several shards, before it knows that they are too many.
+constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 
 /// The only seed is this node: another cluster may be running at the address of any other.
 ClientOptions client_options(const Coordinator::Options& node) {
@@ -38,7 +43,9 @@ void blame_node_key(rpc::Reply& reply) {
 Coordinator::Coordinator(ZmqWorld& world, Options options)
     : world_(world),
       options_(std::move(options)),
-      clients_(client_options(options_), kMaxClients, kMaxReplyValueBytes),
+      clients_(client_options(options_),
+               std::clamp(options_.memory_budget / kBudgetPerClient, kMinClients, kMaxClients),
+               kMaxReplyValueBytes),
       forwarder_(client_options(options_), [this](std::vector<rpc::Reply> replies) {
         for (rpc::Reply& reply : replies) blame_node_key(reply);
         options_.on_replies(std::move(replies));

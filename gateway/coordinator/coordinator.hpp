@@ -25,6 +25,7 @@ class Coordinator final : public Backend {
     /// The node's credentials folder. Empty on an open node.
     std::string credentials{};
     bool allow_open = false;  // with credentials, also connect to nodes whose ports are open
+    std::uint64_t memory_budget = UINT64_MAX;  // of the node
   };
 
   /// `world` must outlive the coordinator.

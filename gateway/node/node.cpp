@@ -128,7 +128,8 @@ class Node::Impl {
                       .amend_status = [this](NodeStatus& status) { amend(status); },
                       .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                       .credentials = setup.security.folder(),
-                      .allow_open = setup.security.allows_open()}),
+                      .allow_open = setup.security.allows_open(),
+                      .memory_budget = setup.memory.budget}),
         monitor_(coordinator_.node_client_options(), self_.name) {}
 
   Result<void> start() {

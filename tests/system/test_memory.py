@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import http.client
+import json
 import pathlib
 import re
 import subprocess
@@ -111,6 +112,20 @@ class Memory(SystemTest):
                 client.put(f"key-{number}", value)
         self.assertLess(max(samples), 128 * MIB)
         eventually(lambda: anonymous_bytes(cluster, "a") < 32 * MIB, "the values are only on disk")
+
+    def test_concurrent_reads_of_large_values_stay_near_the_budget(self) -> None:
+        cluster = self.cluster({f"s{number}": ["a"] for number in range(4)}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "256MiB")
+        keys = [f"k{number}" for number in range(6)]
+        for key in keys:
+            eventually(lambda: cluster.http("a", "PUT", f"/v1/kv/{key}", b"v" * 16 * MIB).status < 300, f"{key} is stored")
+        batch = json.dumps({"operations": [{"op": "get", "key": key} for key in keys]}).encode()
+        requests = [("POST", "/v1/batch", batch), ("POST", "/v1/batch", batch), ("GET", "/v1/kv")] * 8
+        with sampling(cluster) as samples, concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+            statuses = set(pool.map(lambda request: cluster.http("a", *request).status, requests))
+        self.assertLessEqual(statuses, {200, 429, 503})
+        self.assertLess(max(samples), 384 * MIB)
+        eventually(lambda: cluster.http("a", "GET", "/v1/kv").status == 200, "a scan gets a page from each shard")
 
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"

@@ -166,7 +166,8 @@ void RpcDoor::reply(ClientReply reply) {
 void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
   auto body = budget_.admit(address, rpc::encode(reply));
   if (!body) {
-    const Error unread{Errc::unknown_outcome,
+    const bool is_page = std::holds_alternative<rpc::ScanReply>(reply.body);  // clients ask for it again
+    const Error unread{is_page ? Errc::overloaded : Errc::unknown_outcome,
                        "reply discarded: too many unread replies; read them, then retry"};
     body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}));
   }

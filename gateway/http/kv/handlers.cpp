@@ -14,11 +14,19 @@ namespace dkv::http {
 namespace {
 
 /// Other batches give theirs back within milliseconds; clients that do not read keep theirs for longer.
-std::optional<ByteBudget::Share> room_for(const Context& context, const rpc::Request& batch) {
+std::optional<ByteBudget::Share> room_for(const Context& context, std::size_t bytes) {
   constexpr std::chrono::milliseconds kRoomTimeout{250};
-  const std::size_t bytes = most_result_bytes(batch.operations, context.options.max_value_bytes);
   if (bytes <= kSmallBytes) return ByteBudget::Share();
   return context.answers.take_within(std::min(bytes, context.options.max_batch_answer_bytes), kRoomTimeout);
+}
+
+/// Building JSON takes several times the size of its values, so a read with large ones reserves room first.
+/// Returns 0 for others, which are charged once their answer is built.
+template <class Records>
+std::size_t bytes_to_reserve(const Records& records) {
+  std::size_t bytes = 0;
+  for (const auto& record : records) bytes += record.value.size();
+  return bytes > 2 * kScanPageBytes ? bytes / 2 * 3 : 0;
 }
 
 }  // namespace
@@ -34,10 +42,16 @@ Answer handle_batch(const Context& context, const Request& request, const Target
   set_once(*asked, *name);
   // What a batch has written cannot be refused any more: so there must be room for the answer first.
   const bool has_writes = rpc::has_writes(*asked);
-  auto room = has_writes ? room_for(context, *asked) : std::nullopt;
+  auto room = has_writes
+                  ? room_for(context, most_result_bytes(asked->operations, context.options.max_value_bytes))
+                  : std::nullopt;
   if (has_writes && !room) return no_room();
   const auto results = context.backend.execute_batch(*asked, *session, context.options.call_timeout);
   if (!results) return answer_to(results.error());
+  if (const std::size_t bytes = has_writes ? 0 : bytes_to_reserve(*results); bytes != 0) {
+    room = room_for(context, bytes);
+    if (!room) return no_room();
+  }
   auto answer = with_session(json_answer(batch_json(asked->operations, *results)), *session);
   answer.room = std::move(room);
   if (!asked->atomic) return answer;
@@ -58,8 +72,13 @@ Answer handle_scan(const Context& context, const Request& request, const Target&
   options->session = *session;
   const auto page = context.backend.scan(*options);
   if (!page) return answer_to(page.error());
-  return with_session(
+  const std::size_t bytes = bytes_to_reserve(page->items);
+  auto room = bytes != 0 ? room_for(context, bytes) : std::nullopt;
+  if (bytes != 0 && !room) return no_room();
+  auto answer = with_session(
       json_answer(options->count_only ? count_json(*page) : page_json(*page, options->keys_only)), *session);
+  answer.room = std::move(room);
+  return answer;
 }
 
 Answer handle_delete_range(const Context& context, const Request& request, const Target& target) {
