@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gateway/diagnosis/report.hpp"
+#include "gateway/diagnosis/restore_findings.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -78,6 +79,7 @@ Result<std::string> ClusterMonitor::query() {
   const SecurityFindings security =
       inspect_security(*view, own ? own->ca_pem : "", std::time(nullptr), node_);
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
+  add_unfinished_restore(*client_, *view, diagnosis);
   auto json = report_json(*view, diagnosis, security);
   json["seen_by"] = node_;
   json["time_ms"] = report_clock_ms();

@@ -275,6 +275,7 @@ class Restore(RebuildTest):
             finally:
                 process.kill()
         self.assertRegex(self.succeeds(target.cli("status")), "! The restore of .* is unfinished.* --point 2")
+        self.assertRegex(target.http(target.first_nodes[0], "GET", "/v1/cluster").json()["problems"][-1], "is unfinished.* --point 2")
 
         self.fill(source, {"k0000": "newer"})
         self.back_up(source)

@@ -8,14 +8,13 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/report.hpp"
+#include "gateway/diagnosis/restore_findings.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
-#include "topology/raise.hpp"
 
 namespace dkv::cli {
 
@@ -140,15 +139,6 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   if (!diagnosis.problems.empty()) return;
   std::printf("All is well: %zu of %zu nodes reachable, %zu of %zu shards available.\n", view.answers.size(),
               view.answers.size(), topology.shards.size(), topology.shards.size());
-}
-
-/// Needs a grant to read the restore's key.
-void add_unfinished_restore(Client& client, const ClusterView& view, Diagnosis& diagnosis) {
-  if (!is_raised(view.topology->version)) return;  // a restore does that first
-  if (view.server_of(view.topology->owner_of(kRestoreMarkerKey)) == nullptr) return;
-  const auto found = client.get(kRestoreMarkerKey);
-  const auto marker = found ? RestoreMarker::decode(found->value) : found.error();
-  if (marker) diagnosis.problems.push_back(marker->advice());
 }
 
 class StatusCommand final : public Command {

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
 #include "messages/session.hpp"
 
@@ -52,13 +51,6 @@ std::string RestoreMarker::encode() const {
                     {"cut", cut_},
                     {"done", done_}};
   return fields.dump();
-}
-
-std::string RestoreMarker::advice() const {
-  return "The restore of point " + backup::utc_text(point_.time_ms) +
-         " is unfinished, so keys are missing. Unless it is still running, resume it with: distrikv restore "
-         "BACKUP_DIR --point " +
-         std::to_string(point_.number);
 }
 
 bool RestoreMarker::is_of(const backup::StoredPoint& stored) const {

@@ -9,11 +9,10 @@
 #include <vector>
 
 #include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/diagnosis/restore_findings.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::cli {
-
-inline constexpr std::string_view kRestoreMarkerKey = ".distrikv-restore";
 
 class RestoreMarker {
  public:
@@ -25,8 +24,6 @@ class RestoreMarker {
 
   const backup::PointInfo& point() const { return point_; }
   const std::string& choice() const { return choice_; }
-  /// One line for `distrikv status`.
-  std::string advice() const;
   bool is_of(const backup::StoredPoint& stored) const;
   /// For each chain, how many of its first records are in the cluster.
   const std::vector<std::uint64_t>& done() const { return done_; }
