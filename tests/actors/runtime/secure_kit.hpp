@@ -16,7 +16,7 @@ inline User user_named(const std::string& name, UserRole role, std::vector<Grant
 }
 
 inline NodeCredentials credentials_with(std::vector<KeyPair> keys) {
-  return {std::move(keys), user_named("admin", UserRole::admin), {}, {}, 1'234};
+  return {std::move(keys), user_named("admin", UserRole::admin), {}, {}, {}, {0, 1'234, 1'234}};
 }
 
 /// For RawSocket.
