@@ -65,8 +65,10 @@ PeerAdmission::Verdict PeerAdmission::take(NodeId from, std::uint64_t process,
     return {.is_stranger = !identity_.is_blank()};
   }
   if (membership == Membership::confirmed) identity_.add_founders(other.founders);
+  // A new process may have refused this node while it was blank, and then got its identity from a third one.
+  const bool is_new = !claims.is_admitted(process);
   claims.admit(process);
-  return {.needs_answer = is_echo};
+  return {.needs_answer = is_echo || is_new};
 }
 
 PeerAdmission::Verdict PeerAdmission::take_blank(Claims& claims, std::uint64_t process) {

@@ -89,9 +89,22 @@ TEST(PeerAdmission, ABlankNodeAdoptsOnlyTheClusterThatItHasCalled) {
   EXPECT_FALSE(member.admits_message(kCalled, 100, kSomeTime)) << "it may be at another address";
   EXPECT_TRUE(calls(member, blank).needs_answer);
   EXPECT_EQ(blank.identity().founders, Founders{11});
-  EXPECT_FALSE(answers(blank, member).needs_answer);
+  EXPECT_TRUE(answers(blank, member).needs_answer);
   EXPECT_TRUE(member.admits_message(kCalled, 100, kSomeTime));
   EXPECT_FALSE(calls(member, blank).needs_answer) << "the exchange ends";
+}
+
+TEST(PeerAdmission, ANodeThatWasRefusedByABlankOneIdentifiesItselfAgain) {
+  PeerAdmission member = founded_by(11, 101);
+  PeerAdmission wiped = blank_node(100);
+  calls(member, wiped);
+  peer::Identity of_third_node = founded_by(11, 103).identity_for(kCalled);
+  of_third_node.echo = wiped.process();
+  wiped.take(NodeId{3}, 103, of_third_node);
+  EXPECT_FALSE(wiped.admits_message(kCaller, 101, kSomeTime));
+  ASSERT_TRUE(answers(wiped, member).needs_answer);
+  calls(member, wiped);
+  EXPECT_TRUE(wiped.admits_message(kCaller, 101, kSomeTime));
 }
 
 TEST(PeerAdmission, ReportsABlankNodeThatNeverGetsItsAnswers) {
