@@ -205,9 +205,13 @@ Result<void> try_handshake(const Identity& identity, const std::string& ca, Issu
 
 bool certifies_host(const std::string& certificates, const std::string& host) {
   const auto chain = pem::certificates(certificates);
-  const bool certifies =
-      !chain.empty() && (X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1 ||
-                         X509_check_host(chain.front().get(), host.data(), host.size(), 0, nullptr) == 1);
+  if (chain.empty()) return false;
+  // Clients never match an address against the common name.
+  constexpr int kNotAnAddress = -2;
+  const int as_address = X509_check_ip_asc(chain.front().get(), host.c_str(), 0);
+  const bool certifies = as_address != kNotAnAddress ? as_address == 1
+                                                     : X509_check_host(chain.front().get(), host.data(),
+                                                                       host.size(), 0, nullptr) == 1;
   ERR_clear_error();
   return certifies;
 }

@@ -157,6 +157,9 @@ class RenewalTest(OneNodeTest):
             self.install(self.certify("bad", **flaw))
             self.wait_until(lambda cause=cause: cause in self.problems())
             self.assertEqual((self.served(), self.security()["certificate_expires"]), before)
+        self.install(certify(self.folder / "unnamed", self.ca, "basicConstraints=CA:FALSE", name=self.host))
+        self.wait_until(lambda: f"not valid for {self.host}" in self.problems())
+        self.assertEqual(self.served(), before[0])
         begins = int(time.time()) + 3
         early = self.certify("early", begins=3)
         self.install(early)
