@@ -85,7 +85,11 @@ void refuse_options_as_values(const CLI::App& app, int argc, char** argv) {
     const std::string word = argv[i];
     if (word == "--") break;
     const CLI::Option* option = word.find('=') == std::string::npos ? find(word) : nullptr;
-    if (option == nullptr || option->get_items_expected_min() == 0 || find(argv[i + 1]) == nullptr) continue;
+    if (option == nullptr || option->get_items_expected_min() == 0) continue;
+    // As a bound of a delete, a mistyped or short option would precede nearly every key.
+    const std::string next = argv[i + 1];
+    const bool is_bound = app.get_name() == "del-all" && (word == "--start" || word == "--end");
+    if (find(next) == nullptr && !(is_bound && next.starts_with('-'))) continue;
     throw CLI::ValidationError(word,
                                "the value is missing; to give an option's name, write " + word + "=VALUE");
   }

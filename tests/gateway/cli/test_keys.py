@@ -53,7 +53,7 @@ class KeysTest(OneNodeTest):
         for key in ("a", "m/1", "z"):
             self.distrikv("set", key, "v")
         for words in (["--start", "m", "--end", ""], ["--start", "", "--end", "n"], ["", "--end", "n"], ["", "--start", "m"],
-                      ["--start", "--end", "m"], ["--start", "--json"]):
+                      ["--start", "--end", "m"], ["--start", "--json"], ["--start", "-h"], ["--start", "--dry-run"]):
             refused = self.distrikv("del-all", *words)
             self.assertEqual(refused.returncode, 2, words)
             self.assertRegex(refused.stderr, b"is empty|is missing")
