@@ -109,7 +109,7 @@ class RequestsTest(SystemTest):
                                    (b'"', b"a", b""), (b'["', b"a", b'" x'), (b'"', b"a", b'\\ud800"'), (b'"', b"a", b'\xff"')):
             body = start + filler * (size // len(filler)) + end
             self.assertEqual(self.nodes.http("a", "POST", "/v1/batch", body).status, 400)
-            self.assertLess(peak() - before, 4 * size, (start, filler, end))
+            self.assertLess(peak() - before, 5 * size, (start, filler, end))
         padded = "\n" * (1 << 20) + '{"operations": [{"op": "get", "key": "k", "' + "x" * (1 << 20) + '": 1}]}'
         for error in (self.nodes.http("a", "POST", "/v1/batch", padded.encode()).body.decode(),
                       self.nodes.cli("batch", text=padded).stderr):

@@ -224,7 +224,7 @@ Result<BackupRun::Step> BackupRun::step() {
   const auto took = Steady::now() - start;
   note_progress(*round);
   Result<void> done = note_restarts(*round);
-  const Result<Step> outcome = done && round->point ? store(*round->point) : Step::worked;
+  Result<Step> outcome = done && round->point ? store(*round->point) : Step::worked;
   if (!outcome) return outcome;
   if (done && round->setback) done = endure(*round->setback);
   if (done && round->setback) done = refresh_topology();

@@ -250,11 +250,12 @@ TEST(EventPort, HasTheKernelDisconnectAStalledSubscriber) {
   EXPECT_TRUE(eventually([&] { return unread_limits_ms(test.node().events) == std::vector{4'000}; }));
 }
 
-TEST(EventPort, EndsTheConnectionsOfWatchersThatFellSilent) {
+TEST(EventPort, LetsTcpEndTheConnectionsOfDeadWatchers) {
   TestWorld test(make_topology(), kOne);
   test.spawn("watch", {kOne, Role::watcher, {}}, {});
   test.start();
-  EXPECT_TRUE(is_closed_on(test.node().watch, subscriber_hello()));
+  const RawSocket subscriber(zmq::socket_type::sub, test.node().watch);
+  EXPECT_TRUE(eventually([&] { return unread_limits_ms(test.node().watch) == std::vector{10'000}; }));
 }
 
 std::size_t allocated_bytes() { return ::mallinfo2().uordblks; }

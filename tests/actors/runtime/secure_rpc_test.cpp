@@ -180,7 +180,9 @@ TEST_F(AllowingRpc, IsOpenButLogsCommandsAndReportsItsMode) {
   rpc::Request status;
   status.type = rpc::Type::status;
   status.whole = true;
-  EXPECT_EQ(std::get<NodeStatus>(ask(client, status).body).security, node_.access->status());
+  SecurityStatus expected = node_.access->status();
+  expected.trust.reset();  // only on request
+  EXPECT_EQ(std::get<NodeStatus>(ask(client, status).body).security, expected);
   EXPECT_FALSE(routed_.now().at(0).caller);
   client.send({rpc::encode(failover())});
   EXPECT_TRUE(node_.audits("an unauthenticated caller at 127."));
