@@ -288,6 +288,12 @@ class Restore(RebuildTest):
             self.assertEqual(self.contents(target), records)
         self.assertNotIn("unfinished", self.succeeds(target.cli("status")))
 
+        # The keys that the marker counts as restored were deleted.
+        client.put(MARKER, json.dumps({**json.loads(marker), "done": [200]}))
+        self.succeeds(target.cli("del-all", "k"))
+        self.restored(target, folder, "--point", "2")
+        self.assertEqual(self.contents(target), records)
+
     def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
         client = self.client(cluster)

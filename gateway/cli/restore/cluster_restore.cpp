@@ -104,7 +104,27 @@ class ClusterRestore {
     is_resumed_ = true;
     earlier_ = std::accumulate(marker_->done().begin(), marker_->done().end(), std::uint64_t{0});
     std::fprintf(stderr, "Resuming %s\n", describe_point(point_->info()).c_str());
+    const auto is_intact = has_more_keys_than(earlier_);  // the marker is a key too
+    if (!is_intact) return is_intact.error();
+    if (!*is_intact) {
+      warn("some restored keys were deleted or have expired since; restoring all keys again");
+      marker_ = RestoreMarker(*point_, marker_->choice());
+      earlier_ = 0;
+    }
     return {};
+  }
+
+  Result<bool> has_more_keys_than(std::uint64_t number) {
+    ScanOptions counting;
+    counting.count_only = true;
+    std::uint64_t found = 0;
+    do {
+      const auto page = patiently([&] { return client_.scan(counting); });
+      if (!page) return page.error();
+      found += page->count;
+      counting.cursor = page->cursor;
+    } while (found <= number && !counting.cursor.empty());
+    return found > number;
   }
 
   /// The backup's own cluster still has its users, and one that was removed since must not come back.
