@@ -145,13 +145,15 @@ class Verify(SystemTest):
 
     def test_damaged_copies_are_reported_and_never_copied(self) -> None:
         cluster = self.filled({"s": ["a", "b"]})
-        self.edit_store(cluster, "b", lambda store: rewrite(store, key(2000), damages=True))
-        self.edit_store(cluster, "a", lambda store: rewrite(store, key(100), damages=True))
+        for node in ("b", "a"):  # the same key, because either may end up as the primary
+            self.edit_store(cluster, node, lambda store: rewrite(store, key(100), damages=True))
+        # Just after the restarts, a copy may not be compared yet.
+        eventually(lambda: cluster.cli("verify", "--json").stdout.count('"damage":') >= 2, "both copies are found damaged")
         [shard] = self.verify(cluster, 1)["shards"]
         for copy in shard["copies"]:
             self.assertEqual((copy["result"], "wrong checksum" in copy["damage"]), ("damaged", True))
         primary = shard["copies"][0]["node"]
-        self.assertEqual(self.findings(shard)[primary], {key(100 if primary == "a" else 2000): "damaged"})
+        self.assertEqual(self.findings(shard)[primary], {key(100): "damaged"})
         self.assertEqual(shard["repair"], [])
         self.assertIn("distrikv salvage", cluster.cli("verify").stdout)
         replica = shard["copies"][1]["node"]
