@@ -22,6 +22,7 @@ endforeach()
 include(CMakePackageConfigHelpers)
 configure_package_config_file(distrikvConfig.cmake.in distrikvConfig.cmake
   INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/distrikv PATH_VARS CMAKE_INSTALL_LIBDIR CMAKE_INSTALL_INCLUDEDIR)
-write_basic_package_version_file(distrikvConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+# A release keeps the API of the earlier ones, so it satisfies a request for any of them.
+write_basic_package_version_file(distrikvConfigVersion.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distrikvConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/distrikvConfigVersion.cmake
   DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/distrikv)
