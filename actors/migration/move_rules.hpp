@@ -1,4 +1,4 @@
-// The safety rules of migration, M1 to M16 (gateway/docs/guarantees.md), which mutation tests can disable.
+// The safety rules of migration, M1 to M16 (actors/migration/README.md), which mutation tests can disable.
 #pragma once
 
 #include "actors/safety_rule.hpp"

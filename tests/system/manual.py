@@ -9,6 +9,7 @@ from nodes import ROOT
 
 SOURCE_FOLDERS = ("actors", "gateway", "messages", "scripts", "tests", "topology")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
+SAVED_FILE = re.compile(r"Save this as `([\w.-]+)`:\n\n```\w*\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 REPOSITORY_PATH = re.compile(rf"(?<![\w/.-])(?:{'|'.join(SOURCE_FOLDERS)})/[\w/.*-]*[\w*]")
 
 
@@ -36,6 +37,10 @@ class Page:
 
     def blocks(self, language: str) -> list[str]:
         return [body for kind, body in FENCE.findall(self.text) if kind == language]
+
+    def files(self) -> dict[str, str]:
+        """The text of each block that follows "Save this as `NAME`:", by name."""
+        return dict(SAVED_FILE.findall(self.text))
 
     def examples(self) -> Iterator[Example]:
         """In a `console` block, `$ ` starts a command, and a trailing backslash or `|` continues it."""

@@ -12,7 +12,7 @@ import unittest
 
 from manual import REPOSITORY_PATH, Example, Page, exists, source_files
 from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 DOCS = ROOT / "gateway/docs"
 PRINTED_NETWORK = "127.0.0."
@@ -32,6 +32,10 @@ def run_in_one_shell(commands: list[str], cluster: Cluster) -> list[str]:
                               start_new_session=True) as shell:
             try:
                 shell.wait(2 * PATIENCE_S)
+            except subprocess.TimeoutExpired:
+                output.seek(0)
+                so_far = output.read().decode(errors="replace").split(SEPARATOR)
+                raise AssertionError(f"{commands[len(so_far) - 1]!r} does not end. The outputs: {so_far}") from None
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(shell.pid, signal.SIGKILL)
@@ -40,7 +44,7 @@ def run_in_one_shell(commands: list[str], cluster: Cluster) -> list[str]:
 
 
 class Examples(SystemTest):
-    def four_cities(self, secure: bool) -> Cluster:
+    def four_cities(self, secure: bool = False) -> Cluster:
         """The cluster of scripts/run-multi, with its pid files, on a loopback network of its own."""
         cluster: Cluster = self.cluster(shards={}, keepers=(), start=False)
         topology = (ROOT / "topology/india.toml").read_text(encoding="utf-8").replace(PRINTED_NETWORK, cluster.network)
@@ -57,10 +61,10 @@ class Examples(SystemTest):
         cluster.wait_healthy()
         return cluster
 
-    def check_examples(self, path: pathlib.Path, secure: bool = False) -> None:
+    def check_examples(self, path: pathlib.Path, cluster: Cluster | None = None) -> None:
         examples = list(Page(path).examples())
         self.assertTrue(examples, f"{path} has no console block")
-        outputs = run_in_one_shell([example.command for example in examples], self.four_cities(secure))
+        outputs = run_in_one_shell([example.command for example in examples], cluster or self.four_cities())
         wrong = [f"\n$ {example.command}\n-- expected:\n{example.output}-- actual:\n{output}"
                  for example, output in zip(examples, outputs) if not example.accepts(output)]
         if wrong:
@@ -69,6 +73,14 @@ class Examples(SystemTest):
 
     def test_readme(self) -> None:
         self.check_examples(ROOT / "README.md")
+
+    def test_tutorial(self) -> None:
+        no_nodes: Cluster = self.cluster(shards={}, keepers=(), start=False)  # the page starts its own
+        shell = no_nodes.folder / "shell"
+        shell.mkdir()
+        for name, text in Page(DOCS / "tutorial.md").files().items():
+            (shell / name).write_text(text.replace(PRINTED_NETWORK, no_nodes.network), encoding="utf-8")
+        self.check_examples(DOCS / "tutorial.md", no_nodes)
 
     def test_http(self) -> None:
         self.check_examples(DOCS / "http.md")
@@ -83,7 +95,7 @@ class Examples(SystemTest):
         self.check_examples(DOCS / "backup.md")
 
     def test_security(self) -> None:
-        self.check_examples(DOCS / "security.md", secure=True)
+        self.check_examples(DOCS / "security.md", self.four_cities(secure=True))
 
     def test_the_sample_topology_file_loads(self) -> None:
         [sample] = Page(DOCS / "configuration.md").blocks("toml")
@@ -101,6 +113,25 @@ class Examples(SystemTest):
         metrics = self.cluster({"s": ["a"]}, ["a"]).http("a", "GET", "/metrics").body.decode()
         self.assertEqual(set(re.findall(r"# TYPE (\w+)", metrics)),
                          set(re.findall(r"\b(?:distrikv|process)_\w+", Page(DOCS / "operations.md").text)))
+
+
+class Releases(SystemTest):
+    def setUp(self) -> None:
+        """Reads the cells of the table of releases, newest first."""
+        rows = re.findall(r"(?m)^\| (\d+\.\d+\.\d+ \|.*)\|$", Page(DOCS / "releases.md").text)
+        self.rows = [[cell.strip(" `") for cell in row.split("|")] for row in rows]
+
+    def test_the_newest_version_is_the_same_everywhere(self) -> None:
+        version = self.rows[0][0]
+        for file, text in (("CMakeLists.txt", f"project(distrikv VERSION {version} "), ("README.md", f"Version {version} "),
+                           ("gateway/python/pyproject.toml", f'version = "{version}"'), ("CHANGELOG.md", f"## {version}")):
+            self.assertTrue(text in (ROOT / file).read_text(encoding="utf-8"), f"{file} lacks {text!r}")
+
+    def test_help_texts_tell_the_releases_apart(self) -> None:
+        for commit in RELEASES:
+            for program, column in (("distrikvd", 3), ("distrikv", 4)):
+                words = subprocess.check_output([self.release(commit) / program, "--help"], text=True).split()
+                self.assertEqual(next(row[1] for row in self.rows if row[column] in words), commit, program)
 
 
 class References(unittest.TestCase):
