@@ -5,7 +5,7 @@
 
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
-#include "topology/access/credentials.hpp"
+#include "topology/access/access_control.hpp"
 
 namespace dkv {
 
@@ -27,8 +27,9 @@ std::uint64_t report_clock_ms() {
 
 }  // namespace
 
-ClusterMonitor::ClusterMonitor(ClientOptions client, std::string node)
-    : options_(std::move(client)), node_(std::move(node)) {
+ClusterMonitor::ClusterMonitor(ClientOptions client, std::string node,
+                               std::shared_ptr<const AccessControl> access)
+    : options_(std::move(client)), node_(std::move(node)), access_(std::move(access)) {
   options_.deadline = kReportNodeTimeout;
 }
 
@@ -75,9 +76,8 @@ Result<std::string> ClusterMonitor::query() {
   const auto view = look_at_cluster(*client_, StatusDetail::usage);
   if (!view) return Error{Errc::unavailable, "cannot query the cluster: " + view.error().message};
   Diagnosis diagnosis = diagnose(*view, report_clock_ms());
-  const auto own = read_client_credentials(options_.credentials.value_or(""));
-  const SecurityFindings security =
-      inspect_security(*view, own ? own->ca_pem : "", std::time(nullptr), node_);
+  const SecurityFindings security = inspect_security(*view, access_ ? access_->credentials()->ca_pem : "",
+                                                     CaOwner::node, std::time(nullptr));
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
   add_unfinished_restore(*client_, *view, diagnosis);
   auto json = report_json(*view, diagnosis, security);

@@ -14,13 +14,15 @@
 
 namespace dkv {
 
+class AccessControl;
 class Observer;
 
 /// Thread-safe.
 class ClusterMonitor {
  public:
-  /// The only seed of `client` is the node itself, whose name is `node`.
-  ClusterMonitor(ClientOptions client, std::string node);
+  /// The only seed of `client` is the node itself, whose name is `node`. `access` has the credentials that
+  /// the node has accepted, and is null on an open node.
+  ClusterMonitor(ClientOptions client, std::string node, std::shared_ptr<const AccessControl> access);
   ~ClusterMonitor();
   ClusterMonitor(const ClusterMonitor&) = delete;
   ClusterMonitor& operator=(const ClusterMonitor&) = delete;
@@ -39,6 +41,7 @@ class ClusterMonitor {
 
   ClientOptions options_;
   const std::string node_;
+  std::shared_ptr<const AccessControl> access_;
   FailoverLog failovers_;
   std::unique_ptr<Observer> client_;  // used only by the caller that refreshes
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "gateway/diagnosis/ca_rotation.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/tls.hpp"
 #include "topology/endpoint.hpp"
@@ -38,12 +39,15 @@ std::string issuer_problem(const SecurityStatus& status, const std::string& ca_p
   return has_expired && status.certificate_expires > now ? "is from a CA that has expired" : "";
 }
 
-std::string issuer_advice(const std::string& ca_node) {
-  if (!ca_node.empty())
-    return " in the ca.pem of " + ca_node +
-           ", so HTTPS to it fails with that file. Copy each node's current folder to it.";
-  return " in your credentials, so HTTPS to it fails. Copy the node's current folder to it, or run distrikv "
-         "credentials refresh for your file.";
+std::string unswitched_problem(const std::string& node, const CaRotation& rotation) {
+  return "the certificate of " + node + " is from another CA than that of " + rotation.switched.front() +
+         ", so " + node + " seems to have missed the step ca switch. Copy its current folder to it. " +
+         "HTTPS to it fails for every client that trusts only the new CA.";
+}
+
+std::string unused_ca_warning(const CaRotation& rotation) {
+  return "A CA rotation is in progress, and the step ca switch has not reached " + list(rotation.unswitched) +
+         ". Run distrikv credentials rotate DIR ca switch, and copy cert.pem and key.pem to each node.";
 }
 
 /// Empty if all nodes that report their keys trust the same ones. The order changes during a rotation.
@@ -95,9 +99,13 @@ std::string open_nodes_warning(const SecurityStatus& status, const std::vector<s
 
 }  // namespace
 
-SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now,
-                                  const std::string& ca_node) {
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, CaOwner owner,
+                                  std::int64_t now) {
   SecurityFindings findings;
+  const CaRotation rotation = find_ca_rotation(view, ca_pem, now);
+  const bool has_switch_begun = !rotation.switched.empty();
+  if (!has_switch_begun && !rotation.unswitched.empty())
+    findings.warnings.push_back(unused_ca_warning(rotation));
   std::map<std::string, std::pair<SecurityStatus, std::vector<std::string>>> by_mode;
   std::int64_t first_expiry = INT64_MAX;
   for (const Answer& answer : view.answers) {
@@ -108,9 +116,15 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
     by_mode[status.mode].second.push_back(answer.node->name);
     for (const std::string& problem : status.problems)
       findings.problems.push_back(answer.node->name + ": " + problem + '.');
-    if (const std::string problem = issuer_problem(status, ca_pem, now); !problem.empty())
-      findings.problems.push_back("the certificate of " + answer.node->name + ' ' + problem +
-                                  issuer_advice(ca_node));
+    if (has_switch_begun && std::ranges::count(rotation.unswitched, answer.node->name) > 0) {
+      findings.problems.push_back(unswitched_problem(answer.node->name, rotation));
+    } else if (const std::string problem = owner == CaOwner::user ? issuer_problem(status, ca_pem, now) : "";
+               !problem.empty()) {
+      findings.problems.push_back(
+          "the certificate of " + answer.node->name + ' ' + problem +
+          " in your credentials, so HTTPS to it fails. Copy the node's current folder "
+          "to it, or run distrikv credentials refresh for your file.");
+    }
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
     if (now >= (status.trust ? status.trust->renewal_due : expires - kExpiryWarningSeconds))

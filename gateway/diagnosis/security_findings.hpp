@@ -12,13 +12,16 @@ namespace dkv {
 /// Each text is one line for an operator.
 struct SecurityFindings {
   std::vector<std::string> problems;  // with certificates and credential files
-  std::vector<std::string> warnings;  // what is open; the cluster is healthy nevertheless
+  std::vector<std::string> warnings;  // such as open ports; the cluster is healthy nevertheless
   std::string summary;                // empty for a cluster without certificates
 };
 
-/// `ca_pem`: what the caller trusts, or empty. `ca_node`: the node whose file that is; empty: it is from a
-/// user's credentials. `now` is a Unix time.
-SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, std::int64_t now,
-                                  const std::string& ca_node = {});
+/// A node's CAs serve only to tell the nodes' certificates apart, because each node checks its own. A user's
+/// CAs must also accept them.
+enum class CaOwner : std::uint8_t { user, node };
+
+/// `ca_pem`: the CAs that the caller uses, or empty. `now` is a Unix time.
+SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, CaOwner owner,
+                                  std::int64_t now);
 
 }  // namespace dkv

@@ -130,7 +130,7 @@ class Node::Impl {
                       .credentials = setup.security.folder(),
                       .allow_open = setup.security.allows_open(),
                       .memory_budget = setup.memory.budget}),
-        monitor_(coordinator_.node_client_options(), self_.name) {}
+        monitor_(coordinator_.node_client_options(), self_.name, setup.security.access()) {}
 
   Result<void> start() {
     if (setup_.starts_empty) {

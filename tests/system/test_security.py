@@ -1,9 +1,11 @@
 """Secure clusters as operators run them: rights over rpc, restarts, lost tokens, and the way from an open cluster."""
 
 import json
+import pathlib
 import re
 import shutil
 import threading
+import time
 
 import distrikv
 import msgpack
@@ -182,7 +184,7 @@ class SecurityTest(SystemTest):
             dashboard = cluster.http("a", "GET", "/v1/cluster").body.decode()
             return dashboard, cluster.cli("status").stdout
 
-        for text in "the certificate of b is not from a CA", "a trusts key ", "b trusts keys ":
+        for text in "b seems to have missed the step ca switch", "a trusts key ", "b trusts keys ":
             eventually(lambda: all(text in report for report in reports()), f"both say: {text}")
         (folder / "cert.pem").write_text("damaged")
         (folder / "node.key").write_text(current_key)
@@ -192,6 +194,43 @@ class SecurityTest(SystemTest):
         self.assertIn("node b has not confirmed", cluster.cli("user", "add", "app", "--timeout=1").stderr)
         eventually(lambda: b"node b has not confirmed" in cluster.http("a", "POST", "/v1/users/app/grant?read=k").body,
                    "the HTTP API names the node")
+
+    def test_status_and_every_dashboard_agree_on_a_missed_ca_switch(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False, secure=True)
+        folder = cluster.node_credentials("b")
+        installed = shutil.copytree(folder, cluster.folder / "installed")
+        cluster.node_credentials = lambda node: installed if node == "b" else folder.with_name(node)
+        cluster.start("a", "b")
+        cluster.wait_healthy()
+        old = shutil.copy(cluster.credentials, cluster.folder / "old.json")
+        cluster.manage_credentials("rotate", "ca", "add")
+        both = pathlib.Path(shutil.copy(cluster.credentials, cluster.folder / "both.json"))
+
+        def expect_problems(*texts):
+            def agree():
+                status = json.loads(cluster.cli("status", "--json").stdout)["problems"]
+                dashboards = [cluster.http(node, "GET", "/v1/cluster", credentials=both).json()["problems"] for node in "ab"]
+                return dashboards == [status] * 2 and len(status) == len(texts) and all(map(str.__contains__, status, texts))
+            eventually(agree, f"all report exactly: {texts}")
+
+        self.assertRegex(cluster.cli("status").stdout, "(?s)Warning: .* ca switch has not reached a and b.*All is well")
+        issued = time.time()
+        eventually(lambda: time.time() > issued + 1, "new certificates get a later date")
+        cluster.manage_credentials("rotate", "ca", "switch")
+        missed = "b seems to have missed the step ca switch"
+        expect_problems(missed)  # although b does not even trust the new CA
+        self.assertNotRegex(cluster.cli("status").stdout, "All is well|drop")
+        self.assertIn("a is not from a CA in your credentials", cluster.cli("status", credentials=old).stdout)
+
+        cluster.manage_credentials("rotate", "ca", "drop")
+        shutil.copy(folder / "ca.pem", installed)
+        expect_problems("the previous credentials remain in use", missed)
+        shutil.copytree(folder, installed, dirs_exist_ok=True)
+        expect_problems()
+
+        other = self.cluster({"s1": ["x"]}, ["x"], start=False, secure=True)
+        shutil.copy(other.credentials_folder / "ca.pem", installed)
+        expect_problems("the previous credentials remain in use")
 
     def test_the_audit_log_has_every_command_and_range_delete_at_any_log_level(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"], start=False, secure=True)

@@ -1,7 +1,9 @@
 #include "topology/access/pem.hpp"
 
+#include <array>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <string_view>
 
 namespace dkv::pem {
 
@@ -55,6 +57,12 @@ Result<PrivateKey> private_key(const std::string& text) {
   ERR_clear_error();
   if (!key) return Error{Errc::bad_request, "expected a private key in PEM format without a passphrase"};
   return key;
+}
+
+bool is_generated_ca(X509* certificate) {
+  std::array<char, 64> name{};
+  X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name.data(), name.size());
+  return std::string_view(name.data()).starts_with(kGeneratedCaName);
 }
 
 std::string text_of(X509* certificate) {

@@ -21,6 +21,10 @@ Result<void> check_certificates(const std::string& text);
 /// Never asks for a passphrase. Errors: bad_request.
 Result<PrivateKey> private_key(const std::string& text);
 
+/// Begins the common name of each CA that `distrikv credentials` makes.
+inline constexpr const char* kGeneratedCaName = "distrikv CA ";
+bool is_generated_ca(X509* certificate);
+
 std::string text_of(X509* certificate);
 std::string text_of(EVP_PKEY* key);
 /// Each certificate in `text` once, in a standard form. Drops everything else, such as a private key.

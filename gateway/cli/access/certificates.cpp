@@ -100,7 +100,7 @@ std::string host_of(const GENERAL_NAME* name) {
 Result<Identity> new_authority() {
   // During a rotation clients trust two CAs, and some tell them apart by name alone.
   const std::string unique = to_hex(hash_token(new_token()).substr(0, 4));
-  return make_identity("distrikv CA " + unique, kAuthorityDays,
+  return make_identity(pem::kGeneratedCaName + unique, kAuthorityDays,
                        {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
                         {NID_key_usage, "critical,keyCertSign,cRLSign"}},
                        nullptr, nullptr);
@@ -146,14 +146,6 @@ std::vector<std::string> hosts_of(const std::string& certificates) {
     if (!host.empty()) hosts.push_back(std::move(host));
   }
   return hosts;
-}
-
-bool covers_host(const std::string& certificates, const std::string& host) {
-  const auto chain = pem::certificates(certificates);
-  if (chain.empty()) return false;
-  if (parse_address(host)) return X509_check_ip_asc(chain.front().get(), host.c_str(), 0) == 1;
-  return X509_check_host(chain.front().get(), host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT,
-                         nullptr) == 1;
 }
 
 bool holds_usable_ca(const std::string& certificates) {

@@ -29,9 +29,6 @@ Result<Identity> issue_certificate(const Identity& authority, const std::string&
 /// The addresses and DNS names of the first certificate.
 std::vector<std::string> hosts_of(const std::string& certificates);
 
-/// Whether a client that connects to `host` accepts the names of the first certificate.
-bool covers_host(const std::string& certificates, const std::string& host);
-
 /// Whether any of the certificates can issue others, or is its own issuer, and has not expired.
 bool holds_usable_ca(const std::string& certificates);
 

@@ -40,7 +40,7 @@ std::vector<std::string> hosts_in_topology(const NodeInfo& node) {
 
 /// Only a warning, because clients may reach the node by another name.
 void warn_unless_covered(const Identity& identity, const std::string& node, const std::string& host) {
-  if (!covers_host(identity.certificates, host))
+  if (!tls::certifies_host(identity.certificates, host))
     warn("the certificate of " + node + " does not name " + host +
          ": clients that use this host will reject it");
 }

@@ -142,7 +142,9 @@ Result<std::string> switch_ca(const CredentialsFolder& folder, const std::string
   if (auto done = replace_files(files); !done) return done.error();
   return "Step 2 of 3: all certificates are from the new CA. No restart is needed.\n" +
          copy_to_nodes(folder, "cert.pem and key.pem") +
-         "\nWhen every node has them, run: " + rotate_command(folder, "ca drop");
+         "\nThen run distrikv status, which names each node that still serves its old certificate. Only when "
+         "there is none, run: " +
+         rotate_command(folder, "ca drop");
 }
 
 Result<void> end_ca_rotation(const CredentialsFolder& folder) {

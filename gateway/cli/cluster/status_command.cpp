@@ -168,7 +168,8 @@ class StatusCommand final : public Command {
     const auto now_ms = static_cast<std::uint64_t>(now) * 1000;
     Diagnosis diagnosis = diagnose(*view, now_ms);
     const auto credentials = read_client_credentials(credentials_path(options));
-    const SecurityFindings security = inspect_security(*view, credentials ? credentials->ca_pem : "", now);
+    const SecurityFindings security =
+        inspect_security(*view, credentials ? credentials->ca_pem : "", CaOwner::user, now);
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     add_unfinished_restore(client, *view, diagnosis);
     if (options.json) {

@@ -88,6 +88,13 @@ class OwnCertificatesTest(unittest.TestCase):
                 self.assertIn(cause, self.credentials("issue", "secrets", "--node", "a", "--certificates", bad, code=2))
         self.assertEqual(joined(node / "cert.pem", node / "key.pem"), before)
 
+    def test_the_common_name_counts_only_without_other_names(self):
+        self.new("secrets", certify(self.root / "first", self.ca, self.NAMES), self.ca / "cert.pem")
+        for node, extensions, warns in ("b", "basicConstraints=CA:FALSE", False), ("c", "subjectAltName=DNS:other.test", True):
+            leaf = certify(self.root / node, self.ca, extensions, name="kv.test")
+            said = self.credentials("issue", "secrets", "--node", node, "--host", "kv.test", "--certificates", leaf)
+            self.assertEqual("does not name kv.test" in said, warns, said)
+
     def test_an_intermediate_ca_can_be_trusted_and_rotated_to(self):
         first, second = (certify(self.root / name, self.ca, CA) for name in ("first", "second"))
         self.new("secrets", certify(self.root / "old", first, self.NAMES), first / "cert.pem")
