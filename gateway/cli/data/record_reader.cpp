@@ -35,6 +35,8 @@ Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink)
   if (first == TextInput::traits_type::eof()) return {};
   const bool is_table = format == Format::csv || format == Format::tsv || format == Format::escaped_tsv ||
                         (format == Format::detect && first != '{' && first != '[');
+  if (format == Format::escaped_tsv) text.refuse_false_backslashes("");
+  if (!is_table) text.refuse_false_backslashes("0123456789");  // a price: JSON has no such escape
   return is_table ? read_table_records(text, format, sink) : read_json_records(text, format, sink);
 }
 

@@ -40,6 +40,9 @@ class TableReader {
   static constexpr std::size_t kMaxColumns = 16'384;                   // as in Excel
   static constexpr const char* kJoinedHint =
       "; a byte-order mark shows that two files were joined without a line break";
+  static constexpr const char* kAmbiguousEscape =
+      R"(\0 before a digit is NUL for jq and MySQL, but an octal number for PostgreSQL. If it is NUL, pipe )"
+      R"(the input through sed 's/\\\\/\\x5c/g; s/\\0/\\x00/g'. Otherwise write the byte in hex, such as \x0a)";
 
   static bool is_blank(const std::string& cell) { return cell.find_first_not_of(' ') == std::string::npos; }
 
@@ -144,6 +147,7 @@ class TableReader {
     for (std::size_t i = 0; i < row.size(); ++i) {
       const std::string& name = names_[i];
       if (format_ == Format::escaped_tsv) {
+        if (has_ambiguous_tsv_escape(row[i])) return sink_.error(kAmbiguousEscape);
         auto cell = unescape_tsv_cell(row[i]);
         if (!cell && (name == "key" || name == "value"))
           return sink_.error("the " + name +
@@ -224,6 +228,11 @@ class TableReader {
       sink_.warn(
           "backslashes are stored unchanged; if they are escapes, as from PostgreSQL's COPY or jq's @tsv, "
           "import again with --format escaped-tsv");
+    } else if (const std::string& sign = text_.false_backslash();
+               is_tsv && !sign.empty() && cell.find(sign) != cell.npos) {
+      sink_.warn(sign +
+                 " is stored, although its byte may be a backslash; if it begins escapes, import again with "
+                 "--format escaped-tsv");
     } else if (cell == kTsvNull) {
       sink_.warn("\\N is stored unchanged, although some databases write it for NULL");
     }

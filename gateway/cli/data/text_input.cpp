@@ -1,6 +1,7 @@
 #include "gateway/cli/data/text_input.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -53,6 +54,19 @@ const UnicodeForm* joined_form(std::string_view bytes) {
   return context.substr(0, line_bytes).find('\0') == std::string_view::npos ? nullptr : form;
 }
 
+/// What the byte 5C stands for, unless that is ASCII. Resets the converter.
+std::string false_backslash_of(iconv_t converter) {
+  char byte = '\\';
+  char* from = &byte;
+  std::size_t left = 1;
+  std::array<char, 16> text{};
+  char* to = text.data();
+  std::size_t room = text.size();
+  (void)iconv(converter, &from, &left, &to, &room);
+  (void)iconv(converter, nullptr, nullptr, &to, &room);
+  return to - text.data() > 1 ? std::string(text.data(), to) : std::string();
+}
+
 }  // namespace
 
 TextInput::TextInput(std::FILE* file) : file_(file), text_(4 * kChunkBytes, '\0') {
@@ -86,7 +100,30 @@ Result<void> TextInput::open_converter(const std::string& encoding) {
                  "--encoding: \"" + encoding_ + "\" is not a supported encoding; see `iconv --list`"};
   if (converter_ != nullptr) iconv_close(converter_);
   converter_ = opened;
+  next_false_backslash_ = false_backslash_of(opened);
   return {};
+}
+
+void TextInput::refuse_false_backslashes(std::string plain_before) {
+  plain_before_ = std::move(plain_before);
+  stop_at_false_backslash();
+}
+
+void TextInput::stop_at_false_backslash() {
+  if (!plain_before_ || false_backslash_.empty()) return;
+  const std::string_view text(gptr(), egptr());
+  for (std::size_t at = text.find(false_backslash_); at != text.npos;
+       at = text.find(false_backslash_, at + 1)) {
+    const std::size_t next = at + false_backslash_.size();
+    if (next < text.size() && plain_before_->find(text[next]) != std::string::npos) continue;
+    setg(eback(), gptr(), gptr() + at);
+    problem_ahead_ =
+        Error{Errc::bad_request,
+              "this encoding reads the byte of a backslash as " + false_backslash_ +
+                  ". If it begins an escape, choose an encoding that has backslashes, such as "
+                  "--encoding CP932 for Shift JIS. Otherwise convert the input to UTF-8 with iconv"};
+    return;
+  }
 }
 
 std::string_view TextInput::ahead() {
@@ -195,17 +232,22 @@ std::size_t TextInput::convert() {
 
 TextInput::int_type TextInput::underflow() {
   (void)line();
+  if (problem_ahead_) problem_ = problem_ahead_;
   std::size_t size = 0;
   while (size == 0) {
     fill();
     if (problem_) return traits_type::eof();
     const bool is_at_end = raw_.empty();
+    false_backslash_ = next_false_backslash_;
     size = converter_ != nullptr ? convert() : std::exchange(raw_, {}).copy(text_.data(), text_.size());
     if (size == 0 && is_at_end) return traits_type::eof();
   }
   setg(text_.data(), text_.data(), text_.data() + size);
   counted_ = gptr();
-  return traits_type::to_int_type(*gptr());
+  stop_at_false_backslash();
+  if (gptr() != egptr()) return traits_type::to_int_type(*gptr());
+  problem_ = problem_ahead_;
+  return traits_type::eof();
 }
 
 }  // namespace dkv::cli

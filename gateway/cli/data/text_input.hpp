@@ -31,6 +31,10 @@ class TextInput : public std::streambuf {
   /// UTF-8, or UTF-16 or UTF-32 where the first bytes show that. A byte-order mark overrides it, also at the
   /// start of a later line, where a joined file begins. Marks stay in the text. Errors: bad_request.
   Result<void> decode(const std::string& encoding);
+  /// What the byte of a backslash was decoded to, such as the yen sign in Shift JIS. Empty in most encodings.
+  const std::string& false_backslash() const { return false_backslash_; }
+  /// For a format with escapes: makes that character a mistake, unless one of `plain_before` follows it.
+  void refuse_false_backslashes(std::string plain_before);
   /// What is there without reading on: something, unless all was taken.
   std::string_view ahead();
   /// Skips one byte-order mark. False if none is next.
@@ -51,6 +55,7 @@ class TextInput : public std::streambuf {
   void decompress();
   Result<void> open_converter(const std::string& encoding);
   std::size_t convert();
+  void stop_at_false_backslash();
 
   std::FILE* file_;
   std::optional<z_stream> gzip_;
@@ -63,6 +68,10 @@ class TextInput : public std::streambuf {
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
   bool is_after_cr_ = false;  // of counted_
+  std::string false_backslash_;              // in text_
+  std::string next_false_backslash_;         // of converter_, which may already be that of a joined file
+  std::optional<std::string> plain_before_;  // set if false backslashes are refused
+  std::optional<Error> problem_ahead_;       // at the end of the text that is left
   std::optional<Error> problem_;
 };
 

@@ -35,6 +35,14 @@ bool has_tsv_escape(std::string_view cell) {
   return cell == kTsvNull;
 }
 
+bool has_ambiguous_tsv_escape(std::string_view cell) {
+  for (std::size_t at = cell.find('\\'); at != std::string_view::npos; at = cell.find('\\', at + 2)) {
+    if (at + 2 < cell.size() && cell[at + 1] == '0' && cell[at + 2] >= '0' && cell[at + 2] <= '7')
+      return true;
+  }
+  return false;
+}
+
 std::optional<std::string> unescape_tsv_cell(std::string_view cell) {
   if (cell == kTsvNull) return std::nullopt;
   std::string bytes;

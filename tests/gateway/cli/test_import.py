@@ -12,6 +12,7 @@ import json
 import lzma
 import os
 import pathlib
+import re
 import subprocess
 import tarfile
 import unittest
@@ -160,6 +161,27 @@ class ImportTest(OneNodeTest):
             self.assertRegex(self.warned(f"key\tvalue\na\t{cell}\n".encode(), {"a": cell}), f"line 2: .*{advice}")
         self.assertIn("NULL", self.warned(b"key,value\na,\\N\n", {"a": r"\N"}))
         self.assertEqual(self.warned(b"key,value\na,C:\\new\n", {"a": r"C:\new"}), "")
+
+    def test_nul_before_a_digit_is_refused_with_a_working_way_out(self):
+        text = b"key\tvalue\na\t\\\\012\\012\\08\n"
+        message = self.refused(text, "--format", "escaped-tsv")
+        [command] = re.findall(r"line 2: .* (sed '.*')", message)
+        rewritten = subprocess.run(command, shell=True, input=text, capture_output=True, check=True).stdout
+        self.assertEqual(self.taken(rewritten, "--format", "escaped-tsv"), {"a": "\\012\x0012\x008"})
+        self.assertEqual(self.taken(b"key\tvalue\na\t\\\\012\\08\n", "--format", "escaped-tsv"), {"a": "\\012\x008"})
+
+    def test_a_yen_sign_that_may_be_a_backslash_is_refused(self):
+        """The second byte of 表 is that of a backslash too."""
+        table = "key\tvalue\na\t表\\n\n".encode("cp932")
+        lines = '\n{"key": "a", "value": "表\\n"}\n'.encode("cp932")
+        for text, options in (table, ["--format", "escaped-tsv"]), (lines, []):
+            self.assertRegex(self.refused(text, *options, "--encoding", "shift_jis"), "line 2.*--encoding CP932")
+            self.assertEqual(self.taken(text, *options, "--encoding", "CP932"), {"a": "表\n"})
+        late = table.replace(b"\na", b"\n" * 70_000 + b"a")
+        self.assertIn("line 70001", self.refused(late, "--format", "escaped-tsv", "--encoding", "shift_jis"))
+        self.assertEqual(self.taken(lines.replace(b"\\n", b"\\100"), "--encoding", "shift_jis"), {"a": "表¥100"})
+        self.assertIn(b"escaped-tsv", self.distrikv("import", "--encoding", "shift_jis", text=table).stderr)
+        self.assertEqual(self.stored(), {"a": "表¥n"})
 
     def test_a_repeated_key_is_reported_and_counted_once(self):
         finished = self.distrikv("import", text=b"key,value\na,1\nb,2\na,3\n")
