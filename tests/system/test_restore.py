@@ -288,11 +288,37 @@ class Restore(RebuildTest):
             self.assertEqual(self.contents(target), records)
         self.assertNotIn("unfinished", self.succeeds(target.cli("status")))
 
-        # The keys that the marker counts as restored were deleted.
-        client.put(MARKER, json.dumps({**json.loads(marker), "done": [200]}))
-        self.succeeds(target.cli("del-all", "k"))
-        self.restored(target, folder, "--point", "2")
-        self.assertEqual(self.contents(target), records)
+    def test_a_resumed_restore_brings_back_keys_that_were_deleted_meanwhile(self) -> None:
+        source, target = self.cluster(ONE_NODE, ["a"]), self.cluster(ONE_NODE, ["a"])
+        records = {f"k{i:04}": "v" * 1000 for i in range(400)}
+        self.fill(source, records)
+        folder, client = self.back_up(source), self.client(target)
+        with subprocess.Popen(target.command("restore", folder, "--max-rate", "1KiB")) as process:
+            try:
+                marker = eventually(lambda: client.get(MARKER), "the restore has begun")
+            finally:
+                process.kill()
+        self.fill(target, dict(list(records.items())[:300]))
+        client.put(MARKER, json.dumps({**json.loads(marker), "done": [300]}))
+        changes = {"unrelated": "hides the delete from a count", "k0200": "a client's"}
+        self.fill(target, changes)
+        client.delete("k0007")
+        result = self.restored(target, folder)
+        self.assertEqual((result["restored"], result["resumed_after"]), (400, 300))
+        self.assertEqual(self.contents(target), records | changes)
+
+    def test_an_empty_prefix_overwrites_nothing_unasked(self) -> None:
+        cluster = self.cluster(ONE_NODE, ["a"])
+        self.fill(cluster, {"changed": "old", "deleted": "old"})
+        folder, client = self.back_up(cluster), self.client(cluster)
+        client.execute([distrikv.put("changed", "new"), distrikv.delete("deleted")])
+        self.assertIn("confirm with --everything", self.refused(cluster, 2, folder, "--prefix", "", "--overwrite", "--yes"))
+        self.assertEqual(self.contents(cluster), {"changed": "new"})
+        self.assertIn("--prefix is empty", self.refused(cluster, 0, folder, "--prefix", "", "--yes"))
+        self.assertEqual(self.contents(cluster), {"changed": "new", "deleted": "old"})
+        for confirmation in ["--everything", "--yes"], ["--prefix", "", "--everything", "--yes"], ["--prefix", ""]:
+            client.put("changed", "new")
+            self.assertEqual(self.restored(cluster, folder, "--overwrite", *confirmation, text="test\n")["restored"], 1)
 
     def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])

@@ -41,7 +41,7 @@ std::string restore_options(const LostRange& range) {
   const std::string after = range.after.value_or("").substr(0, range.after.value_or("").find('\0'));
   const std::string before = range.before.value_or("");
   const std::string prefix(after.begin(), std::ranges::mismatch(after, before).in1);
-  std::string options = key_option("--prefix", prefix);
+  std::string options = prefix.empty() ? " --everything" : key_option("--prefix", prefix);
   if (!after.empty()) options += key_option("--after", after);
   if (!before.empty() && before.find('\0') == std::string::npos) options += key_option("--before", before);
   return options;
@@ -132,7 +132,7 @@ class SalvageReport {
            commands;
   }
 
-  std::string overwrite_command() const { return restore_ + " --prefix '' --overwrite"; }
+  std::string overwrite_command() const { return restore_ + " --everything --overwrite"; }
 
   std::string shard_;
   std::string restore_;

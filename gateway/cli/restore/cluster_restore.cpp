@@ -30,6 +30,25 @@ bool makes_keys_volatile(const Topology& source, const Topology& target) {
   return false;
 }
 
+/// Removes the puts whose keys are known to exist, without transferring any value: a put that requires a
+/// version which no record has always fails, and its result has the key's version.
+void drop_existing_keys(Client& client, RecordBatch& batch) {
+  std::vector<Operation> probes(batch.puts.size());
+  for (std::size_t i = 0; i < probes.size(); ++i) {
+    probes[i].code = OpCode::put;
+    probes[i].key = batch.puts[i].key;
+    probes[i].condition = {Condition::Kind::version, Position{}};
+  }
+  const auto results = client.execute(probes);
+  std::vector<Operation> others;
+  for (std::size_t i = 0; i < probes.size(); ++i) {
+    if (results[i].code != Errc::condition_failed || results[i].version == Position{})
+      others.push_back(batch.puts[i]);
+  }
+  batch.puts = std::move(others);
+  if (batch.puts.empty()) batch.bytes.clear();
+}
+
 class ClusterRestore {
  public:
   explicit ClusterRestore(const RestoreJob& job) : job_(job), client_(job.client) {}
@@ -93,7 +112,7 @@ class ClusterRestore {
     return Error{
         Errc::bad_request,
         "the cluster is not empty, and nothing was written. To bring keys back into it, use --prefix "
-        "(--prefix '' for all keys)"};
+        "or --everything"};
   }
 
   Result<void> adopt_marker(const std::string& text) {
@@ -104,27 +123,7 @@ class ClusterRestore {
     is_resumed_ = true;
     earlier_ = std::accumulate(marker_->done().begin(), marker_->done().end(), std::uint64_t{0});
     std::fprintf(stderr, "Resuming %s\n", describe_point(point_->info()).c_str());
-    const auto is_intact = has_more_keys_than(earlier_);  // the marker is a key too
-    if (!is_intact) return is_intact.error();
-    if (!*is_intact) {
-      warn("some restored keys were deleted or have expired since; restoring all keys again");
-      marker_ = RestoreMarker(*point_, marker_->choice());
-      earlier_ = 0;
-    }
     return {};
-  }
-
-  Result<bool> has_more_keys_than(std::uint64_t number) {
-    ScanOptions counting;
-    counting.count_only = true;
-    std::uint64_t found = 0;
-    do {
-      const auto page = patiently([&] { return client_.scan(counting); });
-      if (!page) return page.error();
-      found += page->count;
-      counting.cursor = page->cursor;
-    } while (found <= number && !counting.cursor.empty());
-    return found > number;
   }
 
   /// The backup's own cluster still has its users, and one that was removed since must not come back.
@@ -157,11 +156,18 @@ class ClusterRestore {
 
   Result<void> write_keys() {
     ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
-    meter.set_total(point_->base_records() - std::min(earlier_, point_->base_records()));
+    meter.set_total(point_->base_records());
     auto save_at = Steady::now() + kMarkerInterval;
     WriteHooks hooks;
+    // Keys may have been deleted since an earlier run wrote them.
+    hooks.before = [&](RecordBatch& batch) {
+      if (batch.was_written) drop_existing_keys(client_, batch);
+      return Result<void>();
+    };
     hooks.after = [&](const RecordBatch& batch) {
       meter.add(batch.count);
+      records_ += batch.count;
+      if (batch.was_written) return;
       marker_->add_done(batch.chain, batch.first, batch.count);
       if (Steady::now() < save_at) return;
       // A failure only makes a resumed restore repeat more. The condition keeps a late put from reviving it.
@@ -186,7 +192,7 @@ class ClusterRestore {
     return Error{Errc::bad_request,
                  "the key " + std::string(kRestoreMarkerKey) +
                      " was deleted during the restore, and other keys may be missing too. Run the command "
-                     "with --prefix '' to compare and complete them"};
+                     "with --everything to compare and complete them"};
   }
 
   /// Last, so that applications cannot log in to half of their data. Existing users stay as they are, so the
@@ -231,7 +237,7 @@ class ClusterRestore {
   int print_result() const {
     // After an interruption, the keys that exist already are the restore's own.
     const std::uint64_t kept = is_resumed_ ? 0 : counts_.kept;
-    const std::uint64_t restored = earlier_ + counts_.written + counts_.kept - kept;
+    const std::uint64_t restored = records_ - kept;
     if (kept != 0)
       warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
     if (job_.options.json) {
@@ -263,6 +269,7 @@ class ClusterRestore {
   bool has_begun_ = false;
   bool has_lost_marker_ = false;
   std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
+  std::uint64_t records_ = 0;  // of the point, as far as this run has come
   WriteCounts counts_;
   std::size_t users_added_ = 0;
   std::vector<std::string> users_kept_;

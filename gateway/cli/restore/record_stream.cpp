@@ -37,13 +37,13 @@ void add_to_batch(RecordBatch& batch, const backup::RestoredRecord& record) {
 }  // namespace
 
 RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
-                           std::filesystem::path scratch_folder, std::vector<std::uint64_t> skipped)
+                           std::filesystem::path scratch_folder, std::vector<std::uint64_t> written)
     : point_(point),
       prefix_(std::move(prefix)),
       scratch_folder_(std::move(scratch_folder)),
-      skipped_(std::move(skipped)) {
-  skipped_.resize(point_.point().shards.size());
-  const std::size_t count = running_ = std::min(skipped_.size(), kMostChainReaders);
+      written_(std::move(written)) {
+  written_.resize(point_.point().shards.size());
+  const std::size_t count = running_ = std::min(written_.size(), kMostChainReaders);
   for (std::size_t i = 0; i < count; ++i) readers_.emplace_back([this] { read_chains(); });
 }
 
@@ -75,7 +75,7 @@ bool RecordStream::is_finished() const {
 
 void RecordStream::read_chains() {
   Result<void> read;
-  for (std::size_t chain = next_chain_++; chain < skipped_.size(); chain = next_chain_++) {
+  for (std::size_t chain = next_chain_++; chain < written_.size(); chain = next_chain_++) {
     read = read_chain(chain);
     if (!read) break;
   }
@@ -98,11 +98,13 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
       warn("this restore point was taken during an incomplete restore, and lacks some of that backup's keys");
       return {};
     }
-    if (++seen <= skipped_[chain]) return {};
+    const bool was_written = ++seen <= written_[chain];
     const std::size_t size = record.key.size() + record.value.size() + record.content_type.size();
-    if (batch && batch->bytes.size() + size > kRestoreBatchBytes) publish(std::exchange(batch, {}));
+    if (batch && (batch->bytes.size() + size > kRestoreBatchBytes || batch->was_written != was_written))
+      publish(std::exchange(batch, {}));
     if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kRestoreBatchBytes));
     if (!batch) return Error{Errc::aborted, {}};
+    batch->was_written = was_written;
     add_to_batch(*batch, record);
     // A large batch must not be held back, since it may fill the window.
     if (batch->count == kRestoreBatchRecords || size >= kRestoreBatchBytes) publish(std::exchange(batch, {}));

@@ -29,6 +29,7 @@ struct RecordBatch {
   std::size_t chain = 0;          // index into RestorePoint::shards
   std::uint64_t first = 0;        // the number of the chain's records before this batch
   std::uint64_t count = 0;        // stays as it is when puts are removed
+  bool was_written = false;       // by an earlier run
   std::vector<Operation> puts{};  // each requires that its key is missing
   std::string bytes{};            // what they point into
 };
@@ -38,9 +39,9 @@ class RecordStream {
   /// The stream reads ahead only while few batches exist. A batch must not outlive its stream.
   using BatchPtr = std::shared_ptr<RecordBatch>;
 
-  /// `skipped`: for each chain, how many of its first records to leave out. May be empty.
+  /// `written`: for each chain, how many of its first records an earlier run has written. May be empty.
   RecordStream(backup::StoredPoint& point, std::string prefix, std::filesystem::path scratch_folder,
-               std::vector<std::uint64_t> skipped = {});
+               std::vector<std::uint64_t> written = {});
   ~RecordStream();
   RecordStream(const RecordStream&) = delete;
   RecordStream& operator=(const RecordStream&) = delete;
@@ -60,7 +61,7 @@ class RecordStream {
   backup::StoredPoint& point_;
   const std::string prefix_;
   const std::filesystem::path scratch_folder_;
-  std::vector<std::uint64_t> skipped_;
+  std::vector<std::uint64_t> written_;
   std::atomic<std::size_t> next_chain_ = 0;
   std::atomic<bool> is_closing_ = false;
   std::mutex block_gate_;

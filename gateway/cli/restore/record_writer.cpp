@@ -54,10 +54,10 @@ class RecordWriter {
       auto batch = stream_.take(std::chrono::milliseconds(0));
       if (!batch) return batch.error();
       if (*batch == nullptr) break;
-      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size());
       if (hooks_.before) {
         if (auto prepared = hooks_.before(**batch); !prepared) return prepared;
       }
+      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size());
       submit({std::move(*batch), Steady::now()});
     }
     return {};

@@ -18,7 +18,8 @@ struct WriteCounts {
 };
 
 struct WriteHooks {
-  /// Optional. May remove puts, and change their conditions.
+  /// Optional. May remove puts, and change their conditions. The batch's `bytes` then count towards the
+  /// rate limit.
   std::function<Result<void>(RecordBatch&)> before{};
   /// Called once all puts of a batch have an answer.
   std::function<void(const RecordBatch&)> after{};

@@ -49,7 +49,8 @@ class RestoreCommand final : public Command {
     usage.parsed(
         "--prefix", "PREFIX", settings_.prefix,
         [](const std::string& text) { return Result<std::string>(text); },
-        "Restore only the missing keys with this prefix; '' for all keys");
+        "Restore only the missing keys with this prefix");
+    usage.flag("--everything", selects_all_, "Like --prefix, but for all keys");
     usage.option("--after", "KEY", settings_.after, "With --prefix, only the keys after this one")
         .not_empty();
     usage.option("--before", "KEY", settings_.before, "With --prefix, only the keys before this one")
@@ -68,13 +69,7 @@ class RestoreCommand final : public Command {
   }
 
   int run(const GlobalOptions& options) override {
-    if (settings_.overwrites && !settings_.prefix)
-      return report({Errc::bad_request, "--overwrite needs --prefix; use --prefix '' for all keys"},
-                    options.json);
-    if (settings_.is_narrowed() && !settings_.prefix)
-      return report(
-          {Errc::bad_request, "--after, --before and --shard need --prefix; use --prefix '' for all keys"},
-          options.json);
+    if (const auto chosen = choose_keys(); !chosen) return report(chosen.error(), options.json);
     if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
     auto connection = client_options(options);
     if (!connection) return report(connection.error(), options.json);
@@ -86,7 +81,26 @@ class RestoreCommand final : public Command {
   }
 
  private:
+  /// An empty prefix selects all keys, but may be an unset shell variable. So it never overwrites unasked.
+  Result<void> choose_keys() {
+    if (selects_all_ && !settings_.prefix) settings_.prefix.emplace();
+    if (!settings_.prefix) {
+      if (settings_.overwrites) return Error{Errc::bad_request, "--overwrite needs --prefix or --everything"};
+      if (!settings_.is_narrowed()) return {};
+      return Error{Errc::bad_request, "--after, --before and --shard need --prefix or --everything"};
+    }
+    if (selects_all_ || !settings_.prefix->empty()) return {};
+    if (settings_.overwrites && settings_.is_confirmed && !settings_.is_dry_run) {
+      return Error{Errc::bad_request,
+                   "--prefix is empty, so this would overwrite keys of every prefix; give it a value, or "
+                   "confirm with --everything"};
+    }
+    warn("--prefix is empty, so keys of every prefix are selected; write --everything if that is intended");
+    return {};
+  }
+
   RestoreSettings settings_;
+  bool selects_all_ = false;
 };
 
 }  // namespace

@@ -25,7 +25,7 @@ class RestoreMarker {
   const backup::PointInfo& point() const { return point_; }
   const std::string& choice() const { return choice_; }
   bool is_of(const backup::StoredPoint& stored) const;
-  /// For each chain, how many of its first records are in the cluster.
+  /// For each chain, how many of its first records were written.
   const std::vector<std::uint64_t>& done() const { return done_; }
   /// Batches may finish in any order.
   void add_done(std::size_t chain, std::uint64_t first, std::uint64_t count);
