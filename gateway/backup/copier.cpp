@@ -10,9 +10,7 @@ namespace dkv::backup {
 
 namespace {
 
-// Each answer may be as large as the largest value, so this bounds the memory.
-constexpr std::size_t kMaxShardsPerRound = 4;
-// Likewise, each shard that merges stubs holds a chunk of its earlier base.
+// Each shard that merges stubs holds a chunk of its earlier base, so this bounds the memory.
 constexpr std::size_t kMaxMergingShards = 3;
 
 rpc::Maintenance call_of(ShardId shard, const Query& query) {

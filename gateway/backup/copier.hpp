@@ -21,6 +21,9 @@ namespace dkv::backup {
 
 class ChainReader;
 
+/// Each answer may be as large as the largest value, so this bounds the memory.
+inline constexpr std::size_t kMaxShardsPerRound = 4;
+
 class Copier {
  public:
   struct Options {

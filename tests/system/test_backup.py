@@ -1,5 +1,6 @@
 """`distrikv backup` and its folder. test_restore.py checks what a backup contains."""
 
+import fcntl
 import json
 import pathlib
 import random
@@ -159,7 +160,7 @@ class Backup(SystemTest):
         self.assertEqual([round((point["time_ms"] / 1000 - time.time()) / 86400) for point in json.loads(listed.stdout)["points"]],
                          [0, 400, 0, 0])
         for choice, value in ((["--point=2"], "+400d"), (["--point=3"], "+0"), ([], "-400d")):
-            self.succeeds(cluster.cli("restore", str(self.folder), "--prefix", "", "--overwrite", "--yes", *choice))
+            self.succeeds(cluster.cli("restore", str(self.folder), "--everything", "--overwrite", "--yes", *choice))
             self.assertEqual(self.succeeds(cluster.cli("get", "offset")), value)
         self.assert_fails(cluster.cli("restore", str(self.folder), "--point=5"), 1, "the numbers 1 to 4")
         self.assertEqual(cluster.cli("restore", str(self.folder), "--point=1", "--at=now").returncode, 2)
@@ -277,6 +278,35 @@ class Backup(SystemTest):
         self.assertEqual(follower.wait(PATIENCE_S), 0)
         self.succeeds(offline("verify", self.folder))
         self.assertEqual(len(re.findall(r"audit: user admin at \S+ sent: backup", cluster.log("a"))), 1)
+
+    def test_follow_outlasts_the_deletion_of_its_subfolders_and_its_lock_file(self) -> None:
+        cluster = self.single_node()
+        process = self.start_backup(cluster, "--follow")
+        eventually(lambda: points(self.folder), "there is a point")
+        process.send_signal(signal.SIGSTOP)
+        (self.folder / "writer.lock").unlink()
+        self.assert_fails(cluster.cli("backup", str(self.folder)), 3, "another backup is writing")
+        for name in "points", "unfinished":
+            shutil.rmtree(self.folder / name)
+        self.write(cluster, "later")
+        process.send_signal(signal.SIGCONT)
+        eventually(lambda: process.poll() is not None or points(self.folder), "there is a new point")
+        with open(self.folder / "writer.lock", "rb") as lock:  # as older releases do
+            self.assertRaises(BlockingIOError, fcntl.flock, lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        eventually(lambda: '"equal": 20' in cluster.cli("restore", str(self.folder), "--everything", "--dry-run", "--json").stdout,
+                   "the newest point has every key")
+        process.terminate()
+        self.assertEqual(process.wait(PATIENCE_S), 0)
+
+    def test_follow_fails_when_it_is_stopped_after_the_cluster_was_rebuilt(self) -> None:
+        cluster = self.single_node()
+        process = self.start_backup(cluster, "--follow")
+        eventually(lambda: "Following" in (cluster.folder / "backup.log").read_text(encoding="utf-8"), "there is a point")
+        self.restart(cluster, lambda: cluster.wipe("a"))
+        process.terminate()
+        process.send_signal(signal.SIGINT)  # a second signal ends the wait for a last point
+        self.assertEqual(process.wait(PATIENCE_S), 3)
+        self.assertIn("A rebuilt cluster needs a new folder", (cluster.folder / "backup.log").read_text(encoding="utf-8"))
 
     def test_follow_replaces_a_deleted_base(self) -> None:
         cluster = self.single_node()

@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <system_error>
 #include <utility>
 
@@ -55,6 +56,10 @@ std::uint64_t bytes_in_backup(const std::filesystem::path& folder) {
   return bytes_below(folder / kBasesFolder) + bytes_below(folder / kPointsFolder);
 }
 
+Error backup_folder_in_use(const std::filesystem::path& folder) {
+  return {Errc::in_use, "another backup is writing to " + folder.string()};
+}
+
 std::uint64_t new_chain_id() {
   std::random_device source;
   return std::uniform_int_distribution<std::uint64_t>(kPlainStream + 1, UINT64_MAX)(source);
@@ -68,7 +73,8 @@ FolderWriter::FolderWriter(std::filesystem::path folder, std::uint64_t keep_ms)
 Result<void> FolderWriter::open() {
   const auto is_backup = prepare_backup_folder(folder_);
   if (!is_backup) return is_backup.error();
-  if (auto locked = lock(); !locked) return locked;
+  if (auto locked = lock_folder(); !locked) return locked;
+  if (auto locked = lock_file(); !locked) return locked;
   std::error_code failure;
   std::filesystem::remove_all(folder_ / kUnfinishedFolder, failure);
   if (failure) return system_error(failure.value(), "cannot clean up", folder_ / kUnfinishedFolder);
@@ -82,13 +88,40 @@ Result<void> FolderWriter::open() {
   return load_newest();
 }
 
-Result<void> FolderWriter::lock() {
+/// This lock cannot be deleted. NFS may refuse it or keep it local, so only a conflict is an error.
+Result<void> FolderWriter::lock_folder() {
+  folder_lock_ = Descriptor(::open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (::flock(folder_lock_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    return backup_folder_in_use(folder_);
+  return {};
+}
+
+/// Older releases know only this lock.
+Result<void> FolderWriter::lock_file() {
   const std::filesystem::path path = folder_ / kWriterLockFile;
-  lock_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (lock_.get() < 0) return system_error(errno, "cannot write to the folder", folder_);
-  if (::flock(lock_.get(), LOCK_EX | LOCK_NB) == 0) return {};
-  if (errno != EWOULDBLOCK) return system_error(errno, "cannot lock", path);
-  return Error{Errc::in_use, "another backup is writing to " + folder_.string()};
+  file_lock_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (file_lock_.get() < 0) return system_error(errno, "cannot write to the folder", folder_);
+  if (::flock(file_lock_.get(), LOCK_EX | LOCK_NB) == 0) return {};
+  return errno == EWOULDBLOCK ? backup_folder_in_use(folder_) : system_error(errno, "cannot lock", path);
+}
+
+Result<void> FolderWriter::keep_lock() {
+  struct stat held {};
+  if (::fstat(file_lock_.get(), &held) != 0 || held.st_nlink > 0) return {};
+  // Some file systems count no links, and the file may still be this writer's.
+  file_lock_.close();
+  if (auto locked = lock_file(); !locked) return locked;
+  const auto points = all_point_files(folder_);
+  if (!points) return points.error();
+  if (!points->empty() && points->back().number > newest().number) return backup_folder_in_use(folder_);
+  return {};
+}
+
+bool FolderWriter::lacks_subfolders() const {
+  const auto is_gone = [&](const char* name) {
+    return ::access((folder_ / name).c_str(), F_OK) != 0 && errno == ENOENT;
+  };
+  return is_gone(kPointsFolder) || is_gone(kUnfinishedFolder);
 }
 
 Result<void> FolderWriter::load_newest() {
@@ -130,6 +163,10 @@ Result<std::vector<ChainEnd>> FolderWriter::resume(
   // New chains would not help here.
   if (const auto format = check_format(folder_); !format)
     return Error{Errc::io_error, format.error().message};
+  if (const auto locked = keep_lock(); !locked) return locked.error();
+  for (const char* name : {kPointsFolder, kUnfinishedFolder}) {
+    if (const auto made = make_durable_folder(folder_ / name); !made) return made.error();
+  }
   if (const auto deleted = delete_orphans(folder_, newest()); !deleted) return deleted.error();
   if (newest().number == 0) return ends;
   const auto point = open_known_point(folder_, newest());

@@ -18,8 +18,8 @@
 
 namespace dkv::backup {
 
-/// After an error of a ChainSink function or of commit(), only abandon_and_expire() may be called. The
-/// destructor deletes the files that are not complete.
+/// After an error of a ChainSink function or of commit(), only abandon_and_expire(), lacks_subfolders() and
+/// resume() may be called. The destructor deletes the files that are not complete.
 class FolderWriter final : public ChainSink {
  public:
   /// Points expire once a newer one is `keep_ms` old. 0: never.
@@ -59,6 +59,10 @@ class FolderWriter final : public ChainSink {
   /// Whether files of the newest point are gone or have changed. Then resume() names one and starts over.
   /// Each call looks at `max_points` of its point files.
   bool has_lost_files(std::size_t max_points);
+  /// Whether a subfolder that the writer needs was deleted. Then resume() makes it again.
+  bool lacks_subfolders() const;
+  /// Replaces the lock file if it was deleted. Errors: in_use if an older release has used the folder since.
+  Result<void> keep_lock();
   /// Whether the logs are so old or so long that it is time for Copier::renew_bases().
   bool wants_new_bases(std::uint64_t now_ms) const;
   /// Number 0: none.
@@ -80,7 +84,8 @@ class FolderWriter final : public ChainSink {
     std::vector<Base> bases{};  // oldest first; only the last can be incomplete
   };
 
-  Result<void> lock();
+  Result<void> lock_folder();
+  Result<void> lock_file();
   Result<void> load_newest();
   std::unique_ptr<BlockWriter> new_file();
   Result<void> publish(BlockWriter& file, const std::string& name);
@@ -92,7 +97,8 @@ class FolderWriter final : public ChainSink {
 
   std::filesystem::path folder_;
   std::uint64_t keep_ms_;
-  Descriptor lock_;
+  Descriptor folder_lock_;
+  Descriptor file_lock_;
   std::vector<PointInfo> points_;  // all point files, ordered by number
   Manifest last_;  // the newest that can be read
   TopologyPtr topology_;

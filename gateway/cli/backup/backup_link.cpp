@@ -64,9 +64,11 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     if (!whole) {
       failure = whole.error();
     } else if (membership_of(lineage_of(*whole), lineage_of(**known)) != Membership::confirmed) {
+      seems_replaced_ = true;
       failure = {Errc::unavailable,
                  "the node at " + endpoint + " is starting, or belongs to another cluster"};
     } else {
+      seems_replaced_ = false;
       if (has_news || whole->version > topology_->version)
         topology_ = std::make_shared<const Topology>(std::move(*whole));
       return {};

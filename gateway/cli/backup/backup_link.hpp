@@ -25,6 +25,9 @@ class BackupLink {
   /// nullptr until refresh() has succeeded.
   const TopologyPtr& topology() const { return topology_; }
 
+  /// Whether another cluster has answered since refresh() last confirmed this one.
+  bool seems_replaced() const { return seems_replaced_; }
+
   /// Whether a restore into the cluster is incomplete. False if that cannot be told.
   bool is_being_restored();
 
@@ -48,6 +51,7 @@ class BackupLink {
   std::map<std::string, NodeUsage> usage_;  // the last sample of each endpoint
   std::chrono::steady_clock::time_point next_sample_{};
   bool is_busy_ = false;
+  bool seems_replaced_ = false;
 };
 
 }  // namespace dkv::cli

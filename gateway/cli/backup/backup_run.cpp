@@ -29,7 +29,6 @@ constexpr std::chrono::seconds kOutageWarningInterval{60};
 constexpr int kMaxChainRestarts = 5;
 /// Every primary must be asked within this time, well before it releases its log.
 constexpr std::chrono::milliseconds kLongestBackupPause{4000};
-constexpr std::size_t kShardsPacedTogether = 4;
 /// On a busy cluster, a pause is this many times as long as the round before it.
 constexpr int kBusyPauseFactor = 6;
 /// With --follow, a round reads about this much log. Reading a whole second's worth at once would stall the
@@ -176,7 +175,8 @@ Result<void> BackupRun::follow() {
       is_last_cut = is_stopping;
       next_cut = Steady::now() + kPointInterval;
     }
-    const auto done = step();
+    auto done = step();
+    if (!done && done.error().code != Errc::in_use && writer_.lacks_subfolders()) done = Step::lost_files;
     if (!done) return done.error();
     if (*done == Step::idle) await_log(next_cut);
     if (*done == Step::idle || *done == Step::worked) continue;
@@ -187,7 +187,18 @@ Result<void> BackupRun::follow() {
     }
     if (writer_.wants_new_bases(backup_time_ms())) copier_->renew_bases();
   }
+  return stop_without_last_point();
+}
+
+/// A cluster that is only down may have been stopped first on purpose. One that was replaced has no backup.
+Result<void> BackupRun::stop_without_last_point() {
   if (writer_.has_lost_files(SIZE_MAX)) return backup_files_lost(settings_.folder);
+  if (!link_.refresh(true) && link_.seems_replaced()) {
+    return Error{Errc::unavailable,
+                 "no restore point was added after " + backup::utc_text(writer_.newest().time_ms) +
+                     ", because the nodes seem to belong to another cluster now. A rebuilt cluster needs a "
+                     "new folder"};
+  }
   say("stopped without a last restore point; later writes are not in the backup");
   return {};
 }
@@ -276,6 +287,7 @@ void BackupRun::note_progress(const backup::Copier::Round& round) {
 Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
   meter_.reset();
   restarts_.clear();
+  if (const auto locked = writer_.keep_lock(); !locked) return locked.error();
   const bool is_redundant = totals_.points > 0 && writer_.is_unchanged(point) &&
                             Steady::now() < last_point_at_ + kIdlePointInterval;
   if (!is_redundant) {
@@ -318,7 +330,8 @@ void BackupRun::pace(const backup::Copier::Round& round, Steady::duration took) 
   if (round.records > 0 && !round.setback && link_.is_busy() && !settings_.full_speed)
     pause = std::max<Steady::duration>(pause,
                                        std::min<Steady::duration>(kBusyPauseFactor * took, kPointInterval));
-  const auto rounds = static_cast<int>((link_.topology()->shards.size() - 1) / kShardsPacedTogether + 1);
+  const auto rounds =
+      static_cast<int>((link_.topology()->shards.size() - 1) / backup::kMaxShardsPerRound + 1);
   signals_->sleep(std::min<Steady::duration>(pause, kLongestBackupPause / rounds));
 }
 

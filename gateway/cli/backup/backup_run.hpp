@@ -56,6 +56,7 @@ class BackupRun {
   Result<void> start_copier();
   Result<void> take_one_point();
   Result<void> follow();
+  Result<void> stop_without_last_point();
   void await_log(Steady::time_point next_cut);
   Error make_room(Error full);
 
