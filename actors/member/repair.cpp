@@ -130,8 +130,7 @@ std::string Repair::next_step(bool has_successor) const {
   const std::string& primary = view_.node_name(shard.primary);
   if (refused_in_ == shard.epoch && shard.epoch != Epoch{})
     return "The primary " + primary + " is damaged too, " + salvage;
-  if (const std::string obstacle = obstacle_.value_or(""); !obstacle.empty())
-    return "It is not rebuilt: " + obstacle;
+  if (const std::string obstacle = obstacle_.value_or(""); !obstacle.empty()) return kNotRebuilt + obstacle;
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
   return "It will be rebuilt once the primary " + primary +
          " has scrubbed its own store. A primary of an older release cannot do that; upgrade it";

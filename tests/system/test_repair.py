@@ -145,6 +145,9 @@ class Repair(SystemTest):
         self.assertEqual(old_folders(cluster, "b"), [])
         eventually(lambda: cluster.log("a").count("so that b can be rebuilt") == 4, "a has received the report")
         self.assertIn("waiting for repair", cluster.cli("failover", "s", "--to", "b").stderr)
+        blocked = cluster.cli("verify", "s", "--repair", "b", "--timeout", str(PATIENCE_S))
+        self.assertEqual((blocked.returncode, "Rebuilding" in blocked.stderr), (1, False), blocked.stderr)
+        self.assertRegex(blocked.stderr, "It is not rebuilt: .* Replace the disk")
         (cluster.data("b") / "repairs").unlink()
         self.await_repair(cluster, "b")
 
@@ -238,6 +241,6 @@ class Repair(SystemTest):
         self.restart_damaged(cluster, "a")
         sound = (cluster.data("b") / "shard-s/incarnation").read_bytes()
         done: subprocess.CompletedProcess[str] = cluster.cli("verify", "s", "--repair", "b", "--timeout", str(PATIENCE_S))
-        self.assertNotIn("Rebuilding", done.stderr)
+        self.assertNotIn("Asked for a repair", done.stderr)
         self.await_repair(cluster, "a")
         self.assertEqual((cluster.data("b") / "shard-s/incarnation").read_bytes(), sound)

@@ -1,6 +1,7 @@
 """`distrikv verify`: no alarm while the copies agree, and a working repair when they do not."""
 
 import json
+import mmap
 import os
 import pathlib
 import subprocess
@@ -22,10 +23,10 @@ def key(number: int) -> str:
     return f"key-{number:04}a"
 
 
-def rewrite(store: bytearray, old_key: str, new_key: str = "", value: bytes = VALUE, damages: bool = False) -> None:
+def rewrite(store: bytearray | mmap.mmap, old_key: str, new_key: str = "", value: bytes = VALUE, damages: bool = False) -> None:
     """Changes a record of data.mdb in place, with a valid checksum unless `damages`. Stale pages change too."""
     name = (new_key or old_key).encode()
-    at = store.find(old_key.encode() + b"\x01")
+    at = store.find(old_key.encode() + b"\x01", 0)
     assert at >= 0, f"{old_key} is not in the store"
     while at >= 0:
         header = bytes(store[at + len(name):][:CHECKSUM_AT])
@@ -36,10 +37,10 @@ def rewrite(store: bytearray, old_key: str, new_key: str = "", value: bytes = VA
 
 
 class Verify(SystemTest):
-    def filled(self, shards: dict[str, list[str]], secure: bool = False) -> Cluster:
+    def filled(self, shards: dict[str, list[str]], secure: bool = False, idle_after: str = "10") -> Cluster:
         """The keys are in every copy's store."""
         cluster: Cluster = self.cluster(shards, start=False, secure=secure)
-        cluster.options = ["--memtable", "1MiB", "--memtable-log", "1MiB", "--scrub-interval", "0"]
+        cluster.options = ["--memtable", "1MiB", "--memtable-log", "1MiB", "--scrub-interval", "0", "--idle-after", idle_after]
         cluster.start(*cluster.first_nodes)
         cluster.wait_healthy()
         self.succeeds(cluster.cli("import", "-", text="".join(
@@ -144,19 +145,27 @@ class Verify(SystemTest):
         self.assertEqual(self.succeeds(cluster.cli("get", key(1))).strip(), VALUE.decode())
 
     def test_damaged_copies_are_reported_and_never_copied(self) -> None:
-        cluster = self.filled({"s": ["a", "b"]})
-        for node in ("b", "a"):  # the same key, because either may end up as the primary
-            self.edit_store(cluster, node, lambda store: rewrite(store, key(100), damages=True))
-        # Just after the restarts, a copy may not be compared yet.
-        eventually(lambda: cluster.cli("verify", "--json").stdout.count('"damage":') >= 2, "both copies are found damaged")
+        cluster = self.filled({"s": ["a", "b"]}, idle_after="0.2")  # an idle copy reads from its file
+        self.succeeds(cluster.cli("compact", "--timeout", str(PATIENCE_S)))
+
+        def damage(node: str, number: int) -> None:
+            path = cluster.data(node) / "shard-s/store/data.mdb"
+            with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as store:  # while the node runs
+                rewrite(store, key(number), damages=True)
+
+        # The primary cannot be read as far as the range in which the replica is damaged.
+        primary, replica = (copy["node"] for copy in self.verify(cluster, 0)["shards"][0]["copies"])
+        damage(primary, 100)
+        damage(replica, 4500)
+        # The replica notices first, so it does not take over.
+        eventually(lambda: cluster.http(replica, "GET", f"/v1/kv/{key(4500)}?read=replica")
+                   and b"is damaged too" in cluster.http(replica, "GET", "/v1/status").body, "both copies know of their damage")
         [shard] = self.verify(cluster, 1)["shards"]
         for copy in shard["copies"]:
             self.assertEqual((copy["result"], "wrong checksum" in copy["damage"]), ("damaged", True))
-        primary = shard["copies"][0]["node"]
-        self.assertEqual(self.findings(shard)[primary], {key(100): "damaged"})
+        self.assertEqual(self.findings(shard), {primary: {key(100): "damaged"}, replica: {key(4500): "damaged"}})
         self.assertEqual(shard["repair"], [])
         self.assertIn("distrikv salvage", cluster.cli("verify").stdout)
-        replica = shard["copies"][1]["node"]
         self.assertIn("is damaged", self.verify(cluster, 2, "s", "--repair", replica)["error"]["message"])
 
     def test_no_alarm_under_writes_failovers_moves_and_lag(self) -> None:

@@ -76,6 +76,11 @@ Result<ShardFindings> Comparison::compare(ShardId shard) {
       break;
     }
   }
+  add_known_damage();
+  // Whether a replica is damaged too decides how the shard can be repaired.
+  if (!findings_.copies.empty() && findings_.copies.front().is_damaged()) {
+    for (const std::size_t replica : active_replicas()) search_for_damage(replica);
+  }
   for (CopyFindings& copy : findings_.copies) {
     if (copy.problem.empty()) copy.problem = "the primary could not be read";
   }
@@ -209,6 +214,33 @@ void Comparison::add_known_damage() {
   if (auto view = look_at_cluster(client_)) view_ = std::move(*view);
   for (CopyFindings& copy : findings_.copies) {
     if (copy.damage.empty()) copy.damage = damage_of(copy);
+  }
+}
+
+/// Reads the rest of a replica alone, up to its first damage.
+void Comparison::search_for_damage(std::size_t replica) {
+  CopyFindings& copy = findings_.copies[replica];
+  verify::Query query{.run = run_, .from = from_.value_or(""), .max_bytes = options_.range_bytes};
+  progressed_at_ = std::chrono::steady_clock::now();
+  while (!is_stalled()) {
+    const ShardInfo* shard = view_.topology->find_shard(findings_.id);
+    if (shard == nullptr || !is_member(*shard, copy.id)) return;
+    // It may take over from the damaged primary meanwhile.
+    query.step = shard->primary == copy.id ? verify::Step::read : verify::Step::open;
+    const Replies replies = ask({replica}, query);
+    if (const auto& answer = replies.answers[replica]) {
+      copy.damaged.insert(answer->damaged.begin(), answer->damaged.end());
+      options_.on_range(answer->user_keys, answer->bytes);
+      if (answer->end.empty()) return;
+      query.from = answer->end;
+      progressed_at_ = std::chrono::steady_clock::now();
+    } else if (const Error& error = replies.failures.front().error; error.code == Errc::corrupt) {
+      copy.damage = copy.problem = error.message;
+      return;
+    } else {
+      std::this_thread::sleep_for(kComparisonRetryPause);
+      if (auto view = look_at_cluster(client_)) view_ = std::move(*view);
+    }
   }
 }
 

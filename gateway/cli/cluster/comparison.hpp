@@ -87,6 +87,7 @@ class Comparison {
   Replies await_replicas(const verify::Query& query);
   void take(const Replies& range);
   void add_known_damage();
+  void search_for_damage(std::size_t replica);
   Result<void> recover(const std::vector<Failure>& failures);
   std::vector<std::size_t> active_replicas() const;
   Replies ask(const std::vector<std::size_t>& copies, const verify::Query& query);

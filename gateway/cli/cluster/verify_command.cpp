@@ -162,13 +162,13 @@ class VerifyReplicasCommand final : public Command {
     }
     if (auto begun = comparison.rebuild(shard, copy.id); !begun) return begun;
     has_rebuilt_ = true;
-    std::fprintf(stderr, "Rebuilding the replica of shard %s on %s from %s, which is scrubbed first.\n",
+    std::fprintf(stderr, "Asked for a repair of shard %s on %s from %s, which is scrubbed first.\n",
                  shard.name.c_str(), copy.node.c_str(), primary.node.c_str());
     await_rebuild(client, shard, copy.id);
     return {};
   }
 
-  /// Returns when the replica is in sync, or has stalled. The next comparison shows which.
+  /// Returns when the replica is in sync, cannot be rebuilt, or has stalled. The next comparison shows which.
   void await_rebuild(Observer& client, const ShardFindings& shard, NodeId node) const {
     ProgressMeter meter("Rebuilding", ProgressMeter::Unit::records);
     meter.set_total(shard.keys);
@@ -178,7 +178,7 @@ class VerifyReplicasCommand final : public Command {
       const auto view = look_at_cluster(client);
       const MemberStatus* copy = view ? view->member(node, shard.id) : nullptr;
       if (copy == nullptr) continue;
-      if (copy->ready) {
+      if (copy->ready || copy->problem.find(kNotRebuilt) != std::string::npos) {
         if (!copy->problem.empty()) warn(copy->problem);
         return;
       }
