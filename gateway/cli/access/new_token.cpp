@@ -114,9 +114,8 @@ class TokenFile {
       return file_error(path_, "it is not a regular file");
     if (std::filesystem::is_empty(path_, failure)) return {};
     const auto old = read_client_credentials(path_);
-    if (!old || !share_a_key(old->server_keys, credentials_.server_keys))
-      return file_error(path_,
-                        "it is not a credentials file of this cluster. Delete it, or choose another --out");
+    if (!old) return file_error(path_, "it is not a credentials file. Delete it, or choose another --out");
+    has_other_keys_ = !share_a_key(old->server_keys, credentials_.server_keys);
     credentials_.allow_open = old->allow_open;
     replaced_hash_ = old_hash_ = hash_token(old->token);
     return {};
@@ -153,6 +152,12 @@ class TokenFile {
       }
     }
     if (!is_staged_) {
+      // A file that has missed a rotation of the node key is still known by its token.
+      const auto user = registry->find(command_.user.name);
+      if (has_other_keys_ && !(user && user->token_hash == replaced_hash_))
+        return file_error(path_,
+                          "it has neither this cluster's node keys nor a valid token, so it is outdated or "
+                          "another cluster's. Delete it, or choose another --out");
       if (auto staged = create_private_file(pending_, format_client_credentials(credentials_)); !staged)
         return staged;
       is_staged_ = true;
@@ -177,6 +182,7 @@ class TokenFile {
   ClientCredentials credentials_;
   std::string replaced_hash_;  // of the token that the file holds now
   std::string old_hash_;       // of the user's token before the command
+  bool has_other_keys_ = false;  // the file's node keys are not the cluster's
   bool is_staged_ = false;     // the pending file exists
   bool is_resumed_ = false;    // an earlier run created it
 };

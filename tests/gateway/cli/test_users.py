@@ -87,6 +87,17 @@ class SecureNodeTest(OneNodeTest):
         self.assertIn(self.admin.with_suffix(".token").read_text().strip(), self.admin.read_text())
         self.assertEqual(self.user("admin"), ("admin", []))
 
+    def test_a_file_that_missed_a_key_rotation_is_known_by_its_token(self):
+        path = self.add("distant")
+        current = json.loads(path.read_text())
+        outdated = json.dumps({**current, "server_keys": ["0" * 40]})
+        path.write_text(outdated)
+        self.cli("user", "rotate", "distant", "--out", path)
+        self.assertEqual(json.loads(path.read_text())["server_keys"], current["server_keys"])
+        path.write_text(outdated)
+        self.assertIn("outdated or another cluster's", self.cli("user", "rotate", "distant", "--out", path, code=2))
+        self.assertEqual(path.read_text(), outdated)
+
     def test_a_stale_copy_of_a_token_is_named(self):
         own = self.add("second", "--role", "admin")
         done = self.distrikv("user", "rotate", "second", "--credentials", own)
