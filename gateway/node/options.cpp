@@ -190,7 +190,8 @@ void add_options(CLI::App& app, DaemonOptions& options) {
       });
   app.add_option(
          "--node", options.node,
-         "Name of this node (default: the name in the data folder, or node-1 for a new one-node store)")
+         "Name of this node in --topology or --join (default: the name in the data folder). Omit it for a "
+         "new one-node store, whose node is always node-1")
       ->option_text("NAME")
       ->check([](const std::string& name) { return name.empty() ? "must name a node" : ""; });
   app.add_option("--data", options.data, "Data folder; created if missing")

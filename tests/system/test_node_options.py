@@ -32,6 +32,11 @@ class NodeOptions(SystemTest):
         self.assertEqual(node.wait(PATIENCE_S), 2)
         return self.log.read_text()
 
+    def test_the_help_and_the_refusal_agree_on_the_name_of_a_one_node_store(self) -> None:
+        self.assertIn("For a new one-node store, omit --node", self.refusal("--data", "data", "--node", "mine"))
+        self.assertEqual(self.start("--help").wait(PATIENCE_S), 0)
+        self.assertIn("Omit it for a new one-node store", " ".join(self.log.read_text().split()))
+
     def test_the_command_line_overrides_the_environment_which_overrides_the_file(self) -> None:
         self.config.write_bytes(f'\ufeffdata = "from-file"\r\nhost = "{self.network}1"\r\nmax_value = 5\r\nforward = true\r\n'
                                 'allow-origin = ["https://file.example"]\r\n'.encode())
