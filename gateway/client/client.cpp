@@ -7,6 +7,7 @@
 #include "gateway/remove_all.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
+#include "topology/identity.hpp"
 
 namespace dkv {
 
@@ -262,32 +263,37 @@ Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
 }
 
 Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
-  const auto ask_for_whole = [&, until = Clock::now() + deadline_](bool is_extended) {
-    rpc::Request request;
-    request.type = rpc::Type::topology;
-    request.whole = true;
-    request.reads_extended_format = is_extended;
-    auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, until);
-    return body_of<rpc::TopologyReply>(std::move(answers.front()));
-  };
-  auto reply = ask_for_whole(true);
-  if (!reply && reply.error().code == Errc::bad_request) reply = ask_for_whole(false);  // an older release
-  if (!reply) return reply.error();
-  auto whole = decode_topology(reply->encoded);
-  const TopologyPtr known = dispatcher_->topology();
-  if (whole && known && membership_of(lineage_of(*whole), lineage_of(*known)) == Membership::foreign)
-    return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
-  return whole;
+  const auto reported = ask_for_whole_topology(endpoint, false);
+  if (!reported) return reported.error();
+  return *reported->topology;
 }
 
-Result<std::vector<std::uint64_t>> Client::founders_of(const std::string& endpoint) {
+Result<ReportedTopology> Client::reported_topology_of(const std::string& endpoint) {
+  return ask_for_whole_topology(endpoint, true);
+}
+
+Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpoint, bool with_founders) {
   rpc::Request request;
   request.type = rpc::Type::topology;
-  request.whole = request.with_founders = true;
-  auto answers = dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_);
-  const auto reply = body_of<rpc::TopologyReply>(std::move(answers.front()));
-  if (!reply && reply.error().code != Errc::bad_request) return reply.error();
-  return reply && reply->founders ? *reply->founders : std::vector<std::uint64_t>();
+  request.whole = request.reads_extended_format = true;
+  request.with_founders = with_founders;
+  const auto send = [&, until = Clock::now() + deadline_] {
+    return body_of<rpc::TopologyReply>(
+        std::move(dispatcher_->ask_each({{endpoint, request}}, until).front()));
+  };
+  auto reply = send();
+  // An older release refuses the details that it lacks.
+  for (bool* detail : {&request.with_founders, &request.reads_extended_format}) {
+    if (!reply && reply.error().code == Errc::bad_request && std::exchange(*detail, false)) reply = send();
+  }
+  if (!reply) return reply.error();
+  auto whole = decode_topology(reply->encoded);
+  if (!whole) return whole.error();
+  const TopologyPtr known = dispatcher_->topology();
+  if (known && membership_of(lineage_of(*whole), lineage_of(*known)) == Membership::foreign)
+    return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
+  return ReportedTopology{std::make_shared<const Topology>(std::move(*whole)),
+                          reply->founders.value_or(Founders{})};
 }
 
 Result<std::string> Client::control(const std::string& endpoint, rpc::Control control) {

@@ -37,6 +37,7 @@ namespace dkv {
 namespace client {
 class Dispatcher;
 }
+struct ReportedTopology;
 
 struct GetResult {
   std::string value;
@@ -165,8 +166,8 @@ class Client {
   /// it. Errors: also bad_request, of a node whose release does not know of that; unavailable if the node
   /// belongs to another cluster than this client.
   Result<Topology> whole_topology_of(const std::string& endpoint);
-  /// The identity of that node's cluster (topology/identity.hpp). Empty for an older release.
-  Result<std::vector<std::uint64_t>> founders_of(const std::string& endpoint);
+  /// The same with the founders of the node's cluster (topology/identity.hpp). An older release has none.
+  Result<ReportedTopology> reported_topology_of(const std::string& endpoint);
   /// What an operator wants of a shard (messages/rpc.hpp), asked of this one node; its text, once it is done.
   /// Errors: what the node answers; unavailable when it was not asked; unknown_outcome without an answer
   /// within the deadline: it may have happened, or may yet.
@@ -176,6 +177,7 @@ class Client {
   std::vector<Result<std::string>> maintain(std::vector<MaintenanceCall> calls);
 
  private:
+  Result<ReportedTopology> ask_for_whole_topology(const std::string& endpoint, bool with_founders);
   OperationResult run(const Operation& operation, CallOptions options);
   Result<rpc::Reply> ask(const std::string& endpoint, rpc::Type type,
                          std::shared_ptr<const rpc::Control> control = nullptr);

@@ -69,12 +69,9 @@ Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
 }
 
 Result<ClusterIdentity> Observer::identity_at(const std::string& endpoint) const {
-  Client client = client_of(endpoint);
-  const auto topology = client.whole_topology_of(endpoint);
-  if (!topology) return topology.error();
-  auto founders = client.founders_of(endpoint);
-  if (!founders) return founders.error();
-  return ClusterIdentity{std::move(*founders), lineage_of(*topology)};
+  const auto reported = client_of(endpoint).reported_topology_of(endpoint);
+  if (!reported) return reported.error();
+  return ClusterIdentity{reported->founders, lineage_of(*reported->topology)};
 }
 
 std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {

@@ -50,16 +50,11 @@ Result<std::vector<std::string>> live_endpoints(const NodeSecurity& security,
 Result<ReportedTopology> topology_at(const NodeSecurity& security, const std::string& endpoint,
                                      std::chrono::milliseconds timeout) {
   Client client(security.client_options({endpoint}, timeout));
-  auto whole = client.whole_topology_of(endpoint);
-  if (!whole && whole.error().code == Errc::bad_request) {  // an older release
-    const auto topology = client.topology_of(endpoint);
-    if (!topology) return topology.error();
-    return ReportedTopology{*topology};
-  }
-  if (!whole) return whole.error();
-  const auto founders = client.founders_of(endpoint);
-  if (!founders) return founders.error();
-  return ReportedTopology{std::make_shared<const Topology>(std::move(*whole)), *founders};
+  auto reported = client.reported_topology_of(endpoint);
+  if (reported || reported.error().code != Errc::bad_request) return reported;
+  const auto topology = client.topology_of(endpoint);  // an older release
+  if (!topology) return topology.error();
+  return ReportedTopology{*topology};
 }
 
 /// `own` is null while the node knows no cluster.
@@ -82,15 +77,15 @@ void add_endpoints(const Topology& topology, const std::string& self, std::vecto
 }
 
 Result<void> add_node_through(const NodeSecurity& security, const std::string& endpoint,
-                              const ClusterIdentity& cluster, const std::string& node,
-                              std::vector<std::string> names, const std::string& zone) {
+                              const Lineage& cluster, const std::string& node, std::vector<std::string> names,
+                              const std::string& zone) {
   Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
   if (!known && known.error().code == Errc::bad_request)
     return Error{Errc::bad_request,
                  endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
-  if (membership_of(lineage_of(*known), cluster.lineage) == Membership::foreign)
+  if (membership_of(lineage_of(*known), cluster) == Membership::foreign)
     return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
   // Otherwise the zone would need an answer from every node. announce_zone() waits for that instead.
@@ -204,7 +199,7 @@ Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<
     };
     const std::string& through = *std::min_element(
         live->begin(), live->end(), [&](const auto& a, const auto& b) { return failures(a) < failures(b); });
-    const auto added = add_node_through(security, through, *cluster, node, addresses, zone);
+    const auto added = add_node_through(security, through, cluster->lineage, node, addresses, zone);
     if (!added && added.error().code == Errc::bad_request) return added.error();
     if (added) topology = topology_among(security, {through}, &*cluster, kAddTimeout);
     if (topology && topology->topology->find_node(node) != nullptr) return topology;
