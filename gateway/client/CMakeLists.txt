@@ -1,6 +1,7 @@
 dkv_library(dkv_client
-  SOURCES batch_table.cpp client.cpp credentials_source.cpp dialer.cpp dispatcher.cpp http_connection.cpp http_requester.cpp
-          logins.cpp sending.cpp route_table.cpp scan_round.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
+  SOURCES batch.cpp batch_table.cpp client.cpp cluster.cpp credentials_source.cpp dialer.cpp dispatcher.cpp flight_table.cpp
+          http_connection.cpp http_requester.cpp pending_batches.cpp questions.cpp recovery.cpp reply_handler.cpp retry_queue.cpp
+          route_table.cpp scan_round.cpp sender.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 # Its clock and time are the ones that client.cpp means by other names.

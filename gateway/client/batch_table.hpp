@@ -5,43 +5,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <string>
 #include <vector>
 
-#include "gateway/client/login_grace.hpp"
-#include "gateway/client/options.hpp"
-#include "gateway/client/transport.hpp"
+#include "gateway/client/batch.hpp"
 
 namespace dkv::client {
-
-/// What submit() was given.
-struct Batch {
-  std::string storage;  // the bytes of keys and values
-  std::vector<Operation> operations;
-  std::vector<OperationResult> results;  // of an unfinished operation: why its last try failed
-  std::vector<bool> finished;
-  std::size_t unfinished = 0;
-  ReadMode read = ReadMode::linearizable;
-  AckMode ack = AckMode::committed;
-  bool atomic = false;                // all or nothing: always sent as a whole, in a frame of its own
-  std::size_t value_room = SIZE_MAX;  // for what gets find
-  Time deadline;
-  OnceId once;                   // its writes may be sent again; an atomic batch's name
-  std::vector<bool> unanswered;  // of those: was sent without an answer, and may have been done
-  std::shared_ptr<Session> session;
-  std::vector<std::uint32_t> order;  // places of operations, share by share; each try adds its own
-  std::uint32_t setbacks = 0;        // so far: the pause grows with them
-  std::uint32_t moves = 0;
-  LoginGrace login_grace;
-  std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
-  std::size_t replies = 0;             // to those flights
-  std::uint64_t next_number = 0;       // the client's next automatic number when it began
-
-  // The table's own.
-  Ticket ticket;
-  Batch* older = nullptr;
-  Batch* younger = nullptr;
-};
 
 class BatchTable {
  public:

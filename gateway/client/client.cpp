@@ -42,7 +42,7 @@ rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool wi
 std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
                                                std::span<const std::string> endpoints, rpc::Request request,
                                                std::chrono::milliseconds deadline) {
-  std::vector<client::Dispatcher::Question> questions;
+  std::vector<client::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<NodeStatus>> statuses;
   for (auto& answer : dispatcher.ask_each(std::move(questions), Clock::now() + deadline))
@@ -304,7 +304,7 @@ Result<std::string> Client::control(const std::string& endpoint, rpc::Control co
 }
 
 std::vector<Result<std::string>> Client::maintain(std::vector<MaintenanceCall> calls) {
-  std::vector<client::Dispatcher::Question> questions;
+  std::vector<client::Question> questions;
   for (MaintenanceCall& call : calls) {
     rpc::Request request;
     request.type = rpc::Type::maintenance;

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <map>
 
-#include "gateway/client/batch_table.hpp"
+#include "gateway/client/batch.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv::client {

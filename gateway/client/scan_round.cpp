@@ -91,7 +91,7 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
   const TopologyPtr known = dispatcher_.topology();
   Result<void> outcome;
   for (std::vector<ShardId> open = shards; !open.empty();) {
-    std::vector<Dispatcher::Question> questions;
+    std::vector<Question> questions;
     for (const ShardId shard : open) {
       const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
       questions.push_back({node.rpc, request_for(shard, forms_[node.rpc])});
@@ -147,7 +147,7 @@ rpc::Request ScanRound::request_for(ShardId shard, Form form) const {
 /// Fetches each unknown topology version from a node that has used it.
 void ScanRound::fetch_topologies() {
   std::set<std::uint64_t> versions{dispatcher_.topology()->version};
-  std::vector<Dispatcher::Question> questions;
+  std::vector<Question> questions;
   rpc::Request request;
   request.type = rpc::Type::topology;
   for (const auto& [shard, page] : pages_) {

@@ -427,9 +427,12 @@ std::string Transport::obstacle(Peer peer) const {
 
 bool Transport::is_connected(Peer peer) const { return state_->connections[peer.value].is_connected(); }
 
-bool Transport::was_lost(Peer peer, std::uint64_t id) const {
+Delivery Transport::delivery_of(Peer peer, std::uint64_t id) const {
   const Connection& connection = state_->connections[peer.value];
-  return id <= connection.lost_upto && !std::ranges::binary_search(connection.carried_over, id);
+  if (id <= connection.lost_upto && !std::ranges::binary_search(connection.carried_over, id))
+    return Delivery::lost;
+  if (connection.is_connected()) return Delivery::connected;
+  return connection.unsent.empty() ? Delivery::lost : Delivery::unconnected;
 }
 
 bool Transport::is_moving(Peer peer) { return state_->connections[peer.value].is_moving(Clock::now()); }

@@ -35,6 +35,13 @@ struct Peer {
   auto operator<=>(const Peer&) const = default;
 };
 
+/// Whether a message can still be answered.
+enum class Delivery : std::uint8_t {
+  connected,    ///< its connection is up
+  unconnected,  ///< there is no connection, and messages wait for one; this may be one of them
+  lost,         ///< it left on a connection that has ended. A new one may exist already
+};
+
 class Transport {
  public:
   /// Twice the nodes of the largest cluster; a hostile MOVED cannot make us open more.
@@ -78,9 +85,8 @@ class Transport {
   std::string obstacle(Peer peer) const;
   /// Whether there is a connection just now. Without one, no answer to what was sent can come any more.
   bool is_connected(Peer peer) const;
-  /// Whether the message left on a connection that has been closed since. A new one may exist already.
-  /// Requires that ids rise.
-  bool was_lost(Peer peer, std::uint64_t id) const;
+  /// For a message that was sent and is unanswered. Requires that ids rise.
+  Delivery delivery_of(Peer peer, std::uint64_t id) const;
   /// Whether a large message is on its way to or from it, or to or from another client in this process. Call
   /// it a few times a second while something is waited for: it compares.
   bool is_moving(Peer peer);

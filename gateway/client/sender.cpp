@@ -1,7 +1,7 @@
-// The dispatcher's way from batches to frames: where each operation goes, and which ones travel together.
+#include "gateway/client/sender.hpp"
+
 #include <algorithm>
 
-#include "gateway/client/dispatcher.hpp"
 #include "messages/limits.hpp"
 #include "messages/release.hpp"
 
@@ -20,32 +20,25 @@ constexpr auto kLongestGathering = 1ms;
 // An outcome is kept for ten minutes from when a shard came to it: so long a write may be sent again.
 constexpr auto kOnceWindow = 9min;
 
-/// Any node may describe itself, and operators repair nodes that cannot join their cluster.
-Membership required_for(rpc::Type type) {
-  if (type == rpc::Type::topology || type == rpc::Type::status) return Membership::foreign;
-  return type == rpc::Type::control ? Membership::unconfirmed : Membership::confirmed;
-}
-
 }  // namespace
 
-void Dispatcher::dispatch(const Share& share) {
+void Sender::redispatch(const Share& share) {
   Batch* const batch = batches_.find(share.ticket);
   if (batch == nullptr) return;
   const bool is_too_late = batch->once && Clock::now() > batch->deadline - options_.deadline + kOnceWindow;
   if (!is_too_late) return dispatch(*batch, share);
-  finish_unanswered(*batch, share, {Errc::unavailable, "the retry limit of nine minutes was reached"}, true);
-  complete_if_done(*batch);
+  batches_.fail(share, {Errc::unavailable, "the retry limit of nine minutes was reached"}, true);
 }
 
-void Dispatcher::dispatch(Batch& batch, const Share& share) {
+void Sender::dispatch(Batch& batch, const Share& share) {
   if (share.target) return gather(batch, share);
-  if (!topology_.routes()) {
-    if (!topology_.is_wanted()) topology_.want();
+  if (!cluster_.topology().routes()) {
+    if (!cluster_.topology().is_wanted()) cluster_.topology().want();
     unrouted_.push_back(share);
     return;
   }
   ++rotation_;
-  const auto places = places_of(batch, share);
+  const auto places = batch.places_of(share);
   const Target first = target_of(batch, places.front());
   const bool together = std::all_of(places.begin() + 1, places.end(),
                                     [&](std::uint32_t place) { return target_of(batch, place) == first; });
@@ -54,9 +47,9 @@ void Dispatcher::dispatch(Batch& batch, const Share& share) {
 }
 
 /// Takes apart what goes to several places; those of one keep their order.
-void Dispatcher::part(Batch& batch, const Share& share) {
+void Sender::part(Batch& batch, const Share& share) {
   targets_.clear();
-  for (const std::uint32_t place : places_of(batch, share))
+  for (const std::uint32_t place : batch.places_of(share))
     targets_.emplace_back(target_of(batch, place), place);
   std::stable_sort(targets_.begin(), targets_.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
@@ -69,20 +62,20 @@ void Dispatcher::part(Batch& batch, const Share& share) {
   }
 }
 
-Dispatcher::Target Dispatcher::target_of(const Batch& batch, std::uint32_t place) {
+Target Sender::target_of(const Batch& batch, std::uint32_t place) {
   const Operation& operation = batch.operations[place];
-  const Route& route = topology_.routes()->route_of(operation.key);
+  const Route& route = cluster_.topology().routes()->route_of(operation.key);
   if (batch.read == ReadMode::replica && !writes(operation) && !batch.atomic) {
     for (std::size_t i = 0; i < route.members.size(); ++i) {
       const Peer member = route.members[(rotation_ + i) % route.members.size()];
-      if (!transport_.was_unreachable(member)) return {member, route.shard};
+      if (!cluster_.transport().was_unreachable(member)) return {member, route.shard};
     }
   }
   return {route.primary, route.shard};
 }
 
 /// The open frame for this shard; one of another kind is closed, so that nothing overtakes what it holds.
-Dispatcher::Gathering& Dispatcher::gathering_for(const Target& target, bool writes, const Batch& batch) {
+Sender::Gathering& Sender::gathering_for(const Target& target, bool writes, const Batch& batch) {
   for (Gathering& open : gathering_) {
     if (open.target != target) continue;
     const bool is_alike = open.writes == writes && open.read == batch.read && open.ack == batch.ack &&
@@ -100,7 +93,7 @@ Dispatcher::Gathering& Dispatcher::gathering_for(const Target& target, bool writ
 }
 
 /// In a frame of its own, behind what was gathered for the same shard before.
-void Dispatcher::send_atomic(const Batch& batch, const Share& share, bool has_writes) {
+void Sender::send_atomic(const Batch& batch, const Share& share, bool has_writes) {
   for (Gathering& open : gathering_) {
     if (open.target == *share.target) send(open);
   }
@@ -110,8 +103,8 @@ void Dispatcher::send_atomic(const Batch& batch, const Share& share, bool has_wr
 }
 
 /// Adds operations to the frame for their shard, which is cut by the limits of a request.
-void Dispatcher::gather(const Batch& batch, const Share& share) {
-  const auto places = places_of(batch, share);
+void Sender::gather(const Batch& batch, const Share& share) {
+  const auto places = batch.places_of(share);
   const bool has_writes = std::any_of(places.begin(), places.end(),
                                       [&](std::uint32_t place) { return writes(batch.operations[place]); });
   if (batch.atomic) return send_atomic(batch, share, has_writes);
@@ -139,29 +132,15 @@ void Dispatcher::gather(const Batch& batch, const Share& share) {
   if (is_long || open.operations >= kGatheredOperations || open.bytes >= kGatheredBytes) send(open);
 }
 
-/// Whether a frame of the same kind to the same node is on its way. Looks at the newest few: an older one has
-/// waited for long enough not to be waited for.
-bool Dispatcher::is_flying(const Gathering& gathering) const {
-  constexpr int kNewest = 16;
-  int looked = 0;
-  for (auto at = flights_.rbegin(); at != flights_.rend() && looked < kNewest; ++at, ++looked) {
-    const Flight& flight = at->second;
-    if (flight.peer == gathering.target.peer && flight.writes == gathering.writes &&
-        flight.kind == Kind::operations) {
-      return true;
-    }
-  }
-  return false;
-}
-
-void Dispatcher::send_due(Time now) {
+void Sender::send_due(Time now) {
   for (Gathering& open : gathering_) {
-    if (open.operations > 0 && (now >= open.since + kLongestGathering || !is_flying(open))) send(open);
+    if (open.operations == 0) continue;
+    if (now >= open.since + kLongestGathering || !flights_.has_recent(open.target.peer, open.writes))
+      send(open);
   }
 }
 
-/// When the oldest open frame has waited for long enough.
-Time Dispatcher::gathering_due() const {
+Time Sender::next_due() const {
   Time due = Time::max();
   for (const Gathering& open : gathering_) {
     if (open.operations > 0) due = std::min(due, open.since + kLongestGathering);
@@ -169,22 +148,21 @@ Time Dispatcher::gathering_due() const {
   return due;
 }
 
-void Dispatcher::flush() {
+void Sender::flush() {
   for (Gathering& open : gathering_) send(open);
 }
 
 /// Sends an open frame and leaves it empty.
-void Dispatcher::send(Gathering& open) {
+void Sender::send(Gathering& open) {
   rpc::Request request;
-  request.request_id = ++last_request_;
+  request.request_id = cluster_.next_request_id();
   request.read = open.read;
   request.ack = open.ack;
   request.atomic = open.atomic;
   request.client_id = open.once.client_id;
   if (open.atomic) request.number = open.once.number;
   request.session = session_of(open);
-  const bool once = static_cast<bool>(open.once);
-  Flight flight{Kind::operations, open.target.peer, Clock::now() + try_time_, open.writes, once, {}, {}, 0};
+  Flight flight{request.type, open.target.peer, open.writes, static_cast<bool>(open.once)};
   request.operations.reserve(open.operations);
   flight.codes.reserve(open.operations);
   flight.shares.reserve(open.shares.size());
@@ -192,7 +170,7 @@ void Dispatcher::send(Gathering& open) {
     Batch* batch = batches_.find(share.ticket);
     if (batch == nullptr) continue;  // its time was up
     batch->flights.push_back(request.request_id);
-    for (const std::uint32_t place : places_of(*batch, share))
+    for (const std::uint32_t place : batch->places_of(share))
       request.operations.push_back(batch->operations[place]);
     flight.shares.push_back(share);
   }
@@ -201,29 +179,23 @@ void Dispatcher::send(Gathering& open) {
   if (flight.shares.empty()) return;
   flight.typed = part_types(request.operations);
   for (const Operation& operation : request.operations) flight.codes.push_back(operation.code);
-  if (fly(flight.peer, request)) {
-    flights_.emplace_hint(flights_.end(), request.request_id, std::move(flight));
-    if (open.writes && is_automatic(open.once) &&
-        releaser_.is_due_after(open.target.shard, request.operations.size()))
-      send_release(open.target);
-  } else {
-    retry_all(flight, last_problem_, false);
-  }
+  if (!cluster_.send(flight.peer, request))
+    return retries_.add_all(flight, cluster_.problem(), RetryQueue::When::after_pause);
+  flights_.add(request.request_id, std::move(flight));
+  if (!open.writes) return;
+  if (const auto release = batches_.release_after(open.once, open.target.shard, request.operations.size()))
+    send_release(open.target, *release);
 }
 
-/// Requires a batch that has not ended. A release that is lost is covered by the next one.
-void Dispatcher::send_release(const Target& target) {
-  rpc::Request request =
-      release_request(target.shard, releaser_.releasable(next_once_.client_id, *batches_.oldest()));
-  request.request_id = ++last_request_;
-  if (!fly(target.peer, request)) return;
-  flights_.emplace_hint(
-      flights_.end(), request.request_id,
-      Flight{Kind::release, target.peer, Clock::now() + try_time_, false, false, {}, {}, 0});
+/// A release that is lost is covered by the next one.
+void Sender::send_release(const Target& target, const Release& release) {
+  rpc::Request request = release_request(target.shard, release);
+  request.request_id = cluster_.next_request_id();
+  if (cluster_.send(target.peer, request)) flights_.add(request.request_id, {request.type, target.peer});
 }
 
 /// What the sessions of its batches have seen, together; nothing where none has one.
-std::shared_ptr<const Session> Dispatcher::session_of(const Gathering& gathering) {
+std::shared_ptr<const Session> Sender::session_of(const Gathering& gathering) {
   std::shared_ptr<Session> all;
   for (const Share& share : gathering.shares) {
     const Batch* batch = batches_.find(share.ticket);
@@ -237,14 +209,21 @@ std::shared_ptr<const Session> Dispatcher::session_of(const Gathering& gathering
   return all;
 }
 
-bool Dispatcher::fly(Peer peer, const rpc::Request& request) {
-  const auto sent =
-      transport_.send(peer, request.request_id, rpc::encode(request), required_for(request.type));
-  if (!sent) {
-    last_problem_ = sent.error().message;
-    return false;
-  }
-  return true;
+void Sender::dispatch_unrouted() {
+  for (const Share& share : std::exchange(unrouted_, {})) redispatch(share);
+}
+
+void Sender::fail_unrouted(Time now) {
+  std::erase_if(unrouted_, [&](const Share& share) {
+    Batch* const batch = batches_.find(share.ticket);
+    if (batch == nullptr || !batch->login_grace.is_over(now)) return false;
+    batches_.fail(share, cluster_.topology_problem(), true);
+    return true;
+  });
+}
+
+void Sender::prune_unrouted() {
+  std::erase_if(unrouted_, [this](const Share& share) { return batches_.find(share.ticket) == nullptr; });
 }
 
 }  // namespace dkv::client

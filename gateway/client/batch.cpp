@@ -1,0 +1,76 @@
+#include "gateway/client/batch.hpp"
+
+#include <algorithm>
+
+namespace dkv::client {
+
+Share Batch::share_of(std::span<const std::uint32_t> places) {
+  const auto first = static_cast<std::uint32_t>(order.size());
+  order.insert(order.end(), places.begin(), places.end());
+  return {ticket, first, static_cast<std::uint32_t>(places.size()), {}};
+}
+
+bool Batch::writes_as_one() const {
+  return atomic && std::any_of(operations.begin(), operations.end(), writes);
+}
+
+void Batch::finish(std::uint32_t place, OperationResult&& result) {
+  if (finished[place]) return;
+  finished[place] = true;
+  const bool is_write = writes(operations[place]);
+  if (!is_write) {
+    if (result.value.size() > value_room) {
+      result = too_large_for_one_reply();
+      value_room = 0;  // no other round brings more
+    }
+    value_room -= result.value.size();
+  }
+  OperationResult& kept = results[place];
+  if (is_write && result.code == Errc::ok && kept.code == Errc::ok && result.value.empty()) {
+    // Most writes, whose texts are empty and stay so.
+    kept.created = result.created;
+    kept.version = result.version;
+  } else {
+    kept = std::move(result);
+  }
+  --unfinished;
+}
+
+void Batch::finish_unknown(std::uint32_t place, const std::string& why) {
+  const char* advice = once ? "retry with the same idempotency key" : "read the key before retrying";
+  finish(place,
+         OperationResult::failed(Errc::unknown_outcome,
+                                 why + ": the write may have been applied, or may still be; " + advice));
+}
+
+void Batch::finish_unanswered(const Share& share, const Error& why, bool unsent) {
+  // A caller who hears that one part was not executed may repeat the whole batch.
+  const bool as_one = writes_as_one();
+  for (const std::uint32_t place : places_of(share)) {
+    const bool was_sent = !unsent || (once && unanswered[place]);
+    if (was_sent && (as_one || writes(operations[place]))) {
+      finish_unknown(place, why.message);
+    } else {
+      finish(place, OperationResult::failed(why.code, why.message));
+    }
+  }
+}
+
+void Batch::finish_expired(const Error& never_sent) {
+  for (std::uint32_t place = 0; place < results.size(); ++place) {
+    if (finished[place]) continue;
+    OperationResult& last = results[place];
+    const bool keeps_code = last.code == Errc::overloaded || last.code == Errc::unauthenticated;
+    Error why{keeps_code ? last.code : Errc::unavailable, std::move(last.message)};
+    if (last.code == Errc::moved)
+      why.message = "too many redirects for the key, the last to node " + last.moved->node_name;
+    if (last.code == Errc::ok) why = never_sent;
+    if (once && unanswered[place]) {
+      finish_unknown(place, why.message);
+    } else {
+      finish(place, OperationResult::failed(why.code, std::move(why.message)));
+    }
+  }
+}
+
+}  // namespace dkv::client

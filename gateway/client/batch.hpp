@@ -1,0 +1,79 @@
+// The operations of one submit() or execute(), and their results so far. A *place* is an index into them.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "gateway/client/login_grace.hpp"
+#include "gateway/client/options.hpp"
+#include "gateway/client/transport.hpp"
+
+namespace dkv::client {
+
+struct Target {
+  Peer peer;
+  ShardId shard;
+  auto operator<=>(const Target&) const = default;
+};
+
+/// Operations of a batch that are sent or retried together: a range of its `order` that no other share uses.
+/// A share may outlive its batch.
+struct Share {
+  Ticket ticket;
+  std::uint32_t first = 0;
+  std::uint32_t count = 0;
+  std::optional<Target> target;  // empty: the topology decides
+};
+
+struct Batch {
+  std::string storage;  // the bytes of keys and values
+  std::vector<Operation> operations;
+  std::vector<OperationResult> results;  // of an unfinished operation: why its last try failed
+  std::vector<bool> finished;
+  std::size_t unfinished = 0;
+  ReadMode read = ReadMode::linearizable;
+  AckMode ack = AckMode::committed;
+  bool atomic = false;                // all or nothing: always sent as a whole, in a frame of its own
+  std::size_t value_room = SIZE_MAX;  // for what gets find
+  Time deadline;
+  OnceId once;                   // its writes may be sent again; an atomic batch's name
+  std::vector<bool> unanswered;  // of those: was sent without an answer, and may have been done
+  std::shared_ptr<Session> session;
+  std::vector<std::uint32_t> order;  // places of operations, share by share; each try adds its own
+  std::uint32_t setbacks = 0;        // so far: the pause grows with them
+  std::uint32_t moves = 0;
+  LoginGrace login_grace;
+  std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
+  std::size_t replies = 0;             // to those flights
+  std::uint64_t next_number = 0;       // the client's next automatic number when it began
+
+  // BatchTable's own.
+  Ticket ticket;
+  Batch* older = nullptr;
+  Batch* younger = nullptr;
+
+  /// Valid until the next share_of().
+  std::span<const std::uint32_t> places_of(const Share& share) const {
+    return std::span(order).subspan(share.first, share.count);
+  }
+  /// A new share, without a target.
+  Share share_of(std::span<const std::uint32_t> places);
+  /// Whether it is atomic and writes. Its reads then share the outcome of its writes.
+  bool writes_as_one() const;
+
+  /// Sets the final result of an operation. The first one counts.
+  void finish(std::uint32_t place, OperationResult&& result);
+  void finish_unknown(std::uint32_t place, const std::string& why);
+  /// Fails the share with `why`, except that writes which may have arrived get unknown_outcome.
+  /// `unsent`: the latest attempt was certainly not executed.
+  void finish_unanswered(const Share& share, const Error& why, bool unsent);
+  /// Fails all remaining operations with their last problem, or else with `never_sent`.
+  /// Requires that none is in flight.
+  void finish_expired(const Error& never_sent);
+};
+
+}  // namespace dkv::client

@@ -1,0 +1,72 @@
+#include "gateway/client/cluster.hpp"
+
+#include <algorithm>
+
+namespace dkv::client {
+
+namespace {
+
+/// Any node may describe itself, and operators repair nodes that cannot join their cluster.
+Membership required_for(rpc::Type type) {
+  if (type == rpc::Type::topology || type == rpc::Type::status) return Membership::foreign;
+  return type == rpc::Type::control ? Membership::unconfirmed : Membership::confirmed;
+}
+
+}  // namespace
+
+Cluster::Cluster(const ClientOptions& options, std::uint64_t random)
+    : options_(options),
+      transport_(static_cast<int>(options.max_in_flight) + 1024,
+                 CredentialsSource(options.credentials, options.allow_open)),
+      topology_(options.seeds, transport_, random % 997) {}
+
+bool Cluster::send(Peer peer, const rpc::Request& request) {
+  const auto sent =
+      transport_.send(peer, request.request_id, rpc::encode(request), required_for(request.type));
+  if (!sent) problem_ = sent.error().message;
+  return sent.has_value();
+}
+
+std::optional<Target> Cluster::follow(const Moved& moved, Peer sender) {
+  if (moved.topology_version < topology_.version()) return std::nullopt;
+  if (moved.topology_version > topology_.version()) topology_.want_of(sender);
+  const NodeInfo* node =
+      options_.is_among_nodes ? topology_.routes()->topology()->find_node(moved.node_name) : nullptr;
+  if (options_.is_among_nodes && node == nullptr) return std::nullopt;
+  const auto peer = transport_.peer(node != nullptr ? node->rpc : moved.rpc_endpoint);
+  if (!peer) return std::nullopt;
+  return Target{*peer, moved.shard};
+}
+
+Error Cluster::on_error(Peer peer, const Error& error) {
+  if (error.code != Errc::unauthenticated) {
+    problem_ = transport_.endpoint(peer) + ": " + error.message;
+    return error;
+  }
+  transport_.log_in_again(peer);
+  problem_ = transport_.obstacle(peer);
+  return obstacle(peer);
+}
+
+Error Cluster::obstacle(Peer peer) const {
+  // A node that forwards must not tell its caller that the caller's credentials are wrong.
+  const bool blames_login = transport_.is_refusing(peer) && !options_.is_among_nodes;
+  return {blames_login ? Errc::unauthenticated : Errc::unavailable, transport_.obstacle(peer)};
+}
+
+Error Cluster::topology_problem() const {
+  for (const Peer seed : topology_.seeds()) {
+    if (transport_.is_refusing(seed)) return obstacle(seed);
+  }
+  return {Errc::unavailable,
+          "cannot fetch the topology: " + problem_ +
+              ". Check that the nodes are running, and that these are their rpc ports (7001 by default)"};
+}
+
+bool Cluster::is_locked_out() const {
+  const std::vector<Peer>& seeds = topology_.seeds();
+  return topology_problem().code == Errc::unauthenticated &&
+         std::all_of(seeds.begin(), seeds.end(), [this](Peer seed) { return transport_.has_failed(seed); });
+}
+
+}  // namespace dkv::client

@@ -1,0 +1,50 @@
+// What a client knows of its cluster: the connections, the topology, and the latest problem, which explains
+// a later timeout to the caller.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "gateway/client/batch.hpp"
+#include "gateway/client/topology_source.hpp"
+
+namespace dkv::client {
+
+class Cluster {
+ public:
+  /// `options` must outlive it. `random` spreads the first choices of many clients.
+  Cluster(const ClientOptions& options, std::uint64_t random);
+
+  Transport& transport() { return transport_; }
+  const Transport& transport() const { return transport_; }
+  TopologySource& topology() { return topology_; }
+  const TopologySource& topology() const { return topology_; }
+
+  /// Request ids rise.
+  std::uint64_t next_request_id() { return ++last_request_; }
+  /// False if the peer's endpoint is unusable; problem() then says why.
+  bool send(Peer peer, const rpc::Request& request);
+  /// Where to send an operation that `sender` has redirected. Nothing if the client's topology knows better.
+  std::optional<Target> follow(const Moved& moved, Peer sender);
+
+  const std::string& problem() const { return problem_; }
+  void set_problem(std::string problem) { problem_ = std::move(problem); }
+  /// Records that the peer has failed a whole request, and logs in again if necessary. Returns the error for
+  /// the caller.
+  Error on_error(Peer peer, const Error& error);
+  /// Why messages to the peer have not left.
+  Error obstacle(Peer peer) const;
+  /// Why there is no topology yet.
+  Error topology_problem() const;
+  /// Whether a seed refuses the login, and no other is likely to answer.
+  bool is_locked_out() const;
+
+ private:
+  const ClientOptions& options_;
+  Transport transport_;
+  TopologySource topology_;
+  std::string problem_ = "no seed node is configured, or none has answered";
+  std::uint64_t last_request_ = 0;
+};
+
+}  // namespace dkv::client

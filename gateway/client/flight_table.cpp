@@ -1,0 +1,41 @@
+#include "gateway/client/flight_table.hpp"
+
+#include <algorithm>
+
+namespace dkv::client {
+
+using namespace std::chrono_literals;
+
+FlightTable::FlightTable(std::chrono::milliseconds deadline)
+    : try_time_(std::clamp<std::chrono::milliseconds>(deadline / 4, 20ms, 1s)),
+      patience_(std::min(200ms, try_time_ / 2)) {}
+
+void FlightTable::add(std::uint64_t id, Flight&& flight) {
+  flight.expires = Clock::now() + try_time_;
+  current_.emplace_hint(current_.end(), id, std::move(flight));
+}
+
+Time FlightTable::doubt_at() const {
+  if (!overdue_.empty()) return {};  // only operations become overdue
+  for (const auto& [id, flight] : current_) {
+    if (flight.has_operations()) return doubt_at(flight);
+  }
+  return Time::max();
+}
+
+std::optional<Peer> FlightTable::only_peer() const {
+  if (current_.size() != 1 || !overdue_.empty()) return std::nullopt;
+  return current_.begin()->second.peer;
+}
+
+bool FlightTable::has_recent(Peer peer, bool writes) const {
+  constexpr int kNewest = 16;
+  int looked = 0;
+  for (auto at = current_.rbegin(); at != current_.rend() && looked < kNewest; ++at, ++looked) {
+    const Flight& flight = at->second;
+    if (flight.peer == peer && flight.writes == writes && flight.has_operations()) return true;
+  }
+  return false;
+}
+
+}  // namespace dkv::client

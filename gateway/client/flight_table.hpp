@@ -1,0 +1,86 @@
+// The requests that await a reply, by request id. Each has one *try time*, a quarter of the client's
+// deadline. A request that is still awaited after that is *overdue*, and has no timer of its own.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "gateway/client/batch.hpp"
+#include "messages/content_type.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv::client {
+
+/// One request that was handed to the transport.
+struct Flight {
+  rpc::Type type = rpc::Type::operations;  // or topology, or release
+  Peer peer;
+  bool writes = false;
+  bool once = false;  // its writes are idempotent
+  std::vector<Share> shares{};
+  std::vector<OpCode> codes{};  // of their operations
+  TypedPlaces typed{};          // of their operations too
+  Time expires{};               // the end of its try time
+
+  bool has_operations() const { return type == rpc::Type::operations; }
+  bool is_repeatable() const { return !writes || once; }
+};
+
+/// Callbacks get the request id and the flight, and must not change the table.
+class FlightTable {
+ public:
+  enum class Scope : std::uint8_t { without_overdue, all };
+
+  explicit FlightTable(std::chrono::milliseconds deadline);
+
+  /// Starts the try time. Requires that ids rise.
+  void add(std::uint64_t id, Flight&& flight);
+  std::size_t size() const { return current_.size() + overdue_.size(); }
+
+  /// Removes and returns the flight, if it exists and `accepts` returns true.
+  template <class Accepts>
+  std::optional<Flight> take_if(std::uint64_t id, const Accepts& accepts) {
+    for (Flights* flights : {&current_, &overdue_}) {
+      const auto found = flights->find(id);
+      if (found != flights->end() && accepts(id, found->second))
+        return std::move(flights->extract(found).mapped());
+    }
+    return std::nullopt;
+  }
+  template <class Ends>
+  void remove_if(Scope scope, const Ends& ends) {
+    const auto has_ended = [&](const auto& entry) { return ends(entry.first, entry.second); };
+    std::erase_if(current_, has_ended);
+    if (scope == Scope::all) std::erase_if(overdue_, has_ended);
+  }
+  /// Visits the flights whose try time is over. Removes those for which `ends` returns true; the others
+  /// become overdue.
+  template <class Ends>
+  void expire(Time now, const Ends& ends) {
+    while (next_expiry() <= now) {
+      auto entry = current_.extract(current_.begin());
+      if (!ends(entry.key(), entry.mapped())) overdue_.insert(std::move(entry));
+    }
+  }
+
+  Time next_expiry() const { return current_.empty() ? Time::max() : current_.begin()->second.expires; }
+  /// When the reply is so late that the shard may have another primary.
+  Time doubt_at(const Flight& flight) const { return flight.expires - try_time_ + patience_; }
+  /// The earliest such time among the flights with operations.
+  Time doubt_at() const;
+  /// The peer, if exactly one reply is awaited and it is not overdue.
+  std::optional<Peer> only_peer() const;
+  /// Whether one of the newest few flights carries operations of this kind to the peer.
+  bool has_recent(Peer peer, bool writes) const;
+
+ private:
+  using Flights = std::map<std::uint64_t, Flight>;
+
+  std::chrono::milliseconds try_time_;
+  std::chrono::milliseconds patience_;
+  Flights current_;  // the first expires first
+  Flights overdue_;
+};
+
+}  // namespace dkv::client

@@ -1,0 +1,158 @@
+#include "gateway/client/pending_batches.hpp"
+
+#include <algorithm>
+#include <random>
+
+#include "messages/limits.hpp"
+#include "topology/atomic_batch.hpp"
+
+namespace dkv::client {
+
+namespace {
+
+// Memory for results that is kept for the next batches; and how many of them in one.
+constexpr std::size_t kMaxSpares = 4096;
+constexpr std::size_t kMaxSpareResults = 64;
+
+/// Makes the operations that will be sent independent of the caller's buffers.
+void copy_into_storage(Batch& batch) {
+  std::size_t bytes = 0;
+  for (const std::uint32_t place : batch.order) {
+    const Operation& operation = batch.operations[place];
+    bytes += operation.key.size() + operation.value.size() + operation.content_type.size();
+  }
+  batch.storage.clear();
+  batch.storage.reserve(bytes);
+  const auto keep = [&](std::string_view& text) {
+    const std::size_t start = batch.storage.size();
+    batch.storage.append(text);
+    text = std::string_view(batch.storage.data() + start, text.size());
+  };
+  for (const std::uint32_t place : batch.order) {
+    Operation& operation = batch.operations[place];
+    keep(operation.key);
+    keep(operation.value);
+    keep(operation.content_type);
+  }
+}
+
+/// Two clients draw the same id with a chance of 1 in 2^63.
+OnceId first_once() {
+  std::random_device random;
+  return {(std::uint64_t{random()} << 32 | random()) | 1, 1};
+}
+
+}  // namespace
+
+PendingBatches::PendingBatches(const ClientOptions& options)
+    : options_(options), next_once_(options.exactly_once ? first_once() : OnceId{}) {}
+
+Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions how, bool atomic,
+                            Storage storage) {
+  Batch& batch = new_batch(operations.size());
+  batch.read = how.read;
+  batch.ack = how.ack.value_or(options_.ack);
+  batch.atomic = atomic;
+  batch.value_room = atomic ? SIZE_MAX : how.most_value_bytes;
+  batch.operations.assign(operations.begin(), operations.end());
+  batch.session = std::move(how.session);
+  number_writes(batch, how.once);
+  if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
+    for (std::uint32_t place = 0; place < operations.size(); ++place)
+      batch.finish(place, OperationResult::failed(Errc::bad_request,
+                                                  "the idempotency number is too large for this batch"));
+  } else if (atomic) {
+    auto refused = refuse_batch(operations, kMaxValueBytes, static_cast<bool>(batch.once));
+    for (std::uint32_t place = 0; place < refused.size(); ++place)
+      batch.finish(place, std::move(refused[place]));
+  }
+  for (std::uint32_t place = 0; place < operations.size(); ++place) {
+    if (batch.finished[place]) continue;
+    Operation& operation = batch.operations[place];
+    if (!kind_of(operation.code).takes_value) operation.value = {};
+    if (auto legal = check(operation, kMaxValueBytes); !legal) {
+      batch.finish(place, OperationResult::failed(legal.error().code, legal.error().message));
+      continue;
+    }
+    batch.order.push_back(place);
+  }
+  if (storage == Storage::copied) copy_into_storage(batch);
+  return batch;
+}
+
+/// Only writes with an idempotency number may be sent again.
+void PendingBatches::number_writes(Batch& batch, OnceId once) {
+  batch.once = once ? once : OnceId{};
+  const bool has_writes = std::any_of(batch.operations.begin(), batch.operations.end(), writes);
+  const bool has_gets = !std::all_of(batch.operations.begin(), batch.operations.end(), writes);
+  if (!once && next_once_ && has_writes && !(batch.atomic && has_gets)) {
+    batch.once = next_once_;
+    next_once_.number += batch.operations.size();
+  }
+  batch.unanswered.assign(batch.once ? batch.operations.size() : 0, false);
+  for (std::size_t i = 0; i < batch.operations.size(); ++i)
+    batch.operations[i].number = batch.once && !batch.atomic ? batch.once.number + i : 0;
+}
+
+/// Resets a recycled batch.
+Batch& PendingBatches::new_batch(std::size_t operations) {
+  Batch& batch = table_.begin();
+  if (!spare_results_.empty()) {
+    batch.results = std::move(spare_results_.back());
+    spare_results_.pop_back();
+  }
+  batch.results.resize(operations);
+  batch.finished.assign(operations, false);
+  batch.unfinished = operations;
+  batch.deadline = Clock::now() + options_.deadline;
+  batch.order.clear();
+  batch.order.reserve(operations);
+  batch.setbacks = batch.moves = 0;
+  batch.login_grace = {};
+  batch.flights.clear();
+  batch.replies = 0;
+  batch.next_number = next_once_.number;
+  return batch;
+}
+
+void PendingBatches::complete_if_done(Batch& batch) {
+  if (batch.unfinished > 0) return;
+  if (is_automatic(batch.once)) releaser_.on_end(batch);
+  completed_.push_back({batch.ticket, std::move(batch.results)});
+  table_.end(batch);
+}
+
+void PendingBatches::fail(const Share& share, const Error& why, bool unsent) {
+  Batch* const batch = find(share.ticket);
+  if (batch == nullptr) return;
+  batch->finish_unanswered(share, why, unsent);
+  complete_if_done(*batch);
+}
+
+bool PendingBatches::take_any(Completion& completion) {
+  if (completed_.empty()) return false;
+  std::swap(completion, completed_.front());
+  auto& old = completed_.front().results;
+  if (old.capacity() > 0 && old.capacity() <= kMaxSpareResults && spare_results_.size() < kMaxSpares) {
+    old.clear();
+    spare_results_.push_back(std::move(old));
+  }
+  completed_.pop_front();
+  return true;
+}
+
+std::optional<Completion> PendingBatches::take(Ticket ticket) {
+  const auto found = std::find_if(completed_.begin(), completed_.end(),
+                                  [&](const auto& one) { return one.ticket == ticket; });
+  if (found == completed_.end()) return std::nullopt;
+  Completion completion = std::move(*found);
+  completed_.erase(found);
+  return completion;
+}
+
+std::optional<Release> PendingBatches::release_after(OnceId once, ShardId shard, std::size_t operations) {
+  if (!is_automatic(once) || !releaser_.is_due_after(shard, operations)) return std::nullopt;
+  return releaser_.releasable(next_once_.client_id, *oldest());
+}
+
+}  // namespace dkv::client

@@ -1,0 +1,82 @@
+#include "gateway/client/questions.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace dkv::client {
+
+namespace {
+// How often ask_each() looks for lost connections.
+constexpr std::chrono::milliseconds kConnectionCheck{100};
+}  // namespace
+
+std::vector<Result<rpc::Reply>> Questions::ask_each(std::vector<Question> questions, Time deadline,
+                                                    const std::function<void(Time)>& turn) {
+  asked_.clear();
+  for (Question& question : questions) send(asked_.emplace_back(Asked{std::move(question)}));
+  LoginGrace grace;
+  while (is_waiting()) {
+    const Time check_at = std::min(deadline, Clock::now() + kConnectionCheck);
+    while (is_waiting() && Clock::now() < check_at) turn(check_at);
+    const Time now = Clock::now();
+    for (Asked& asked : asked_) {
+      if (!asked.answer &&
+          (check_at == deadline || transport_.delivery_of(asked.peer, asked.id()) == Delivery::lost))
+        give_up(asked);
+      const auto& answer = asked.answer;
+      const bool is_refused = answer && !*answer && answer->error().code == Errc::unauthenticated;
+      if (is_refused && now < deadline && !asked.is_scan() && !grace.is_over(now)) send(asked);
+    }
+  }
+  std::vector<Result<rpc::Reply>> answers;
+  for (Asked& asked : std::exchange(asked_, {})) answers.push_back(std::move(*asked.answer));
+  return answers;
+}
+
+bool Questions::is_waiting() const {
+  return std::any_of(asked_.begin(), asked_.end(), [](const Asked& asked) { return !asked.answer; });
+}
+
+void Questions::send(Asked& asked) {
+  const auto peer = transport_.peer(asked.question.endpoint);
+  asked.question.request.request_id = cluster_.next_request_id();
+  if (peer && cluster_.send(*peer, asked.question.request)) {
+    asked.peer = *peer;
+    asked.answer.reset();
+  } else {
+    asked.answer = Error{Errc::unavailable, peer ? cluster_.problem() : peer.error().message};
+  }
+}
+
+void Questions::give_up(Asked& asked) {
+  const Errc if_sent =
+      asked.question.request.type == rpc::Type::control ? Errc::unknown_outcome : Errc::unavailable;
+  asked.answer = transport_.withdraw(asked.peer, asked.id())
+                     ? cluster_.obstacle(asked.peer)
+                     : Error{if_sent, "no answer from " + transport_.endpoint(asked.peer)};
+}
+
+void Questions::on_message(Peer peer, std::uint64_t id, std::string_view bytes) {
+  const auto asked = std::ranges::find(asked_, id, &Asked::id);
+  if (asked == asked_.end() || !asked->awaits(peer)) return;
+  auto reply = rpc::decode_reply(bytes, {});
+  if (!reply && reply.error().code != Errc::wrong_version) return;
+  const Error* error = reply ? std::get_if<Error>(&reply->body) : &reply.error();
+  asked->answer = error != nullptr ? cluster_.on_error(peer, *error) : std::move(reply);
+}
+
+void Questions::on_refused_handshake(Peer peer) {
+  for (Asked& asked : asked_) {
+    if (!asked.awaits(peer) || !transport_.withdraw(peer, asked.id())) continue;
+    asked.answer = cluster_.obstacle(peer);
+    cluster_.set_problem(asked.answer->error().message);
+  }
+}
+
+void Questions::on_unreachable(Peer peer) {
+  for (Asked& asked : asked_) {
+    if (asked.awaits(peer) && asked.is_scan()) give_up(asked);
+  }
+}
+
+}  // namespace dkv::client

@@ -1,0 +1,57 @@
+// Requests that go to a given node instead of a key's shard: status, control, scan, maintenance and topology.
+// The caller waits for them, so there is one set at a time.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gateway/client/cluster.hpp"
+
+namespace dkv::client {
+
+struct Question {
+  std::string endpoint;
+  rpc::Request request;
+};
+
+class Questions {
+ public:
+  /// `cluster` must outlive it.
+  explicit Questions(Cluster& cluster) : cluster_(cluster), transport_(cluster.transport()) {}
+
+  /// Sends all at once, and returns their answers in order, by `deadline`. `turn` waits at most until the
+  /// given time, and calls the handlers below. Only a refused login is retried, and not for scans. Errors:
+  /// what the node answers; unauthenticated; unavailable if it was not asked or did not answer;
+  /// unknown_outcome for a control request that was sent and not answered.
+  std::vector<Result<rpc::Reply>> ask_each(std::vector<Question> questions, Time deadline,
+                                           const std::function<void(Time)>& turn);
+  bool is_waiting() const;
+
+  /// Ignores a message that answers no open question.
+  void on_message(Peer peer, std::uint64_t id, std::string_view bytes);
+  void on_refused_handshake(Peer peer);
+  /// Gives up the peer's scans, because another node may serve them.
+  void on_unreachable(Peer peer);
+
+ private:
+  struct Asked {
+    Question question;
+    Peer peer{};
+    std::optional<Result<rpc::Reply>> answer{};
+
+    std::uint64_t id() const { return question.request.request_id; }
+    bool awaits(Peer node) const { return !answer && peer == node; }
+    bool is_scan() const { return question.request.type == rpc::Type::scan; }
+  };
+
+  void send(Asked& asked);
+  void give_up(Asked& asked);
+
+  Cluster& cluster_;
+  Transport& transport_;
+  std::vector<Asked> asked_;
+};
+
+}  // namespace dkv::client

@@ -1,0 +1,123 @@
+#include "gateway/client/recovery.hpp"
+
+#include <algorithm>
+
+namespace dkv::client {
+
+void Recovery::expire_flights(Time now) {
+  flights_.expire(now, [&](std::uint64_t id, const Flight& flight) {
+    const bool unsent = transport_.withdraw(flight.peer, id);
+    cluster_.set_problem(unsent ? transport_.obstacle(flight.peer)
+                                : "no answer from " + transport_.endpoint(flight.peer));
+    if (!flight.has_operations()) return true;
+    cluster_.topology().want();
+    if (!unsent && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
+    retry(flight, unsent);
+    return true;
+  });
+}
+
+bool Recovery::expire_batches(Time now) {
+  bool has_expired = false;
+  while (batches_.oldest() != nullptr && batches_.oldest()->deadline <= now) {
+    expire(*batches_.oldest());
+    has_expired = true;
+  }
+  return has_expired;
+}
+
+void Recovery::expire(Batch& batch) {
+  for (const std::uint64_t sent : batch.flights)
+    flights_.take_if(sent,
+                     [&](std::uint64_t id, const Flight& flight) { return abandon(id, flight, batch); });
+  batch.finish_expired(cluster_.topology().routes() != nullptr
+                           ? Error{Errc::unavailable, "timed out before the request was sent"}
+                           : cluster_.topology_problem());
+  batches_.complete_if_done(batch);
+}
+
+/// Finishes the expired batch's operations in the flight. Returns whether the flight ends too.
+bool Recovery::abandon(std::uint64_t id, const Flight& flight, Batch& batch) {
+  const bool unsent = transport_.withdraw(flight.peer, id);
+  const Error why =
+      unsent ? cluster_.obstacle(flight.peer)
+             : Error{Errc::unavailable, "no answer from " + transport_.endpoint(flight.peer) + " in time"};
+  bool is_shared = false;
+  for (const Share& share : flight.shares) {
+    if (share.ticket == batch.ticket) {
+      batch.finish_unanswered(share, why, unsent);
+    } else if (batches_.find(share.ticket) != nullptr) {
+      is_shared = true;
+    }
+  }
+  // Other batches still await the reply, unless the request was withdrawn.
+  if (is_shared && unsent) retries_.add_all(flight, why.message, RetryQueue::When::at_once);
+  return unsent || !is_shared;
+}
+
+void Recovery::give_up_lost(Time now) {
+  flights_.remove_if(FlightTable::Scope::all, [&](std::uint64_t id, const Flight& flight) {
+    if (!flight.has_operations() || flights_.doubt_at(flight) > now) return false;
+    const Peer peer = flight.peer;
+    const bool is_silent = !transport_.is_moving(peer) && flight.is_repeatable() && flight.expires <= now;
+    if (transport_.delivery_of(peer, id) == Delivery::connected && !is_silent) return false;
+    const bool unsent = transport_.withdraw(peer, id);
+    cluster_.set_problem(unsent ? transport_.obstacle(peer)
+                                : "lost the connection to " + transport_.endpoint(peer));
+    if (unsent || flight.is_repeatable()) {
+      retry(flight, unsent);
+    } else {
+      for (const Share& share : flight.shares)
+        batches_.fail(share, {Errc::unavailable, cluster_.problem()}, false);
+    }
+    return true;
+  });
+}
+
+void Recovery::reroute() {
+  flights_.remove_if(FlightTable::Scope::without_overdue, [&](std::uint64_t id, const Flight& flight) {
+    if (!flight.has_operations()) return false;
+    const bool unsent = transport_.withdraw(flight.peer, id);
+    if (!unsent && (!flight.is_repeatable() || is_well_placed(flight))) return false;
+    retry(flight, unsent);
+    return true;
+  });
+}
+
+/// Whether the flight could be sent to the same node now.
+bool Recovery::is_well_placed(const Flight& flight) {
+  for (const Share& share : flight.shares) {
+    const Batch* batch = batches_.find(share.ticket);
+    if (batch == nullptr) continue;
+    const Route& route =
+        cluster_.topology().routes()->route_of(batch->operations[batch->places_of(share).front()].key);
+    if (batch->read != ReadMode::replica) return route.primary == flight.peer;
+    return std::find(route.members.begin(), route.members.end(), flight.peer) != route.members.end();
+  }
+  return true;
+}
+
+void Recovery::avoid(Peer unreachable) {
+  flights_.remove_if(FlightTable::Scope::without_overdue, [&](std::uint64_t id, const Flight& flight) {
+    if (flight.peer != unreachable || flight.shares.empty() || flight.writes) return false;
+    const Batch* batch = batches_.find(flight.shares.front().ticket);
+    if (batch == nullptr || batch->read != ReadMode::replica) return false;
+    transport_.withdraw(unreachable, id);
+    retries_.add_all(flight, cluster_.problem(), RetryQueue::When::at_once);
+    return true;
+  });
+}
+
+/// Remembers which idempotent writes may have been executed.
+void Recovery::retry(const Flight& flight, bool unsent) {
+  for (const Share& share : flight.shares) {
+    Batch* batch = batches_.find(share.ticket);
+    if (unsent || batch == nullptr || !batch->once) continue;
+    for (const std::uint32_t place : batch->places_of(share)) {
+      if (writes(batch->operations[place])) batch->unanswered[place] = true;
+    }
+  }
+  retries_.add_all(flight, cluster_.problem(), RetryQueue::When::at_once);
+}
+
+}  // namespace dkv::client

@@ -1,0 +1,47 @@
+// Decides what becomes of flights that get no reply. One that is repeatable, or that never left this process,
+// is sent again. Other writes are sent only once: they wait until their deadline or the loss of their
+// connection, and then end as unknown_outcome.
+#pragma once
+
+#include "gateway/client/cluster.hpp"
+#include "gateway/client/retry_queue.hpp"
+
+namespace dkv::client {
+
+class Recovery {
+ public:
+  /// The references must outlive it.
+  Recovery(Cluster& cluster, PendingBatches& batches, FlightTable& flights, RetryQueue& retries)
+      : cluster_(cluster),
+        transport_(cluster.transport()),
+        batches_(batches),
+        flights_(flights),
+        retries_(retries) {}
+
+  /// Retries the flights whose try time is over, unless a large message to or from their node is under way.
+  void expire_flights(Time now);
+  /// Completes the batches whose deadline has passed. Returns whether there were any.
+  bool expire_batches(Time now);
+  /// Completes the batch with what is known now, and withdraws its unsent requests.
+  void expire(Batch& batch);
+  /// Gives up the late flights whose connection is gone, and the repeatable overdue ones whose node has
+  /// fallen silent. Read the replies that have arrived first.
+  void give_up_lost(Time now);
+  /// The topology has changed: retries the flights that may have a better target now.
+  void reroute();
+  /// Retries the replica reads that wait for this peer, because another replica can serve them.
+  void avoid(Peer unreachable);
+
+ private:
+  bool abandon(std::uint64_t id, const Flight& flight, Batch& batch);
+  bool is_well_placed(const Flight& flight);
+  void retry(const Flight& flight, bool unsent);
+
+  Cluster& cluster_;
+  Transport& transport_;
+  PendingBatches& batches_;
+  FlightTable& flights_;
+  RetryQueue& retries_;
+};
+
+}  // namespace dkv::client
