@@ -1,6 +1,7 @@
 #include "actors/runtime/message.hpp"
 
 #include <array>
+#include <string_view>
 #include <tuple>
 
 namespace dkv {
@@ -37,100 +38,22 @@ const char* name_of(Role role) {
   return "unknown";
 }
 
-// In the order of the variant's alternatives.
-constexpr std::array<const char*, std::variant_size_v<AnyMessage>> kNames = {"TopologyChanged",
-                                                                             "ClientRequest",
-                                                                             "ClientReply",
-                                                                             "PartRequest",
-                                                                             "PartReply",
-                                                                             "StatusQuery",
-                                                                             "StatusReport",
-                                                                             "EventFrame",
-                                                                             "ReplicaAck",
-                                                                             "PullRequest",
-                                                                             "PullReply",
-                                                                             "SnapshotRequest",
-                                                                             "SnapshotReply",
-                                                                             "OpenLog",
-                                                                             "LogRecovered",
-                                                                             "ContinueRecovery",
-                                                                             "LogOpened",
-                                                                             "ResetLog",
-                                                                             "AppendFrame",
-                                                                             "Durable",
-                                                                             "TrimLog",
-                                                                             "ReadLog",
-                                                                             "LogRead",
-                                                                             "LogReadFailed",
-                                                                             "LogBlocked",
-                                                                             "LogFailed",
-                                                                             "CutLog",
-                                                                             "ReadEpochs",
-                                                                             "LogEpochs",
-                                                                             "WriteCheckpoint",
-                                                                             "CheckpointWritten",
-                                                                             "DiscardMemtable",
-                                                                             "CheckpointFailed",
-                                                                             "BeginImport",
-                                                                             "ImportBegun",
-                                                                             "ImportRecords",
-                                                                             "RecordsImported",
-                                                                             "ImportFailed",
-                                                                             "RegisterPrepare",
-                                                                             "RegisterPromise",
-                                                                             "RegisterAccept",
-                                                                             "RegisterAccepted",
-                                                                             "RegisterNack",
-                                                                             "RegisterPoll",
-                                                                             "RegisterState",
-                                                                             "RegisterChosen",
-                                                                             "Heartbeat",
-                                                                             "LeaseGrant",
-                                                                             "ProposeChange",
-                                                                             "ChangeSettled",
-                                                                             "ReadRegister",
-                                                                             "RegisterRead",
-                                                                             "RegisterReach",
-                                                                             "TopologyChosen",
-                                                                             "HandOver",
-                                                                             "ForcePromotion",
-                                                                             "ControlReport",
-                                                                             "RegisterReport",
-                                                                             "ChangesRequest",
-                                                                             "ChangesReply",
-                                                                             "OpenWatch",
-                                                                             "CloseWatch",
-                                                                             "WatchTaken",
-                                                                             "WatchSubscription",
-                                                                             "WatchNews",
-                                                                             "WatchBroadcast",
-                                                                             "RegisterRecall",
-                                                                             "CopyQuery",
-                                                                             "CopyState",
-                                                                             "BeginRegisterAnew",
-                                                                             "TimeRequest",
-                                                                             "TimeReply",
-                                                                             "Stopping",
-                                                                             "NodeQuery",
-                                                                             "NodeState",
-                                                                             "ChangeLayout",
-                                                                             "Listen",
-                                                                             "MemberStarted",
-                                                                             "SlotsRequest",
-                                                                             "SlotsReply",
-                                                                             "ReplicaRoom",
-                                                                             "RegisterCastingVote",
-                                                                             "LoadPages",
-                                                                             "PagesLoaded",
-                                                                             "CompactStore",
-                                                                             "CompactionEnded",
-                                                                             "ShardIdle",
-                                                                             "ScrubStore",
-                                                                             "StoreScrubbed",
-                                                                             "StoreDamaged",
-                                                                             "DamageReport",
-                                                                             "SourceChecked"};
-static_assert(kNames.back() != nullptr, "a message without a name");
+/// The name of the type without its namespaces. GCC and Clang end the signature with "Kind = dkv::Name]".
+template <class Kind>
+constexpr auto name_of_kind() {
+  std::string_view signature = __PRETTY_FUNCTION__;
+  signature.remove_prefix(signature.find_last_of(": ") + 1);
+  std::array<char, 32> name{};
+  for (std::size_t i = 0; signature[i] != ']' && i + 1 < name.size(); ++i) name[i] = signature[i];
+  return name;
+}
+static_assert(std::string_view(name_of_kind<peer::ReplicaAck>().data()) == "ReplicaAck");
+
+template <class... Kinds>
+const char* name_of_alternative(const std::variant<Kinds...>& message) {
+  static constexpr std::array kNames{name_of_kind<Kinds>()...};
+  return kNames[message.index()].data();
+}
 
 }  // namespace
 
@@ -140,7 +63,7 @@ std::string to_string(const Address& address) {
   return text;
 }
 
-const char* name_of(const Message& message) { return kNames[message.index()]; }
+const char* name_of(const Message& message) { return name_of_alternative(message); }
 
 // Each of a variant's own ways to fill it takes seconds to compile for so many kinds: one is enough.
 Message::Message() = default;

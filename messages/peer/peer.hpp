@@ -410,6 +410,7 @@ struct PieceReceipt {
   bool operator==(const PieceReceipt&) const = default;
 };
 
+/// A message's type on the wire is its position in this list, counted from 1. So only append to it.
 using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
                           RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
                           RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,

@@ -1,10 +1,13 @@
 #include "messages/peer/peer.hpp"
 
 #include <gtest/gtest.h>
+#include <map>
 #include <rapidcheck.h>
 #include <xxhash.h>
 
 #include "messages/codec/little_endian.hpp"
+#include "messages/compat.hpp"
+#include "messages/limits.hpp"
 #include "tests/messages/mutate.hpp"
 #include "tests/messages/vector_json.hpp"
 
@@ -108,6 +111,43 @@ TEST(PeerMessage, DecodesToWhatWasEncoded) {
     RC_ASSERT(decoded->topology_id == message.topology_id);
     RC_ASSERT(decoded->body == message.body);
   }));
+}
+
+TEST(PeerMessage, HasAVectorAndItsReleasedFeature) {
+  std::map<std::size_t, std::uint64_t> features;  // by type
+  for (const auto& vector : test::vectors().at("peer")) {
+    const peer::Body body = test::peer_message_of(vector.at("peer")).body;
+    features[body.index() + 1] = peer::feature_of(body);
+  }
+  EXPECT_EQ(features.size(), std::variant_size_v<peer::Body>);
+  const std::map<std::size_t, std::uint64_t> released{{18, 0}, {25, 1}, {29, 2}, {31, 3}, {33, 5}, {34, 0}};
+  for (const auto& [type, feature] : features) {
+    const auto last_of_feature = released.lower_bound(type);
+    if (last_of_feature != released.end()) {
+      EXPECT_EQ(feature, last_of_feature->second) << type;
+    } else {
+      EXPECT_TRUE(feature > peer::kIdentityFeature && feature <= peer::kNewestFeature) << type;
+    }
+  }
+  EXPECT_EQ(peer::feature_of(peer::NodeQuery{1, compat::kAsksForUsers}), 4U);
+}
+
+TEST(PeerMessage, IsAcceptedAtALimitAndRefusedAboveIt) {
+  for (const std::size_t excess : {0U, 1U}) {
+    const std::vector<peer::Body> bodies{
+        peer::SnapshotRequest{{}, 0, 0, std::string(kMaxKeyBytes + excess, 'k'), 0},
+        peer::RegisterAccept{{}, std::string(kMaxTopologyBytes + excess, 't')},
+        peer::TimeReply{{}, 0, 0, kMaxTimeMs + excess},
+        peer::CopyState{{}, 0, 0, static_cast<peer::CopyPart>(3 + excess)},
+        peer::CopyState{{}, 0, 0, {}, {}, std::vector<EpochRange>(kMaxLogEpochs + excess)},
+        peer::Identity{std::vector<std::uint64_t>(kMaxFounders + excess)},
+        peer::Identity{{}, 0, std::vector<peer::KeeperIdentity>(kMaxFounders + excess)},
+        peer::Identity{{}, 0, {}, 0, std::string(kMaxEndpointBytes + excess, 'a')},
+        peer::Piece{0, kMaxMessageBytes, 0, std::string(peer::kMaxPieceBytes + excess, 'p')},
+        peer::Piece{0, 10, 9 + excess, "p"}};
+    for (std::size_t i = 0; i < bodies.size(); ++i)
+      EXPECT_EQ(peer::decode(peer::encode({NodeId{1}, 1, bodies[i]})).has_value(), excess == 0) << i;
+  }
 }
 
 TEST(PeerMessage, IsRefusedWhenCutShortAnywhere) {

@@ -93,69 +93,37 @@ struct Route {
   ShardId shard;
 };
 
-Route route_of(const peer::Body& body) {
-  return std::visit(Overloaded{
-                        [](const peer::RegisterPrepare&) {
-                          return Route{Role::registrar, Role::keeper, {}};
-                        },
-                        [](const peer::RegisterAccept&) {
-                          return Route{Role::registrar, Role::keeper, {}};
-                        },
-                        [](const peer::RegisterCastingVote&) {
-                          return Route{Role::registrar, Role::keeper, {}};
-                        },
-                        [](const peer::CopyState& state) {
-                          const bool for_steward = state.request >= peer::kStewardRequests;
-                          return Route{Role::member, for_steward ? Role::steward : Role::member, state.shard};
-                        },
-                        [](const peer::RegisterPoll&) {
-                          return Route{Role::registrar, Role::keeper, {}};
-                        },
-                        [](const peer::RegisterRecall&) {
-                          return Route{Role::registrar, Role::keeper, {}};
-                        },
-                        [](const peer::RegisterPromise&) {
-                          return Route{Role::keeper, Role::registrar, {}};
-                        },
-                        [](const peer::RegisterAccepted&) {
-                          return Route{Role::keeper, Role::registrar, {}};
-                        },
-                        [](const peer::RegisterNack&) {
-                          return Route{Role::keeper, Role::registrar, {}};
-                        },
-                        [](const peer::RegisterState&) {
-                          return Route{Role::keeper, Role::registrar, {}};
-                        },
-                        [](const peer::RegisterChosen&) {
-                          return Route{Role::registrar, Role::registrar, {}};
-                        },
-                        [](const peer::NodeQuery&) {
-                          return Route{Role::steward, Role::keeper, {}};
-                        },
-                        [](const peer::NodeState&) {
-                          return Route{Role::keeper, Role::steward, {}};
-                        },
-                        [](const peer::ChangesRequest& request) {
-                          return Route{Role::watcher, Role::member, request.shard};
-                        },
-                        [](const peer::ChangesReply& reply) {
-                          return Route{Role::member, Role::watcher, reply.shard};
-                        },
-                        [](const peer::Identity&) { return Route{}; },
-                        [](const peer::Hello&) { return Route{}; },
-                        [](const peer::Piece&) { return Route{}; },
-                        [](const peer::PieceReceipt&) { return Route{}; },
-                        [](const peer::TimeRequest& request) {
-                          return Route{Role::clock, Role::clock, request.shard};
-                        },
-                        [](const peer::TimeReply& reply) {
-                          return Route{Role::clock, Role::clock, reply.shard};
-                        },
-                        [](const auto& of_a_shard) {
-                          return Route{Role::member, Role::member, of_a_shard.shard};
-                        },
-                    },
-                    body);
+template <class Kind, class... Kinds>
+concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
+
+/// A message that is not named here goes between the members of its shard.
+template <class Kind>
+Route route_of(const Kind& message) {
+  using namespace peer;
+  if constexpr (OneOf<Kind, Identity, Hello, Piece, PieceReceipt>) {
+    return {};  // not for actors
+  } else if constexpr (OneOf<Kind, RegisterPrepare, RegisterAccept, RegisterCastingVote, RegisterPoll,
+                             RegisterRecall>) {
+    return {Role::registrar, Role::keeper, {}};
+  } else if constexpr (OneOf<Kind, RegisterPromise, RegisterAccepted, RegisterNack, RegisterState>) {
+    return {Role::keeper, Role::registrar, {}};
+  } else if constexpr (OneOf<Kind, RegisterChosen>) {
+    return {Role::registrar, Role::registrar, {}};
+  } else if constexpr (OneOf<Kind, NodeQuery>) {
+    return {Role::steward, Role::keeper, {}};
+  } else if constexpr (OneOf<Kind, NodeState>) {
+    return {Role::keeper, Role::steward, {}};
+  } else if constexpr (OneOf<Kind, ChangesRequest>) {
+    return {Role::watcher, Role::member, message.shard};
+  } else if constexpr (OneOf<Kind, ChangesReply>) {
+    return {Role::member, Role::watcher, message.shard};
+  } else if constexpr (OneOf<Kind, TimeRequest, TimeReply>) {
+    return {Role::clock, Role::clock, message.shard};
+  } else if constexpr (OneOf<Kind, CopyState>) {
+    return {Role::member, message.request >= kStewardRequests ? Role::steward : Role::member, message.shard};
+  } else {
+    return {Role::member, Role::member, message.shard};
+  }
 }
 
 bool is_known_to_be_older(const Link& link, TimePoint now) {
@@ -410,7 +378,7 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
 }
 
 void PeerPort::deliver(peer::Message message, std::vector<Envelope>& arrived) {
-  const Route route = route_of(message.body);
+  const Route route = std::visit([](const auto& one) { return route_of(one); }, message.body);
   auto body = to_message(std::move(message.body));
   if (!body) return refuse("unexpected type in a reassembled message");
   arrived.push_back({address(message.from, route.from, route.shard),
