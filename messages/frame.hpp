@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "messages/ids.hpp"
@@ -73,6 +74,26 @@ Result<FrameBounds> decode_frame_bounds(std::string_view bytes);
 /// The length of the frame that starts `bytes` by its own header, or 0 when too few bytes are there or
 /// they do not start with a frame of `shard`. Says nothing about the checksum.
 std::size_t peek_frame_size(std::string_view bytes, ShardId shard);
+
+/// Decodes consecutive frames of `shard` with decode_frame or decode_frame_bounds, and calls `visit` for
+/// each. It returns either a bool, where false ends the loop, or a Result<void>, where an error does. Errors:
+/// corrupt for a truncated frame; those of `decode` and `visit`. Earlier frames have been visited then.
+template <class Decode, class Visit>
+Result<void> for_each_frame(std::string_view frames, ShardId shard, const Decode& decode,
+                            const Visit& visit) {
+  while (!frames.empty()) {
+    const std::size_t size = peek_frame_size(frames, shard);
+    if (size == 0 || size > frames.size()) return Error{Errc::corrupt, "a frame of the log is truncated"};
+    const auto frame = decode(frames.substr(0, size));
+    if (!frame) return frame.error();
+    if (auto visited = visit(*frame); !visited) {
+      if constexpr (!std::is_same_v<decltype(visited), bool>) return visited;
+      break;
+    }
+    frames.remove_prefix(size);
+  }
+  return {};
+}
 
 /// Packs the events of one turn as they arrive.
 class FramePacker {

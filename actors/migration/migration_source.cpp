@@ -207,15 +207,14 @@ bool MigrationSource::on_log_read(const LogRead& read, Position committed, TimeP
   reply.at = request.from;
   reply.time_ms = state_.copy.wall_ms(now);
   FramePacker packer;
-  for (std::string_view left = read.frames; !left.empty();) {
-    const std::size_t size = peek_frame_size(left, state_.self.shard);
-    const auto frame = decode_frame(left.substr(0, size));
-    DKV_ASSERT(frame.has_value());  // the log checks what it reads
-    if (frame->last().seq > committed.seq) break;
-    pack_changes(*frame, request, packer);
-    reply.at = frame->last();
-    left.remove_prefix(size);
-  }
+  const auto packed =
+      for_each_frame(read.frames, state_.self.shard, decode_frame, [&](const FrameView& frame) {
+        if (frame.last().seq > committed.seq) return false;
+        pack_changes(frame, request, packer);
+        reply.at = frame.last();
+        return true;
+      });
+  DKV_ASSERT(packed.has_value());  // the log checks what it reads
   reply.last = committed;
   if (const Hold* hold = hold_for(request.taker)) {
     reply.held = hold->change;

@@ -293,19 +293,14 @@ void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply
 void ShardStream::go_through(Cursors::iterator cursor, std::string frames, TimePoint now,
                              const MayGoOn& may_go_on, News& news) {
   news.owner = std::make_shared<const std::string>(std::move(frames));
-  std::string_view left = *news.owner;
-  while (!left.empty()) {
-    const std::size_t size = peek_frame_size(left, shard_);
-    const auto frame = decode_frame(left.substr(0, size));
-    if (frame && !hold_back(cursor, *frame, may_go_on, news)) return;
-    if (!frame || !go_through(cursor->second, cursor->first, *frame, news)) {
-      // No primary says so. Ask again, but not at once.
-      cursor->second.question.at = now + kRefusedPause;
-      return;
-    }
-    if (meet(cursor)) return;  // the other one's questions go on from there
-    left.remove_prefix(size);
-  }
+  bool fits = true;
+  const auto decoded = for_each_frame(*news.owner, shard_, decode_frame, [&](const FrameView& frame) {
+    if (!hold_back(cursor, frame, may_go_on, news)) return false;
+    fits = go_through(cursor->second, cursor->first, frame, news);
+    return fits && !meet(cursor);  // the other one's questions go on from there
+  });
+  // No primary says so. Ask again, but not at once.
+  if (!decoded || !fits) cursor->second.question.at = now + kRefusedPause;
 }
 
 /// Before an epoch that began with slots of another shard, those wait who have not been told all that

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/backup/frames.hpp"
+#include "messages/frame.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/records.hpp"
 

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "gateway/backup/frames.hpp"
 #include "messages/codec/little_endian.hpp"
+#include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
 #include "messages/reserved/values.hpp"
 

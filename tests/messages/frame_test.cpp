@@ -132,6 +132,24 @@ TEST(Frame, HeaderThatClaimsMoreThanTheLimitHasNoSize) {
   EXPECT_EQ(decode_frame(bytes).error().code, Errc::corrupt);
 }
 
+TEST(Frame, LoopEndsWhenTheVisitorSaysSoOrAFrameIsTruncated) {
+  const std::string frames = *one_put("a", "v") + *one_put("b", "v") + one_put("c", "v")->substr(0, 25);
+  std::string keys;
+  const auto visit_until = [&](std::string_view last) {
+    keys.clear();
+    return for_each_frame(frames, ShardId{1}, decode_frame, [&](const FrameView& frame) {
+      keys += frame.events.front().key;
+      return frame.events.front().key != last;
+    });
+  };
+  EXPECT_TRUE(visit_until("a"));
+  EXPECT_EQ(keys, "a");
+  EXPECT_EQ(visit_until("c").error().code, Errc::corrupt);
+  EXPECT_EQ(keys, "ab");
+  const auto fail = [](const FrameBounds&) { return Result<void>(Error{Errc::disk_full, ""}); };
+  EXPECT_EQ(for_each_frame(frames, ShardId{1}, decode_frame_bounds, fail).error().code, Errc::disk_full);
+}
+
 TEST(Frame, LastPositionCountsOnFromItsPredecessor) {
   FramePacker packer;
   for (int i = 0; i < 3; ++i) packer.add({EventType::put, "k", "v"});
