@@ -46,6 +46,8 @@ struct Batch {
   std::vector<std::uint32_t> order;  // places of operations, share by share; each try adds its own
   std::uint32_t setbacks = 0;        // so far: the pause grows with them
   std::uint32_t moves = 0;
+  /// Its replies are large, and a node discards those that exceed its buffer: one request at a time per node.
+  bool is_paced = false;
   LoginGrace login_grace;
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
   std::size_t replies = 0;             // to those flights

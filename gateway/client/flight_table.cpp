@@ -38,4 +38,14 @@ bool FlightTable::has_recent(Peer peer, bool writes) const {
   return false;
 }
 
+bool FlightTable::has_repeatable(const Batch& batch, Peer peer) const {
+  for (const Flights* flights : {&current_, &overdue_}) {
+    for (const std::uint64_t id : batch.flights) {
+      const auto found = flights->find(id);
+      if (found != flights->end() && found->second.peer == peer && found->second.is_repeatable()) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace dkv::client

@@ -73,6 +73,8 @@ class FlightTable {
   std::optional<Peer> only_peer() const;
   /// Whether one of the newest few flights carries operations of this kind to the peer.
   bool has_recent(Peer peer, bool writes) const;
+  /// Whether the batch has a repeatable flight to the peer. Other flights may stay until the deadline.
+  bool has_repeatable(const Batch& batch, Peer peer) const;
 
  private:
   using Flights = std::map<std::uint64_t, Flight>;

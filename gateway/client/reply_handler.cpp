@@ -60,6 +60,11 @@ void ReplyHandler::on_reply(const Flight& flight, rpc::Reply& reply) {
 void ReplyHandler::on_error(const Flight& flight, const Error& error) {
   cluster_.on_error(flight.peer, error);
   if (error.code == Errc::unauthenticated) return on_refused_login(flight);
+  if (error.code == Errc::unknown_outcome) {  // the node has discarded the reply
+    for (const Share& share : flight.shares) {
+      if (Batch* batch = batches_.find(share.ticket)) batch->is_paced = true;
+    }
+  }
   std::vector<OperationResult> results(flight.codes.size() - flight.typed.size(),
                                        OperationResult::failed(error.code, cluster_.problem()));
   on_results(flight, results);
@@ -117,6 +122,7 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
     if (is_crowded_out && batch.value_room > 0) {
       batch.results[place] = std::move(result);
       crowded_out.push_back(place);
+      batch.is_paced = true;
       continue;
     }
     const Verdict verdict = judge(result.code, repeatable(batch, place, as_one));

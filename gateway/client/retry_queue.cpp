@@ -11,8 +11,10 @@ constexpr std::chrono::milliseconds kLongestPause{100};
 }  // namespace
 
 void RetryQueue::add(Batch& batch, const Share& share, When when) {
-  const Time now = Clock::now();
-  shares_.emplace(when == When::at_once ? now : now + pause(batch.setbacks++), share);
+  std::chrono::milliseconds delay{};
+  if (batch.is_paced) delay = kFirstPause;
+  if (when == When::after_pause) delay = pause(batch.setbacks++);
+  shares_.emplace(Clock::now() + delay, share);
 }
 
 void RetryQueue::add_all(const Flight& flight, const std::string& problem, When when) {

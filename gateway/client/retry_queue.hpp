@@ -16,6 +16,7 @@ class RetryQueue {
 
   RetryQueue(PendingBatches& batches, std::uint64_t seed) : batches_(batches), random_(seed) {}
 
+  /// For a paced batch even `at_once` takes a moment, so that its shares take turns.
   void add(Batch& batch, const Share& share, When when);
   /// Adds the unfinished operations of the flight, with `problem` as their last failure. Requires that the
   /// flight was not executed, or is repeatable.

@@ -103,7 +103,9 @@ void Sender::send_atomic(const Batch& batch, const Share& share, bool has_writes
 }
 
 /// Adds operations to the frame for their shard, which is cut by the limits of a request.
-void Sender::gather(const Batch& batch, const Share& share) {
+void Sender::gather(Batch& batch, const Share& share) {
+  if (batch.is_paced && flights_.has_repeatable(batch, share.target->peer))
+    return retries_.add(batch, {share.ticket, share.first, share.count, {}}, RetryQueue::When::at_once);
   const auto places = batch.places_of(share);
   const bool has_writes = std::any_of(places.begin(), places.end(),
                                       [&](std::uint32_t place) { return writes(batch.operations[place]); });
@@ -128,8 +130,8 @@ void Sender::gather(const Batch& batch, const Share& share) {
     open.bytes += size;
   }
   open.shares.push_back(part);
-  const bool is_long = part.count >= kLongBatch;
-  if (is_long || open.operations >= kGatheredOperations || open.bytes >= kGatheredBytes) send(open);
+  const bool goes_now = part.count >= kLongBatch || batch.is_paced;
+  if (goes_now || open.operations >= kGatheredOperations || open.bytes >= kGatheredBytes) send(open);
 }
 
 void Sender::send_due(Time now) {

@@ -65,7 +65,7 @@ class Sender {
   void part(Batch& batch, const Share& share);
   Target target_of(const Batch& batch, std::uint32_t place);
   void send_atomic(const Batch& batch, const Share& share, bool has_writes);
-  void gather(const Batch& batch, const Share& share);
+  void gather(Batch& batch, const Share& share);
   Gathering& gathering_for(const Target& target, bool writes, const Batch& batch);
   void send(Gathering& gathering);
   void send_release(const Target& target, const Release& release);

@@ -63,6 +63,42 @@ TEST(ClientFailure, FollowsMovedAtOnceAndLearnsTheNewTopology) {
   EXPECT_EQ(cluster.a.requests(), asked);
 }
 
+TEST(ClientFailure, SendsOneRequestAtATimeAfterTheNodeDiscardedReplies) {
+  constexpr std::size_t kShards = 4;
+  FakeNode node;
+  Topology topology = topology_of(std::vector<const FakeNode*>(kShards, &node));
+  topology.nodes.resize(1);
+  for (ShardInfo& shard : topology.shards) shard.primary = NodeId{1};
+  node.set_topology(topology);
+  Client client(seeded(node));
+  std::vector<std::string> keys;
+  for (std::size_t shard = 0; shard < kShards; ++shard) keys.push_back(key_of_shard(shard, kShards));
+  std::vector<Operation> gets;
+  for (const std::string& key : keys) {
+    ASSERT_TRUE(client.put(key, key));
+    gets.push_back({OpCode::get, key, {}});
+  }
+  // Replies wait for a status request. If there are several by then, all are discarded.
+  const auto waiting = std::make_shared<std::map<std::uint64_t, std::string>>();
+  node.set_script([&node, waiting](const rpc::Request& request) {
+    if (request.type != rpc::Type::status) {
+      waiting->emplace(request.request_id, node.answer(request));
+      return std::vector<std::string>{};
+    }
+    std::vector<std::string> replies{node.answer(request)};
+    for (const auto& [id, reply] : *waiting) {
+      const rpc::Reply discarded{id, Error{Errc::unknown_outcome, "reply discarded"}};
+      replies.push_back(waiting->size() == 1 ? reply : rpc::encode(discarded));
+    }
+    waiting->clear();
+    return replies;
+  });
+  client.submit(gets);
+  Completion completion;
+  while (!client.wait_any(150ms, completion)) ASSERT_TRUE(client.status(node.endpoint()));
+  for (std::size_t i = 0; i < kShards; ++i) EXPECT_EQ(completion.results[i].value, keys[i]);
+}
+
 TEST(ClientFailure, DoesNotFollowANodeWithAnOlderTopology) {
   TwoNodes cluster;
   const Topology third = topology_of({&cluster.a, &cluster.b}, 3);

@@ -1,5 +1,6 @@
 """The Python client among scripted nodes: MOVED, refusals, silence, garbage."""
 
+import asyncio
 import contextlib
 import pathlib
 import re
@@ -13,7 +14,7 @@ import msgpack
 import zmq
 
 import distrikv
-from distrikv import protocol
+from distrikv import bulk, protocol
 from forked import in_child
 
 
@@ -968,6 +969,38 @@ class ClientTest(FakeNodeTest):
         self.assertRaises(TypeError, client.get_many, "key")
         node.script = refuse(10)
         self.assertRaises(distrikv.IoError, client.get_many, ["k"])
+
+    def test_sends_one_request_at_a_time_after_the_node_discarded_replies(self):
+        node = self.node()
+        shards = range(1, 9)
+        node.topology = msgpack.packb([2, 1, 99, 4711, "test", [[1, "a", "h:1", node.endpoint, "h:2", "h:3", "h:4"]],
+                                       [[i, f"s{i}", 1, 1, [], [], 0, 0, 0, []] for i in shards], [[1, 4712, 1]],
+                                       [[2048 * (i - 1), 2048 * i - 1, i] for i in shards]])
+        client = self.client(node)
+        items = {f"k{i}": b"%d" % i for i in range(16)}
+        client.put_many(items)
+        has_successor = [False]
+
+        def discard_concurrent_replies(operations, request_id):
+            has_successor.append(node._socket.poll(30))
+            if any(has_successor[-2:]):
+                return [msgpack.packb([1, 0, request_id, [8, "reply discarded"]])]
+            return node.serve(operations, request_id)
+        node.script = discard_concurrent_replies
+        self.assertEqual(client.get_many(items), list(items.values()))
+
+    def test_get_many_goes_on_after_a_round_that_timed_out_on_large_values(self):
+        values = {b"%d" % i: bytes([i]) * bulk.ROUND_BYTES for i in range(4)}
+        gets, rounds = [distrikv.get(key) for key in values], []
+
+        async def two_in_time(operations):
+            rounds.append(len(operations))
+            return [protocol.Result(0, value=values[one.key]) if place < 2 and values[one.key] else protocol.Result(7)
+                    for place, one in enumerate(operations)]
+        self.assertTrue(asyncio.run(bulk.get_many(two_in_time, gets)) == list(values.values()))
+        self.assertEqual(rounds, [4, 1, 1])
+        values[b"1"] = None  # its shard is down
+        self.assertRaises(distrikv.Unavailable, asyncio.run, bulk.get_many(two_in_time, gets))
 
     def test_put_many_reports_the_outcome_of_every_key(self):
         node = self.node()
