@@ -9,7 +9,7 @@
 #include "actors/router/router_actor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/steward/steward_actor.hpp"
-#include "actors/store/checkpoint_actor.hpp"
+#include "actors/store/checkpoint/checkpoint_actor.hpp"
 #include "actors/store/memory_store.hpp"
 #include "actors/store/reader_actor.hpp"
 #include "actors/watch/watch_actor.hpp"

@@ -17,7 +17,7 @@
 #include "actors/runtime/disk.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/steward/user_policy.hpp"
-#include "actors/store/scrubber.hpp"
+#include "actors/store/checkpoint/scrubber.hpp"
 
 namespace dkv {
 

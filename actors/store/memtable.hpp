@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/store/outcome_expiry.hpp"
+#include "actors/store/reserved/outcome_expiry.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {

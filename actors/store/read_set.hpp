@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "actors/store/highest_numbers.hpp"
 #include "actors/store/memtable.hpp"
+#include "actors/store/reserved/highest_numbers.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/rpc.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/http/server/server.hpp"
 #include "messages/limits.hpp"
 

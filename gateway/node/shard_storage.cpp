@@ -5,7 +5,7 @@
 #include "actors/log/log.hpp"
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 
 namespace dkv {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "actors/assembly.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/data_folder.hpp"
 
 namespace dkv {

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/repairs.hpp"
 #include "gateway/node/small_file.hpp"

@@ -27,7 +27,7 @@ set(http ${PROJECT_SOURCE_DIR}/gateway/http)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
 decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
 decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/json_check.cpp ${http}/kv/scan.cpp ${http}/json.cpp)
-decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/store_format.cpp ${actors}/runtime/memory_disk.cpp)
+decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 

@@ -8,7 +8,7 @@
 #include <sys/resource.h>
 
 #include "actors/runtime/descriptor.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/waiting_requests.hpp"
 
 namespace dkv {

@@ -11,9 +11,9 @@
 #include <thread>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/compactor.hpp"
-#include "actors/store/lmdb_store.hpp"
-#include "actors/store/store_check.hpp"
+#include "actors/store/checkpoint/compactor.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
+#include "actors/store/lmdb/store_check.hpp"
 
 namespace dkv {
 namespace {

@@ -9,11 +9,11 @@
 #include <string>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/highest_numbers.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
+#include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/memory_store.hpp"
+#include "actors/store/reserved/highest_numbers.hpp"
 #include "actors/store/shard_copy.hpp"
-#include "actors/store/store_check.hpp"
 #include "actors/store/store_space.hpp"
 
 namespace dkv {

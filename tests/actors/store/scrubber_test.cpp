@@ -1,5 +1,5 @@
 // When a store is scrubbed, and how fast.
-#include "actors/store/scrubber.hpp"
+#include "actors/store/checkpoint/scrubber.hpp"
 
 #include <algorithm>
 #include <array>

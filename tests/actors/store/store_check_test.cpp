@@ -1,6 +1,6 @@
 // What the check of a store finds: everything that LMDB or a reader would be misled by, and nothing in a
 // store that LMDB made.
-#include "actors/store/store_check.hpp"
+#include "actors/store/lmdb/store_check.hpp"
 
 #include <cstring>
 #include <filesystem>
@@ -10,7 +10,7 @@
 #include <sstream>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "tests/sim/random.hpp"
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/memory_disk.hpp"
-#include "actors/store/lmdb_store.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/small_file.hpp"
 
 namespace dkv {

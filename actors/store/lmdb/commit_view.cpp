@@ -1,0 +1,56 @@
+#include "actors/store/lmdb/commit_view.hpp"
+
+#include <algorithm>
+
+#include "actors/store/lmdb/data_file.hpp"
+#include "actors/store/lmdb/store_check.hpp"
+
+namespace dkv::lmdb {
+
+Result<std::shared_ptr<const CommitView>> CommitView::of(MDB_env* env, const Trees& trees) {
+  const std::shared_ptr<CommitView> view(new CommitView(env));
+  int code = view->for_reader_.code() != 0 ? view->for_reader_.code() : view->for_writer_.code();
+  if (!trees.map.bytes().empty() && code != MDB_PANIC) {
+    if (auto mapped = view->map_trees(env, trees.map); !mapped) return mapped.error();
+  }
+  // This also makes the transactions read the list of databases, which they do only once.
+  for (const Tree tree : {Tree::records, Tree::expiry}) {
+    for (MDB_txn* txn : {view->for_reader(), view->for_writer()}) {
+      if (code == 0) code = mdb_stat(txn, trees.handle(tree), &view->sizes_[static_cast<std::size_t>(tree)]);
+    }
+  }
+  if (code != 0) return failure("cannot start a read transaction", code);
+  return std::shared_ptr<const CommitView>(view);
+}
+
+Result<void> CommitView::map_trees(MDB_env* env, const Map& map) {
+  mdb_filehandle_t descriptor = -1;
+  mdb_env_get_fd(env, &descriptor);
+  const DataFile file(descriptor);
+  StoreOutline outline(file);
+  if (auto sound = outline.result(); !sound) return sound;
+  if (for_reader() != nullptr &&
+      (outline.is_blank() || outline.pages().transaction() != mdb_txn_id(for_reader())))
+    outline.add_problem(std::nullopt, "the meta page of the last commit is lost");
+  foreign_pages_ = outline.pages().claimed();
+  const std::size_t page_bytes = outline.pages().page_bytes();
+  const std::uint64_t pages = std::min<std::uint64_t>(foreign_pages_.size(), outline.pages().last_page() + 1);
+  for (const Tree tree : {Tree::records, Tree::expiry}) {
+    const LmdbPages::Tree& described = tree == Tree::records ? outline.records() : outline.expiry();
+    const bool is_sound =
+        described.root == lmdb_layout::kNoPage
+            ? described.depth == 0
+            : described.root < pages && described.depth > 0 && described.depth <= lmdb_layout::kMaxDepth;
+    if (!is_sound) outline.add_problem(described.described_at, "the root of a database is damaged");
+    mapped_[static_cast<std::size_t>(tree)] =
+        MappedTree{.file = {map.bytes().data(), std::min(map.bytes().size(), pages * page_bytes)},
+                   .page_bytes = page_bytes,
+                   .root = static_cast<std::uint32_t>(described.root),
+                   .depth = described.depth,
+                   .has_records = tree == Tree::records,
+                   .foreign_pages = &foreign_pages_};
+  }
+  return outline.result();
+}
+
+}  // namespace dkv::lmdb

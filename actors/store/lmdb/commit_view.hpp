@@ -1,0 +1,47 @@
+// The state of an environment after one commit, with everything above its two large trees checked: the meta
+// pages, the free list, the list of databases and "meta". The writer makes it, and the reader then uses its
+// read transaction. So the reader never touches those pages.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "actors/store/lmdb/handles.hpp"
+#include "actors/store/lmdb/prefetch.hpp"
+#include "actors/store/lmdb/trees.hpp"
+
+namespace dkv::lmdb {
+
+/// Must be gone before its environment is closed.
+class CommitView {
+ public:
+  /// Of the last commit. The writer's thread only. Errors: corrupt, io_error.
+  static Result<std::shared_ptr<const CommitView>> of(MDB_env* env, const Trees& trees);
+  CommitView(const CommitView&) = delete;
+  CommitView& operator=(const CommitView&) = delete;
+
+  /// A transaction belongs to one thread at a time, so each has its own.
+  MDB_txn* for_reader() const { return for_reader_.get(); }
+  MDB_txn* for_writer() const { return for_writer_.get(); }
+  /// Null if the page format is unknown.
+  const MappedTree* mapped(Tree tree) const {
+    const std::optional<MappedTree>& found = mapped_[static_cast<std::size_t>(tree)];
+    return found ? &*found : nullptr;
+  }
+  const MDB_stat& sizes(Tree tree) const { return sizes_[static_cast<std::size_t>(tree)]; }
+
+ private:
+  explicit CommitView(MDB_env* env) : for_reader_(env, MDB_RDONLY), for_writer_(env, MDB_RDONLY) {}
+  Result<void> map_trees(MDB_env* env, const Map& map);
+
+  Transaction for_reader_;
+  Transaction for_writer_;
+  std::vector<bool> foreign_pages_;
+  std::array<std::optional<MappedTree>, kTreeCount> mapped_;
+  std::array<MDB_stat, kTreeCount> sizes_{};
+};
+
+}  // namespace dkv::lmdb

@@ -1,0 +1,507 @@
+#include "actors/store/lmdb/lmdb_store.hpp"
+
+#include <algorithm>
+#include <atomic>
+
+#include "actors/store/lmdb/environment.hpp"
+#include "actors/store/lmdb/handles.hpp"
+#include "actors/store/lmdb/lookup_guard.hpp"
+#include "actors/store/lmdb/map.hpp"
+#include "actors/store/lmdb/outcomes.hpp"
+#include "actors/store/lmdb/record_writer.hpp"
+#include "actors/store/lmdb/scan_guard.hpp"
+#include "actors/store/lmdb/scrub.hpp"
+#include "actors/store/lmdb/space.hpp"
+#include "actors/store/lmdb/store_format.hpp"
+#include "actors/store/lmdb/write_loader.hpp"
+#include "messages/reserved/outcomes.hpp"
+
+namespace dkv {
+
+using lmdb::failure;
+using lmdb::to_val;
+using lmdb::to_view;
+using lmdb::Tree;
+
+namespace {
+
+// A checkpoint, or a node that stops, waits for one step of a compaction.
+constexpr std::size_t kMostStepBytes = std::size_t{8} << 20;
+// A checkpoint drops this many outcomes more than it writes records, at most. Writers may be waiting for it.
+constexpr std::size_t kExtraPurgedOutcomes = 4'000'000;
+// 4 MiB, for 4 GiB of the file.
+constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
+
+lmdb_layout::Library loaded_library() {
+  lmdb_layout::Library library;
+  mdb_version(&library.major, &library.minor, nullptr);
+  return library;
+}
+
+/// Writes records until so many bytes are dirty.
+Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
+                        lmdb::WriteLoader& loader, std::size_t bytes) {
+  lmdb::RecordWriter writer(txn);
+  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
+  const std::size_t page_bytes = txn.page_bytes();
+  const MappedTree* committed = txn.committed().mapped(Tree::records);
+  std::vector<RecordView> outcomes;
+  for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
+    if (committed != nullptr) loader.before_write(*committed, at);
+    const Record& record = at.record();
+    const RecordView view{at.key(), record.version, record.value, record.expires_ms};
+    const bool is_outcome = is_outcome_key(view.key);
+    const bool is_gone = record.removed || (is_outcome && expired.covers(view.expires_ms));
+    if (is_outcome && !is_gone) {
+      const std::string_view previous = outcomes.empty() ? std::string_view() : outcomes.back().key;
+      dirty += lmdb::outcome_cost(previous, view.key, page_bytes) + view.value.size();
+      outcomes.push_back(view);
+      continue;
+    }
+    if (const int code = is_gone ? writer.remove(view.key) : writer.put(view); code != 0)
+      return txn.failure("cannot write a record", code);
+    dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
+  }
+  if (const int code = lmdb::put_outcomes(txn, outcomes); code != 0)
+    return txn.failure("cannot write a record", code);
+  return {};
+}
+
+Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all) {
+  lmdb::RecordWriter writer(txn);
+  if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
+  for (const RecordView& record : all) {
+    if (const int code = writer.put(record); code != 0) return txn.failure("cannot write a record", code);
+  }
+  return {};
+}
+
+}  // namespace
+
+/// The named databases, and what "meta" says.
+struct LmdbStore::Databases {
+  const ShardId shard;
+  const lmdb_layout::Library library;
+  lmdb::Environment env;
+  ScanStreams scan_streams;                   // the reader's
+  lmdb::CheckMemo memo{kPagesPerReaderMemo};  // likewise
+  lmdb::LookupGuard lookups{memo};            // likewise
+  std::atomic<std::uint64_t> applied_epoch{0};
+  std::atomic<std::uint64_t> applied_seq{0};
+  std::optional<Import> import;  // the writer's
+  Position reached;              // likewise
+  lmdb::Space space;             // likewise
+
+  Databases(const std::string& path, ShardId of, const LmdbOptions& options)
+      : shard(of),
+        library(options.library.value_or(loaded_library())),
+        env(path, library, options.min_map_bytes, [this](MDB_txn* txn) { return check_meta(txn); }),
+        space(env, import,
+              {library, options.min_map_bytes, std::min(options.transaction_bytes, kMostStepBytes)}) {}
+
+  Position applied() const { return {Epoch{applied_epoch}, Seq{applied_seq}}; }
+  void set_applied(Position position) {
+    applied_epoch = position.epoch.value;
+    applied_seq = position.seq.value;
+    reach(position);
+  }
+  /// Assigns only a new value, because the reader may look at it while the environment is opened again.
+  void reach(Position position) {
+    if (reached < position) reached = position;
+  }
+
+  Result<void> check_meta(MDB_txn* txn);
+
+  // The reader's thread.
+  /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
+  Result<std::string_view> find(std::string_view key);
+  Result<RecordView> decode(std::string_view key, std::string_view stored) const;
+  Result<RecordHead> head_of(std::string_view key, std::string_view stored, Check check);
+  void start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree, bool is_up,
+                   Uncached* missing);
+  MDB_stat sizes_of_records();
+
+  // The writer's thread.
+  Result<void> attempt(const std::function<Result<void>()>& write);
+  lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
+  Result<void> purge_outcomes(const Memtable& memtable, std::size_t bytes);
+  int put_position(MDB_txn* txn, std::string_view name, Position position) const;
+  Result<void> commit(lmdb::WriteTransaction& txn, Position new_applied, std::optional<Import> new_import,
+                      Position new_reached = {});
+  Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes);
+  Result<void> begin_import(Position at);
+  Result<void> add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key, Position at);
+};
+
+/// There is no guard if the page format is unknown. Without `missing` the scan may wait for the disk.
+void LmdbStore::Databases::start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree,
+                                       bool is_up, Uncached* missing) {
+  if (tree == nullptr) return;
+  std::optional<lmdb::ScanCache> cache;
+  if (missing != nullptr) cache.emplace(lmdb::ScanCache{env.reader_cache(), scan_streams, *missing});
+  guard.emplace(*tree, memo, is_up, cache);
+}
+
+/// A checkpoint with a record for each page needs most pages, and would wait for each that is not in the page
+/// cache. A smaller one has no use for their neighbours.
+lmdb::ReadAhead LmdbStore::Databases::read_ahead_for(const Memtable& memtable) const {
+  const MDB_stat& about = env.latest()->sizes(Tree::records);
+  const bool helps = memtable.size() >= about.ms_leaf_pages + about.ms_overflow_pages;
+  return lmdb::ReadAhead(helps ? env.trees().map.bytes() : std::span<char>());
+}
+
+Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
+  const MDB_dbi meta = env.trees().meta;
+  const auto lookup = [&](std::string_view name, std::string_view& out) {
+    MDB_val key = to_val(name);
+    MDB_val value;
+    const int code = mdb_get(txn, meta, &key, &value);
+    if (code == 0) out = to_view(value);
+    return code;
+  };
+  const auto insert = [&](std::string_view name, std::string_view bytes) {
+    MDB_val key = to_val(name);
+    MDB_val value = to_val(bytes);
+    return mdb_put(txn, meta, &key, &value, 0);
+  };
+  const std::string own_shard = std::to_string(shard.value);
+  std::string_view found;
+  int code = lookup("format", found);
+  if (code == MDB_NOTFOUND) {
+    code = insert("format", kStoreFormat);
+    if (code == 0) code = insert("shard", own_shard);
+    if (code != 0) return failure("cannot write metadata", code);
+    return {};
+  }
+  if (code != 0) return failure("cannot read metadata", code);
+  if (found != kStoreFormat) {
+    return Error{Errc::wrong_version, "store: format version " + std::string(found) +
+                                          " is not supported; this release reads version " +
+                                          std::string(kStoreFormat)};
+  }
+  if (lookup("shard", found) != 0 || found != own_shard) {
+    return Error{Errc::in_use,
+                 "store: data.mdb belongs to shard number " + std::string(found) + ", not " + own_shard};
+  }
+  const Error unreadable{Errc::corrupt, "store: the checkpoint position is damaged; run distrikv check"};
+  if (lookup("applied", found) == 0) {
+    const auto position = decode_position(found);
+    if (!position) return unreadable;
+    set_applied(*position);
+  }
+  if (lookup("reached", found) == 0) {
+    const auto position = decode_position(found);
+    if (!position) return unreadable;
+    reach(*position);
+  }
+  import.reset();
+  if (lookup("import", found) == 0) {
+    import = decode_import(found);
+    if (!import) return Error{Errc::corrupt, "store: the snapshot progress is damaged; run distrikv check"};
+  }
+  return {};
+}
+
+LmdbStore::LmdbStore(std::unique_ptr<Databases> databases, LmdbOptions options)
+    : databases_(std::move(databases)), options_(options) {}
+LmdbStore::~LmdbStore() = default;
+
+Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const std::string& path, ShardId shard,
+                                                   LmdbOptions options) {
+  auto databases = std::make_unique<Databases>(path, shard, options);
+  if (auto opened = databases->env.open(); !opened) return opened.error();
+  return std::unique_ptr<LmdbStore>(new LmdbStore(std::move(databases), options));
+}
+
+Result<std::optional<StoredRecord>> LmdbStore::get(std::string_view key, std::size_t most_bytes) {
+  const auto stored = databases_->find(key);
+  if (!stored) return stored.error();
+  if (stored->data() == nullptr) return std::optional<StoredRecord>{};
+  if (const std::size_t size = value_size(*stored); size > most_bytes) {
+    const auto head = databases_->head_of(key, *stored, Check::header);
+    if (!head) return head.error();
+    return std::optional(StoredRecord{head->version, size, {}, head->expires_ms});
+  }
+  const auto record = databases_->decode(key, *stored);
+  if (!record) return record.error();
+  return std::optional(StoredRecord::of(*record, most_bytes));
+}
+
+Result<std::optional<RecordHead>> LmdbStore::head_of(std::string_view key, Check check) {
+  const auto stored = databases_->find(key);
+  if (!stored) return stored.error();
+  if (stored->data() == nullptr) return std::optional<RecordHead>{};
+  const auto head = databases_->head_of(key, *stored, check);
+  if (!head) return head.error();
+  return std::optional(*head);
+}
+
+Result<std::string_view> LmdbStore::Databases::find(std::string_view key) {
+  const auto view = env.read();
+  if (!view) return view.error();
+  if (const MappedTree* tree = (*view)->mapped(Tree::records)) {
+    if (auto checked = lookups.before_get(*tree, key); !checked) return checked.error();
+  }
+  MDB_val wanted = to_val(key);
+  MDB_val found;
+  const int code = mdb_get((*view)->for_reader(), env.trees().records, &wanted, &found);
+  if (code == MDB_NOTFOUND) return std::string_view{};
+  if (code != 0) return failure("cannot read a record", code);
+  return to_view(found);
+}
+
+Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::string_view stored) const {
+  auto record = decode_record(key, stored);
+  if (!record) record = env.trees().map.locate_error(stored, record.error());
+  return record;
+}
+
+/// Of what find() has returned.
+Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::string_view stored, Check check) {
+  const MappedTree* tree = (*env.read())->mapped(Tree::records);
+  if (check == Check::header && tree != nullptr) {
+    lmdb::TreeChecker checker(*tree, memo);
+    if (checker.check_head(key, stored) == lmdb::Reach::damaged) return checker.error();
+  } else if (const auto record = decode(key, stored); !record) {
+    return record.error();
+  }
+  return head_in(stored);
+}
+
+std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
+                                Uncached* missing) {
+  const auto view = databases_->env.read();
+  const MappedTree* tree = view ? (*view)->mapped(Tree::records) : nullptr;
+  if (tree == nullptr) return 0;
+  if (missing == nullptr) return databases_->lookups.prefetch(*tree, keys, nullptr);
+  const CacheCheck check{databases_->env.reader_cache(), *missing, whole_records};
+  return databases_->lookups.prefetch(*tree, keys, &check);
+}
+
+void LmdbStore::end_batch() {
+  databases_->lookups.forget();
+  databases_->env.end_reading();
+}
+
+Result<void> LmdbStore::scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
+  return scan_cached(from, true, choose, visit, nullptr);
+}
+
+Result<void> LmdbStore::scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) {
+  return scan_cached(before, false, choose, visit, nullptr);
+}
+
+Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
+                                    const Visitor& visit, Uncached* missing) {
+  const MDB_cursor_op first = !from.empty() ? MDB_SET_RANGE : is_up ? MDB_FIRST : MDB_LAST;
+  const MDB_cursor_op next = is_up ? MDB_NEXT : MDB_PREV;
+  end_batch();
+  const auto view = databases_->env.read();
+  if (!view) return view.error();
+  const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().records);
+  if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
+  std::optional<lmdb::ScanGuard> guard;
+  databases_->start_guard(guard, (*view)->mapped(Tree::records), is_up, missing);
+  if (guard && !guard->seek(from)) return guard->result();
+  MDB_val key = to_val(from);
+  MDB_val value;
+  int code = mdb_cursor_get(cursor.get(), &key, &value, first);
+  // Downwards it stands on what is not before `from` any more, or behind the last record.
+  const bool overshot = next == MDB_PREV && first == MDB_SET_RANGE && (code == 0 || code == MDB_NOTFOUND);
+  if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
+  while (code == 0) {
+    const Step step = choose(to_view(key));
+    if (guard && !(step == Step::show ? guard->read() : guard->pass())) return guard->result();
+    if (step == Step::stop) return {};
+    if (step == Step::show) {
+      const auto record = databases_->decode(to_view(key), to_view(value));
+      if (!record) return record.error();
+      if (!visit(*record)) return {};
+    }
+    if (guard && !guard->step()) return guard->result();
+    code = mdb_cursor_get(cursor.get(), &key, &value, next);
+  }
+  if (code != MDB_NOTFOUND) return failure("cannot scan", code);
+  return {};
+}
+
+Position LmdbStore::applied() const { return databases_->applied(); }
+Position LmdbStore::reached() const { return databases_->reached; }
+
+Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit) {
+  return scan_cached_expiries(after, visit, nullptr);
+}
+
+Result<void> LmdbStore::scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                             Uncached* missing) {
+  const auto view = databases_->env.read();
+  if (!view) return view.error();
+  const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().expiry);
+  if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
+  const std::string last = encode_expiry(after.at_ms, after.key);
+  std::optional<lmdb::ScanGuard> guard;
+  databases_->start_guard(guard, (*view)->mapped(Tree::expiry), true, missing);
+  if (guard && !guard->seek(last)) return guard->result();
+  MDB_val key = to_val(last);
+  int code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_SET_RANGE);
+  for (; code == 0; code = mdb_cursor_get(cursor.get(), &key, nullptr, MDB_NEXT)) {
+    if (guard && !guard->pass()) return guard->result();
+    const auto at_ms = to_view(key) == last ? std::nullopt : expiry_in(to_view(key));
+    if (at_ms && !visit(*at_ms, to_view(key).substr(kExpiryBytes))) return {};
+    if (guard && !guard->step()) return guard->result();
+  }
+  if (code != MDB_NOTFOUND) return failure("cannot scan", code);
+  return {};
+}
+
+int LmdbStore::Databases::put_position(MDB_txn* txn, std::string_view name_bytes, Position position) const {
+  const std::string bytes = encode_position(position);
+  MDB_val name = to_val(name_bytes);
+  MDB_val value = to_val(bytes);
+  return mdb_put(txn, env.trees().meta, &name, &value, 0);
+}
+
+/// Ends a transaction of the writer: what it leaves in "meta" is what is remembered here.
+Result<void> LmdbStore::Databases::commit(lmdb::WriteTransaction& txn, Position new_applied,
+                                          std::optional<Import> new_import, Position new_reached) {
+  const MDB_dbi meta = env.trees().meta;
+  if (new_import && new_import->complete(new_applied)) new_import.reset();
+  int code = put_position(txn.get(), "applied", new_applied);
+  const std::string encoded = new_import ? encode_import(*new_import) : std::string{};
+  MDB_val name = to_val("import");
+  MDB_val value = to_val(encoded);
+  if (code == 0 && new_import) code = mdb_put(txn.get(), meta, &name, &value, 0);
+  if (code == 0 && !new_import && import) code = mdb_del(txn.get(), meta, &name, nullptr);
+  if (code != 0) return txn.failure("cannot commit", code);
+  return txn.commit([&] {
+    set_applied(new_applied);
+    reach(new_reached);
+    import = std::move(new_import);
+  });
+}
+
+Result<void> LmdbStore::Databases::attempt(const std::function<Result<void>()>& write) {
+  if (auto synced = space.sync_name(); !synced) return synced;
+  return env.attempt(write);
+}
+
+/// It precedes the memtable's records, which then reuse the pages.
+Result<void> LmdbStore::Databases::purge_outcomes(const Memtable& memtable, std::size_t bytes) {
+  lmdb::WriteLoader loader(env.trees().map.page_cache());
+  lmdb::OutcomePurge purge{memtable.outcomes().horizon_ms, memtable.size() + kExtraPurgedOutcomes};
+  while (purge.left > 0) {
+    lmdb::WriteTransaction txn(env);
+    if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+    const int code = lmdb::purge_outcomes(txn, {loader, env.trees().map.bytes()}, purge,
+                                          std::clamp<std::size_t>(bytes, 1, env.transaction_room()));
+    if (code != 0) return txn.failure("cannot delete expired outcomes", code);
+    if (auto committed = commit(txn, applied(), import); !committed) return committed;
+  }
+  return {};
+}
+
+Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto, std::size_t bytes) {
+  // A compaction repeats only the memtable's records in its new file, so outcomes wait for a later horizon.
+  const OutcomeExpiry expired = space.is_compacting() ? OutcomeExpiry{} : memtable.outcomes();
+  if (expired.horizon_ms != 0) {
+    if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
+  }
+  const lmdb::ReadAhead ahead = read_ahead_for(memtable);
+  lmdb::WriteLoader loader(env.trees().map.page_cache());
+  auto at = memtable.seek();
+  do {
+    lmdb::WriteTransaction txn(env);
+    if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+    const std::uint64_t fits = env.transaction_room();
+    auto written = write_some(txn, at, expired, loader, std::min(bytes, fits));
+    if (!written) return written;
+    if (!at.at_end() && reached < upto) {
+      if (const int code = put_position(txn.get(), "reached", upto); code != 0)
+        return txn.failure("cannot write a record", code);
+    }
+    if (auto committed = commit(txn, at.at_end() ? upto : applied(), import, upto); !committed)
+      return committed;
+  } while (!at.at_end());
+  return {};
+}
+
+Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
+  auto written =
+      databases_->attempt([&] { return databases_->write(memtable, applied, options_.transaction_bytes); });
+  databases_->space.on_checkpoint(memtable, written);
+  return written;
+}
+
+StoreSpace* LmdbStore::space() { return &databases_->space; }
+
+std::uint64_t LmdbStore::room() const { return databases_->env.room(); }
+
+std::uint64_t LmdbStore::reusable_bytes() const { return databases_->env.reusable_bytes(); }
+
+MDB_stat LmdbStore::Databases::sizes_of_records() {
+  const auto view = env.read();
+  return view ? (*view)->sizes(Tree::records) : MDB_stat{};
+}
+
+std::uint64_t LmdbStore::records() { return databases_->sizes_of_records().ms_entries; }
+
+std::uint64_t LmdbStore::bytes() {
+  const MDB_stat about = databases_->sizes_of_records();
+  return (std::uint64_t{about.ms_leaf_pages} + about.ms_overflow_pages) * about.ms_psize;
+}
+
+std::uint64_t LmdbStore::shared_pages() {
+  const MDB_stat about = databases_->sizes_of_records();
+  return std::uint64_t{about.ms_leaf_pages} * about.ms_psize;
+}
+
+Result<ScrubStep> LmdbStore::scrub(std::string_view resume_at, ScrubReads reads) {
+  if (!lmdb_layout::is_known(databases_->library))
+    return Error{Errc::wrong_version, "store: cannot scrub the pages of this version of LMDB"};
+  return lmdb::scrub_some(databases_->env.folder(), resume_at, reads);
+}
+
+ScrubProgress LmdbStore::load_scrub_progress() { return lmdb::load_scrub_progress(databases_->env.folder()); }
+
+void LmdbStore::save_scrub_progress(const ScrubProgress& progress) {
+  lmdb::save_scrub_progress(databases_->env.folder(), progress);
+}
+
+Result<void> LmdbStore::Databases::begin_import(Position at) {
+  lmdb::WriteTransaction txn(env);
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+  for (const Tree tree : {Tree::records, Tree::expiry}) {
+    if (const int code = txn.drop(tree); code != 0) return txn.failure("cannot delete all records", code);
+  }
+  if (const int code = put_position(txn.get(), "reached", at); code != 0)
+    return txn.failure("cannot delete all records", code);
+  reached = at;
+  return commit(txn, at, Import::starting_at(at));
+}
+
+Result<void> LmdbStore::begin_import(Position at) {
+  databases_->space.on_import();
+  return databases_->attempt([&] { return databases_->begin_import(at); });
+}
+
+Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key,
+                                             Position at) {
+  // After an error the last one may turn out to have come to the disk.
+  if (!import) return {};
+  DKV_ASSERT(at >= applied());
+  lmdb::WriteTransaction txn(env);
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+  if (auto written = write_all(txn, chunk); !written) return written;
+  Import taken = *import;
+  taken.add(chunk, next_key, at);
+  return commit(txn, applied(), std::move(taken));
+}
+
+Result<void> LmdbStore::import(const std::vector<RecordView>& records, std::string_view next_key,
+                               Position at) {
+  return databases_->attempt([&] { return databases_->add_chunk(records, next_key, at); });
+}
+
+std::optional<Import> LmdbStore::importing() const { return databases_->import; }
+
+}  // namespace dkv

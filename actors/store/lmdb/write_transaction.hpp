@@ -1,0 +1,76 @@
+// A write transaction whose cursors check each page before LMDB uses it. Private to the LMDB store.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "actors/store/lmdb/environment.hpp"
+#include "actors/store/lmdb/handles.hpp"
+#include "actors/store/lmdb/write_guard.hpp"
+
+namespace dkv::lmdb {
+
+/// For use inside Environment::attempt(). It is aborted unless committed, and usable only if code() is 0.
+class WriteTransaction {
+ public:
+  explicit WriteTransaction(Environment& env);
+
+  int code() const { return txn_.code(); }
+  /// For "meta", which is checked as a whole.
+  MDB_txn* get() const { return txn_.get(); }
+  /// The state that it starts from.
+  const CommitView& committed() const { return *committed_; }
+  std::size_t page_bytes() const { return env_.page_bytes(); }
+
+  /// Removes all entries of a tree. No cursor may use it afterwards. Returns LMDB's result.
+  int drop(Tree tree);
+  /// The Error for a result of this transaction or its cursors.
+  Error failure(const std::string& what, int code);
+  /// Its cursors must be gone. Errors: disk_full, io_error, corrupt. The last two may come after
+  /// `on_durable`.
+  Result<void> commit(const std::function<void()>& on_durable = {});
+
+ private:
+  friend class WriteCursor;
+  /// Null if the page format is unknown.
+  WriteGuard* guard_of(Tree tree);
+  /// MDB_CORRUPTED.
+  int note_damage(const WriteGuard& guard);
+
+  Environment& env_;
+  std::shared_ptr<const CommitView> committed_;
+  Transaction txn_;
+  std::array<std::optional<WriteGuard>, kTreeCount> guards_;
+  std::optional<Error> damage_;
+};
+
+/// Each function returns LMDB's result. Keys in ascending order are quickest. Usable only if code() is 0.
+class WriteCursor {
+ public:
+  WriteCursor(WriteTransaction& txn, Tree tree);
+
+  int code() const { return cursor_.code(); }
+  int get(std::string_view key, MDB_val& value);
+  /// `value` and `flags` are those of mdb_cursor_put().
+  int put(std::string_view key, MDB_val& value, unsigned flags);
+  int erase(std::string_view key);
+  /// Replaces `key` by the first one at or after it.
+  int seek(std::string_view& key);
+  /// Replaces `key`, which the cursor stands on, by the next one.
+  int next(std::string_view& key);
+
+ private:
+  int move(std::string_view& key, MDB_cursor_op operation);
+
+  WriteTransaction& txn_;
+  Cursor cursor_;
+  WriteGuard* guard_;
+  std::optional<TreePath> path_;
+};
+
+}  // namespace dkv::lmdb

@@ -1,0 +1,71 @@
+#include "actors/store/reserved/reserved_summary.hpp"
+
+#include <optional>
+#include <utility>
+
+#include "messages/reserved/outcomes.hpp"
+
+namespace dkv {
+
+/// Content types sort first in their slot, so each slot that has reserved records costs one seek.
+bool may_hold_types(Store& store) {
+  bool found = false;
+  for (std::optional<std::uint16_t> slot = std::uint16_t{0}; slot && !found;) {
+    const std::string from = first_type_key(*std::exchange(slot, std::nullopt));
+    const auto look = [&](std::string_view key) {
+      found = is_type_key(key);
+      if (is_reserved(key)) slot = static_cast<std::uint16_t>(slot_in(key) + 1);
+      return Store::Step::stop;
+    };
+    if (!store.scan(from, look, [](const RecordView&) { return false; })) return true;
+  }
+  return found;
+}
+
+ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<bool> has_types)
+    : has_types_(has_types ? std::move(has_types) : std::make_shared<bool>(may_hold_types(store))) {
+  load_note(store);
+  look_for_outcomes(store);
+}
+
+void ReservedSummary::load(Store& store) {
+  load_note(store);
+  look_for_outcomes(store);
+  *has_types_ = *has_types_ || may_hold_types(store);
+}
+
+/// Any reserved record of a slot counts, so that one seek is enough.
+void ReservedSummary::look_for_outcomes(Store& store) {
+  bool found = false;
+  const auto look = [&](std::string_view key) {
+    found = is_reserved(key);
+    return Store::Step::stop;
+  };
+  if (!store.scan(reserved_key(0), look, [](const RecordView&) { return false; }) || found)
+    highest_numbers_.forget();
+}
+
+void ReservedSummary::load_note(Store& store) {
+  const auto note = store.get(kSlotsKey);
+  note_error_ = note ? std::nullopt : std::optional(note.error());
+  if (note && *note) raise_moved_by(SlotsNote::of((*note)->value).moved_by);
+}
+
+void ReservedSummary::observe_reserved_put(const Event& event) {
+  switch (reserved_kind(event.key)) {
+    case RecordKind::slots_note:
+      raise_moved_by(SlotsNote::of(event.value).moved_by);
+      break;
+    case RecordKind::content_type:
+      *has_types_ = true;
+      break;
+    case RecordKind::outcome:
+      highest_numbers_.add(once_id_in(event.key));
+      break;
+    case RecordKind::user:
+    case RecordKind::unknown:
+      break;
+  }
+}
+
+}  // namespace dkv

@@ -1,0 +1,59 @@
+// What a ShardCopy must know about its reserved records on every read, kept in memory to save a lookup.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "actors/store/reserved/highest_numbers.hpp"
+#include "actors/store/store.hpp"
+#include "messages/frame.hpp"
+#include "messages/reserved/values.hpp"
+
+namespace dkv {
+
+/// True also if the store cannot be scanned. It may read thousands of pages.
+bool may_hold_types(Store& store);
+
+/// moved_by() and has_types() only grow until the process restarts.
+class ReservedSummary {
+ public:
+  /// `has_types` starts as may_hold_types(), and outlives the summary. If it is null, the store is searched.
+  ReservedSummary(Store& store, std::shared_ptr<bool> has_types);
+
+  /// Adds what the store holds.
+  void load(Store& store);
+
+  /// Adds an event that is being applied.
+  void observe(const Event& event) {
+    if (event.type == EventType::remove) {
+      raise_moved_by(event.version.epoch.value);
+    } else if (is_reserved(event.key)) {
+      observe_reserved_put(event);
+    }
+  }
+
+  /// See SlotsNote::moved_by.
+  std::uint64_t moved_by() const { return moved_by_; }
+  /// Why the store's note could not be read the last time.
+  const std::optional<Error>& note_error() const { return note_error_; }
+  /// False only if no record has a content type.
+  bool has_types() const { return *has_types_; }
+  /// A content type is about to be written.
+  void expect_types() { *has_types_ = true; }
+  HighestNumbers& highest_numbers() { return highest_numbers_; }
+
+ private:
+  void look_for_outcomes(Store& store);
+  void load_note(Store& store);
+  void observe_reserved_put(const Event& event);
+  void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
+
+  std::uint64_t moved_by_ = 0;
+  std::optional<Error> note_error_;
+  std::shared_ptr<bool> has_types_;
+  HighestNumbers highest_numbers_;
+};
+
+}  // namespace dkv
