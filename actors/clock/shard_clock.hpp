@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -37,6 +38,14 @@ class ShardClock {
   /// Since 1970, or about that.
   Duration at(TimePoint now) const { return std::max(now.time_since_epoch() + ahead(), Duration{}); }
   TimePoint when(Duration time) const { return TimePoint{} + time - ahead(); }
+  /// Whether a record with this expiry time has expired. 0 means never.
+  bool is_over(std::uint64_t expires_ms, TimePoint now) const {
+    return expires_ms != 0 && expires_ms <= in_ms(at(now));
+  }
+  /// Its time to live: at least 1, or 0 if it never expires.
+  std::uint64_t ttl_ms(std::uint64_t expires_ms, TimePoint now) const {
+    return expires_ms == 0 ? 0 : expires_ms - std::min(expires_ms - 1, in_ms(at(now)));
+  }
   /// This is the shard's time, and not a guess.
   bool is_known() const { return known_; }
 

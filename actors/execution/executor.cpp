@@ -142,7 +142,7 @@ void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, R
 
 /// These deletes precede a batch, because its results depend on them even if it aborts.
 void Executor::remove_expired(Operations operations, TimePoint now, Effects& out) {
-  if (now < state_.copy.next_expiry() || journal_.backpressure()) return;
+  if (now < state_.copy.expiries().next_record() || journal_.backpressure()) return;
   for (const Operation& operation : operations) {
     if (!records_.look_up(operation.key, Store::Check::header)) break;
   }

@@ -1,5 +1,6 @@
 #include "actors/execution/expiry_sweeper.hpp"
 
+#include "actors/store/expiry_scan.hpp"
 #include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
@@ -24,8 +25,13 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
     journal_.append(is_owned ? Event{EventType::remove, key, {}} : state_.foreign_removal(key), out);
     return true;
   };
-  const auto finished = state_.copy.take_expired(now, kMaxSweptPerStep, remove, disk_);
-  if (!disk_.is_pending() && now >= next_horizon()) expire_outcomes(now, out);
+  ExpiryScan scan(state_.copy, now, disk_);
+  const auto finished = scan.take_expired(kMaxSweptPerStep, remove);
+  if (!disk_.is_pending() && now >= next_horizon()) {
+    horizon_not_before_ = now + kHorizonInterval;
+    if (scan.stores_expired_outcome())
+      journal_.append({EventType::remove, horizon_key(state_.copy.wall_ms(now)), {}}, out);
+  }
   if (!disk_.is_pending()) disk_ = {};
   errors_.note(state_, "cannot scan for expired records", finished, out);
   if (!finished) {
@@ -33,12 +39,6 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
   } else if (!*finished) {
     not_before_ = now;
   }
-}
-
-void ExpirySweeper::expire_outcomes(TimePoint now, Effects& out) {
-  horizon_not_before_ = now + kHorizonInterval;
-  if (state_.copy.stores_expired_outcome(now, disk_))
-    journal_.append({EventType::remove, horizon_key(state_.copy.wall_ms(now)), {}}, out);
 }
 
 }  // namespace dkv

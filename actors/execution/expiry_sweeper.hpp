@@ -20,13 +20,15 @@ class ExpirySweeper {
   /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
   void tick(TimePoint now, bool may_write, Effects& out);
   TimePoint wake_at() const {
-    return disk_.is_pending() ? kNever
-                              : std::max(std::min(state_.copy.next_expiry(), next_horizon()), not_before_);
+    return disk_.is_pending()
+               ? kNever
+               : std::max(std::min(state_.copy.expiries().next_record(), next_horizon()), not_before_);
   }
 
  private:
-  TimePoint next_horizon() const { return std::max(state_.copy.next_outcome_expiry(), horizon_not_before_); }
-  void expire_outcomes(TimePoint now, Effects& out);
+  TimePoint next_horizon() const {
+    return std::max(state_.copy.expiries().next_outcome(), horizon_not_before_);
+  }
 
   PrimaryState& state_;
   Journal& journal_;

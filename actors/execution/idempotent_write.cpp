@@ -23,7 +23,7 @@ IdempotentWrite::IdempotentWrite(PrimaryState& state, OnceId id, std::span<const
 bool IdempotentWrite::has_outcome() const {
   if (!may_exist_) return false;
   const auto found = state_.copy.get_outcome(key_.view());
-  return !found || (*found && !state_.copy.is_over((*found)->expires_ms, now_));
+  return !found || (*found && !state_.copy.clock().is_over((*found)->expires_ms, now_));
 }
 
 std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& records) const {
@@ -32,7 +32,7 @@ std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& reco
   const auto found = state_.copy.get_outcome(key_.view());
   if (!found) return fail_all(found.error());
   // An expired outcome needs no delete, because the new one replaces it.
-  if (!*found || state_.copy.is_over((*found)->expires_ms, now_)) return std::nullopt;
+  if (!*found || state_.copy.clock().is_over((*found)->expires_ms, now_)) return std::nullopt;
   // R25: the first attempt may be on too few disks. A refusal would claim that it had no effect.
   if (state_.lacks_copies()) {
     return fail_all({Errc::unknown_outcome, "an earlier attempt of this write cannot be confirmed: " +

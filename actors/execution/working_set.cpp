@@ -42,7 +42,7 @@ OperationResult WorkingSet::get_pending(const Operation& operation, std::size_t 
   if (event.value.size() > room) return too_large_for_one_reply();
   room -= event.value.size();
   result.value = event.value;
-  result.ttl_ms = state_.copy.ttl_ms(event.expires_ms, now_);
+  result.ttl_ms = state_.copy.clock().ttl_ms(event.expires_ms, now_);
   if (operation.tells_type) result.content_type = pending_type(index);
   return result;
 }
@@ -57,7 +57,7 @@ Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Che
   auto found = state_.copy.look_up(key, check);
   if (!found || !found->version) return found;
   found->changed = std::min(found->changed, state_.event_of(*found->version));
-  if (!state_.copy.is_over(found->expires_ms, now_)) return found;
+  if (!state_.copy.clock().is_over(found->expires_ms, now_)) return found;
   if (const auto confirmed = confirm_expired(key); !confirmed) return confirmed.error();
   return ShardCopy::Presence{std::nullopt, expire(key).seq};
 }
@@ -65,7 +65,7 @@ Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Che
 template <class Stored>
 Result<std::optional<Stored>> WorkingSet::unless_expired(std::string_view key,
                                                          Result<std::optional<Stored>> found) {
-  if (!found || !*found || !state_.copy.is_over((*found)->expires_ms, now_)) return found;
+  if (!found || !*found || !state_.copy.clock().is_over((*found)->expires_ms, now_)) return found;
   if (const auto confirmed = confirm_expired(key); !confirmed) return confirmed.error();
   depend_on(expire(key).seq);
   return std::optional<Stored>{};

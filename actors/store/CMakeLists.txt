@@ -1,5 +1,5 @@
 dkv_library(dkv_store
-  SOURCES shard_copy.cpp shard_copy_expiry.cpp shard_copy_outcomes.cpp shard_copy_prefetch.cpp
+  SOURCES shard_copy.cpp expiry_scan.cpp prefetcher.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
           reader_actor.cpp read_set.cpp waiting_requests.cpp shard_copy_memory.cpp
           reserved/held_outcomes.cpp reserved/reserved_summary.cpp

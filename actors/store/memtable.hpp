@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -134,6 +135,12 @@ class Memtable {
   void prefetch_slot(const HashedKey& key) const;
   /// False: the key is not in here.
   bool prefetch_entry(const HashedKey& key) const;
+  /// Both steps, for keys that are about to be set. A single key would gain nothing.
+  void prefetch_writes(std::span<const HashedKey> keys) const {
+    if (keys.size() < 2) return;
+    for (const HashedKey& key : keys) prefetch_slot(key);
+    for (const HashedKey& key : keys) prefetch_entry(key);
+  }
   /// Up to `most` keys with their records, chosen by hash and so without bias. Valid until the next set().
   std::vector<std::pair<std::string_view, const Record*>> sample(std::size_t most) const;
   std::size_t size() const { return size_; }
@@ -218,6 +225,22 @@ class Memtable {
   bool last_run_sorted_ = true;
   bool is_sealed_ = false;
   OutcomeExpiry outcomes_;
+};
+
+/// The memtables above a store, the newest first. A lookup returns a removed record too, or else nullptr.
+struct Memtables {
+  const Memtable* active = nullptr;
+  const Memtable* frozen = nullptr;  ///< may be null
+  const Memtable* cached = nullptr;  ///< may be null; has only what the store has
+
+  const Record* find_unwritten(const HashedKey& key) const {
+    const Record* record = active->find(key);
+    return record != nullptr || frozen == nullptr ? record : frozen->find(key);
+  }
+  const Record* find(const HashedKey& key) const {
+    const Record* record = find_unwritten(key);
+    return record != nullptr || cached == nullptr ? record : cached->find(key);
+  }
 };
 
 }  // namespace dkv

@@ -28,7 +28,7 @@ class Page {
     if (is_beyond(record.key)) return false;
     if (is_reserved(record.key)) return leave_out_reserved();
     bytes_read_ += record.value.size();
-    if (expired_ != nullptr && copy_.is_over(record.expires_ms, now_)) {
+    if (expired_ != nullptr && copy_.clock().is_over(record.expires_ms, now_)) {
       expired_->emplace_back(record.key);
       return pass(record.key);
     }
@@ -41,7 +41,7 @@ class Page {
     if (group.empty()) {
       page_.items.push_back({std::string(record.key), record.version,
                              has_value ? std::string(record.value) : std::string(),
-                             copy_.ttl_ms(record.expires_ms, now_)});
+                             copy_.clock().ttl_ms(record.expires_ms, now_)});
     } else {
       group_ = group;
       passed_of_group_ = 0;

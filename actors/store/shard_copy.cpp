@@ -22,8 +22,6 @@ constexpr std::uint64_t kLookShare = 16;
 constexpr std::uint64_t kLeastRoomForMoves = std::uint64_t{4} << 20;
 // Of the room beside a frozen memtable: up to this share, writers may take as much as time has passed.
 constexpr double kInStep = 3.0 / 4;
-// A larger value takes longer to copy than to find in the store.
-constexpr std::size_t kMostRememberedBytes = 4096;
 // A frame's share of one event: lengths, types, numbers.
 constexpr std::uint64_t kEventOverheadBytes = 16;
 // Events whose memory is fetched together: it must still be in the cache when their turn comes.
@@ -43,7 +41,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       spare_(new_spare()),
       active_(std::make_unique<Memtable>(spare_)),
       held_(std::min(kMaxHeldOutcomeBytes, freeze_bytes() / 2)),
-      disk_reads_(self.node, options.has_readers),
+      prefetcher_(*store_, DiskReads(self.node, options.has_readers), measures()),
       store_applied_(store_->applied()),
       store_reached_(store_->reached()),
       last_(store_applied_),
@@ -60,8 +58,9 @@ const Error& ShardCopy::noted(const Error& error) const {
 /// With ten million keys a checkpoint of 128 MiB writes 2 GiB of pages. So a memtable grows until it is
 /// larger than the pages that its checkpoint may write.
 void ShardCopy::grow() {
-  store_pages_ = store_->shared_pages();
-  const std::uint64_t wanted = 1 + store_pages_ / std::max<std::size_t>(1, options_.freeze_bytes);
+  const std::uint64_t pages = store_->shared_pages();
+  prefetcher_.set_store_bytes(pages);
+  const std::uint64_t wanted = 1 + pages / std::max<std::size_t>(1, options_.freeze_bytes);
   growth_ = std::clamp<std::uint64_t>(wanted, 1, options_.most_growth);
 }
 
@@ -71,43 +70,22 @@ void ShardCopy::read_note() {
   grow();
 }
 
-const Record* ShardCopy::find(const HashedKey& key) const {
-  if (const Record* record = active_->find(key)) return record;
-  return frozen_ ? frozen_->find(key) : nullptr;
-}
-
-/// The record, a removed one too, where a memtable has it.
-const Record* ShardCopy::find_or_recall(const HashedKey& key) const {
-  if (const Record* record = find(key)) return record;
-  return written_ ? written_->find(key) : nullptr;
-}
-
-/// As the store has it. A record that has just come from the disk is rarely read again soon, and the page
-/// cache has it now.
-void ShardCopy::remember(const HashedKey& key, const StoredRecord& record) {
-  if (dropped_ || is_reading_cold_ || record.size > kMostRememberedBytes ||
-      record.value.size() != record.size)
-    return;
-  if (!written_) {
-    written_ = std::make_shared<Memtable>(spare_);
-    written_->seal();
-  }
-  // During a checkpoint writers may take all of max_bytes before this can make room.
-  const std::size_t others = frozen_ ? max_bytes() : unwritten_bytes();
-  if (others + written_->bytes() < max_bytes() + freeze_bytes())
-    written_->set(key, {record.version, false, record.value, record.expires_ms});
+/// During a checkpoint writers may take all of max_bytes() before the cache can make room.
+std::size_t ShardCopy::cache_limit() const {
+  const std::size_t all = max_bytes() + freeze_bytes();
+  return all - std::min(all, frozen_ ? max_bytes() : unwritten_bytes());
 }
 
 Result<std::optional<StoredRecord>> ShardCopy::get(std::string_view key, std::size_t most_bytes) {
   idle_.note_read();
   const HashedKey hashed(key);
-  const Record* record = find_or_recall(hashed);
+  const Record* record = memtables().find(hashed);
   if (record == nullptr) {
     auto stored = store_->get(key, most_bytes);
     if (!stored) {
       noted(stored.error());
-    } else if (*stored) {
-      remember(hashed, **stored);
+    } else if (*stored && !dropped_) {
+      cache_.add(hashed, **stored, cache_limit(), spare_);
     }
     return stored;
   }
@@ -125,8 +103,18 @@ Result<std::optional<TypedRecord>> ShardCopy::get_typed(std::string_view key, st
   return std::optional(TypedRecord{std::move(**found), std::move(*type)});
 }
 
+Result<std::optional<StoredRecord>> ShardCopy::get_outcome(std::string_view key) {
+  const HeldOutcomes::Held* held = held_.find(key);
+  if (held == nullptr) return get(key);
+  return std::optional(StoredRecord::of({key, held->version, held->value, held->expires_ms}, SIZE_MAX));
+}
+
+void ShardCopy::expose_outcomes() {
+  if (options_.exports_outcomes) held_.spill(*active_);
+}
+
 Result<ShardCopy::Presence> ShardCopy::look_up(std::string_view key, Store::Check check) {
-  if (const Record* record = find_or_recall(HashedKey(key))) {
+  if (const Record* record = memtables().find(HashedKey(key))) {
     return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
                     record->expires_ms};
   }
@@ -152,10 +140,11 @@ OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, T
   if (!found) return OperationResult::failed(found.error().code, found.error().message);
   if (!found->has_value()) {
     OperationResult miss = OperationResult::failed(Errc::not_found, "no such key");
-    if (const Record* removed = find(HashedKey(operation.key))) miss.version = removed->version;
+    if (const Record* removed = memtables().find_unwritten(HashedKey(operation.key)))
+      miss.version = removed->version;
     return miss;
   }
-  if (expired != nullptr && is_over((*found)->expires_ms, now)) {
+  if (expired != nullptr && clock().is_over((*found)->expires_ms, now)) {
     *expired = true;
     return {};
   }
@@ -164,7 +153,7 @@ OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, T
   OperationResult result;
   result.version = (*found)->version;
   result.value = std::move((*found)->value);
-  result.ttl_ms = ttl_ms((*found)->expires_ms, now);
+  result.ttl_ms = clock().ttl_ms((*found)->expires_ms, now);
   if (operation.tells_type) {
     auto type = type_of(operation.key, result.version);
     if (!type) return OperationResult::failed(type.error().code, type.error().message);
@@ -186,10 +175,8 @@ void ShardCopy::apply(const Event& event, Position position) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
       if (is_outcome_key(event.key)) return put_outcome(event, version);
-      const auto set = active_->set(event.key, {version, false, event.value, event.expires_ms});
-      // Else its place in the queue comes early enough: a key that is written again and again has one.
-      if (event.expires_ms != 0 && (set.expired_ms == 0 || event.expires_ms < set.expired_ms))
-        active_due_.push({event.expires_ms, set.key});
+      expiries_.add(active_->set(event.key, {version, false, event.value, event.expires_ms}),
+                    event.expires_ms);
       // At once, because other shards take their writes in the same turn.
       if (event.value.size() >= kTargetFrameBytes) charge_overdraft();
       break;
@@ -203,6 +190,23 @@ void ShardCopy::apply(const Event& event, Position position) {
   }
 }
 
+void ShardCopy::put_outcome(const Event& event, Position version) {
+  const Record record{version, false, event.value, event.expires_ms};
+  if (!event.is_of_move() && held_.add(event.key, record)) return;
+  held_.erase(event.key);
+  active_->set_outcome(event.key, record);
+}
+
+void ShardCopy::remove_reserved(const Event& event, Position position) {
+  if (const auto horizon = horizon_in(event)) return active_->outcomes().add_horizon(*horizon);
+  if (auto release = release_in(event)) {
+    if (!options_.exact_release) release->first = 0;
+    return held_.release(*release, *active_);
+  }
+  if (is_outcome_key(event.key)) held_.erase(event.key);
+  active_->set(event.key, {position, true, {}});
+}
+
 void ShardCopy::apply(const FrameView& frame) {
   Seq seq = frame.prev.seq;
   for (std::span<const Event> left = frame.events; !left.empty();) {
@@ -210,7 +214,7 @@ void ShardCopy::apply(const FrameView& frame) {
     left = left.subspan(events.size());
     to_write_.clear();
     for (const Event& event : events) to_write_.emplace_back(event.key);
-    prefetch_writes(to_write_);
+    active_->prefetch_writes(to_write_);
     for (const Event& event : events) {
       ++seq.value;
       apply(event, {frame.epoch, seq});
@@ -291,32 +295,39 @@ Result<void> ShardCopy::scan(std::string_view from, Direction direction, const V
   };
   const auto visit_stored = [&](const RecordView& record) { return wanted = visit(record); };
   Uncached missing;
-  const auto scanned =
-      store_->scan_cached(from, is_up, choose, visit_stored, disk_reads_.may_wait(wait) ? &missing : nullptr);
+  const auto scanned = store_->scan_cached(from, is_up, choose, visit_stored,
+                                           prefetcher_.disk().may_wait(wait) ? &missing : nullptr);
   if (!scanned) return noted(scanned.error());
-  if (wait != nullptr && await(std::move(missing), *wait)) return {};
+  if (wait != nullptr && prefetcher_.await(std::move(missing), *wait)) return {};
   while (wanted && !above.at_end()) visit_above();
+  return {};
+}
+
+Result<void> ShardCopy::scan_expiries(const Expiry& after, const Store::ExpiryVisitor& visit,
+                                      DiskWait& wait) {
+  Uncached missing;
+  const auto scanned =
+      store_->scan_cached_expiries(after, visit, prefetcher_.disk().may_wait(&wait) ? &missing : nullptr);
+  if (!scanned) return noted(scanned.error());
+  prefetcher_.await(std::move(missing), wait);
   return {};
 }
 
 ShardUsage ShardCopy::usage(const SlotMap& slots, ShardId shard) {
   Uncached missing;
   DiskWait unawaited;
-  ShardUsage estimate = dropped_ ? ShardUsage{}
-                                 : estimate_usage(*active_, frozen_.get(), *store_, slots, shard,
-                                                  disk_reads_.may_wait(&unawaited) ? &missing : nullptr);
-  if (!missing.empty()) disk_reads_.request(std::move(missing), unawaited);
+  ShardUsage estimate = dropped_
+                            ? ShardUsage{}
+                            : estimate_usage(*active_, frozen_.get(), *store_, slots, shard,
+                                             prefetcher_.disk().may_wait(&unawaited) ? &missing : nullptr);
+  if (!missing.empty()) prefetcher_.disk().request(std::move(missing), unawaited);
   store_->end_batch();
   estimate.backed_up_ms = measures().backed_up_ms.value();
   return estimate;
 }
 
-std::size_t ShardCopy::bytes_of(const Memtable& table, const Queue& queue) {
-  return table.bytes() + queue.size() * sizeof(Due);
-}
-
 std::size_t ShardCopy::unwritten_bytes() const {
-  return bytes_of(*active_, active_due_) + held_.bytes() + (frozen_ ? bytes_of(*frozen_, frozen_due_) : 0);
+  return active_bytes() + held_.bytes() + (frozen_ ? frozen_->bytes() + expiries_.frozen_bytes() : 0);
 }
 
 bool ShardCopy::full() const {
@@ -354,21 +365,19 @@ void ShardCopy::drop(Effects& out) {
   writing_ = false;
   retry_at_ = kNever;
   log_bytes_ = 0;
-  for (auto* memtable : {&frozen_, &written_}) {
-    if (*memtable) out.send(checkpoint_, DiscardMemtable{std::move(*memtable)});
-    memtable->reset();
-  }
+  if (frozen_) out.send(checkpoint_, DiscardMemtable{std::exchange(frozen_, nullptr)});
+  cache_.clear(out);
   out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
   held_.clear();
   charge_overdraft();
-  forget_expiries();
+  expiries_ = ExpiryIndex(clock());
 }
 
 void ShardCopy::restart(Position at) {
   store_->end_batch();
   dropped_ = false;
   store_applied_ = store_reached_ = last_ = at;
-  problem_.clear();
+  failure_.message.clear();
 }
 
 /// Full is a disk that has no room when all is in the store, and the log has given back what it can: what is
@@ -407,17 +416,15 @@ std::uint64_t ShardCopy::room_for_moves() const {
 
 void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_please) {
   store_->end_batch();
-  prefetched_.clear();
-  disk_reads_.end_turn(out);
+  prefetcher_.end_turn(out);
   if (dropped_) return;
   if (!frozen_ && frozen_at_ != kNever) {  // its checkpoint has come through in this turn
-    checkpoint_per_byte_ = (now - frozen_at_) / std::max(1.0, static_cast<double>(written_->bytes()));
+    checkpoint_per_byte_ = (now - frozen_at_) / std::max(1.0, static_cast<double>(cache_.bytes()));
     frozen_at_ = kNever;
     log_is_trimmed_at_ = now + kLookInterval;
     looks_at_ = now;
     // Large values have taken it past the copy's share, so it cannot stay as a cache.
-    if (written_->bytes() > share().unwritten.bytes())
-      out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
+    if (cache_.bytes() > share().unwritten.bytes()) cache_.clear(out);
   }
   measures().memory_bytes.set(unwritten_bytes());
   if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) read_note();
@@ -428,14 +435,13 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   if (options_.is_volatile && has_removals_ && may_refuse && !has_just_checkpointed_) now_please = true;
   tend_memory(now, out);
   const bool time_to_freeze =
-      bytes_of(*active_, active_due_) >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
+      active_bytes() >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
       active_->outcomes().horizons >= kMaxHorizons ||
       ((now_please || idle_.is_due() || idle_.is_overdue(now) || unwritten_bytes() >= room_ / 2) &&
        last_ > store_applied_);
   if (!frozen_ && time_to_freeze) {
     // What has been read may have taken the room that two memtables need now.
-    if (written_ && written_->bytes() > freeze_bytes() / 4 * 5)
-      out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
+    if (cache_.bytes() > freeze_bytes() / 4 * 5) cache_.clear(out);
     idle_.note_freeze();
     has_removals_ = false;
     if (options_.checkpoints_outcomes) held_.spill(*active_);
@@ -444,8 +450,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     frozen_last_ = last_;
     frozen_at_ = now;
     active_ = std::make_unique<Memtable>(spare_);
-    frozen_due_ = std::exchange(active_due_, {});
-    frozen_kept_ = std::exchange(active_kept_, {});
+    expiries_.freeze();
     log_bytes_ = 0;
   }
   if (frozen_ && !writing_ && commit >= frozen_last_.seq && (retry_at_ == kNever || now >= retry_at_)) {
@@ -460,36 +465,27 @@ void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   if (dropped_) return;  // of what has been forgotten since
   measures().checkpoints.add();
   writing_ = false;
-  problem_.clear();
+  failure_ = {Errc::ok, {}};
   failures_ = 0;
-  disk_is_full_ = is_unwritable_ = false;
   store_applied_ = message.applied;
   // A snapshot from before the checkpoint must not answer for what only the frozen memtable had.
   store_->end_batch();
   grow();
-  // Freeing it takes a while: not on this thread.
-  if (written_) out.send(checkpoint_, DiscardMemtable{std::move(written_)});
-  if (frozen_) note_stored_outcome(frozen_->outcomes().first_ms);
-  written_ = std::move(frozen_);
-  // What it had that expires is among the store's now, also what nobody has come to yet.
-  if (!frozen_due_.empty() && frozen_due_.top().at_ms <= swept_.at_ms) swept_ = {frozen_due_.top().at_ms, {}};
-  frozen_kept_.clear();
-  frozen_due_ = {};
-  stored_due_ = 0;
+  expiries_.on_checkpoint(frozen_ ? frozen_->outcomes().first_ms : UINT64_MAX);
+  cache_.replace(std::move(frozen_), out);
 }
 
 void ShardCopy::handle(const CheckpointFailed& message, TimePoint now) {
   if (dropped_) return;
   measures().checkpoints_failed.add();
   writing_ = false;
-  problem_ = message.error.message;
-  disk_is_full_ = message.error.code == Errc::disk_full;
-  is_unwritable_ = noted(message.error).code == Errc::corrupt;
-  failures_ = disk_is_full_ || is_unwritable_           ? 0
-              : message.error.code == Errc::unavailable ? kMostFailures
-                                                        : failures_ + 1;
+  failure_ = noted(message.error);
+  const bool is_damaged = failure_.code == Errc::corrupt;
+  failures_ = failure_.code == Errc::disk_full || is_damaged ? 0
+              : failure_.code == Errc::unavailable           ? kMostFailures
+                                                             : failures_ + 1;
   frozen_at_ = kNever;
-  retry_at_ = now + (is_unwritable_ ? kDamagedCheckpointRetry : kCheckpointRetry);
+  retry_at_ = now + (is_damaged ? kDamagedCheckpointRetry : kCheckpointRetry);
 }
 
 }  // namespace dkv

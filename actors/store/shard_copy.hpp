@@ -1,6 +1,5 @@
-// One local copy of a shard's records: a memtable over a frozen memtable over the store, of which the last
-// checkpoint's memtable is kept as a cache. A primary keeps its newest state in one, a replica what is
-// committed. Also decides when a memtable is frozen and checkpointed.
+// One local copy of a shard's records: a memtable over a frozen memtable over the store. A primary keeps its
+// newest state in one, a replica what is committed. Also decides when a memtable is frozen and checkpointed.
 #pragma once
 
 #include <algorithm>
@@ -8,7 +7,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <queue>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,11 +15,12 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/copy_health.hpp"
-#include "actors/store/disk_reads.hpp"
+#include "actors/store/expiry_index.hpp"
 #include "actors/store/idle_timer.hpp"
 #include "actors/store/memory_share.hpp"
 #include "actors/store/memtable.hpp"
-#include "actors/store/read_set.hpp"
+#include "actors/store/prefetcher.hpp"
+#include "actors/store/record_cache.hpp"
 #include "actors/store/reserved/held_outcomes.hpp"
 #include "actors/store/reserved/reserved_summary.hpp"
 #include "actors/store/store.hpp"
@@ -70,14 +69,18 @@ class ShardCopy {
  public:
   ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions options);
 
-  /// Whether the request's keys can be looked up now without the disk. If not, `wait` is pending: ask again
-  /// once it is over. It also has the processor fetch their memory, all at once.
-  bool prepare(const rpc::Request& request, DiskWait& wait);
-  /// The same for get() of `records`, and Check::header of `heads`.
-  bool prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads, DiskWait& wait);
-  /// Fetches the keys of small requests together, before each is prepared. It never waits for the disk.
-  void prefetch(std::span<const rpc::Request* const> requests);
-  void handle(const PagesLoaded& message) { disk_reads_.on_loaded(message); }
+  /// See Prefetcher for these.
+  bool prepare(const rpc::Request& request, DiskWait& wait) {
+    cache_.set_bypassed(wait.has_waited());
+    return prefetcher_.prepare(request, memtables(), reserved_, wait);
+  }
+  bool prepare(std::span<const HashedKey> records, std::span<const HashedKey> heads, DiskWait& wait) {
+    return prefetcher_.prepare(records, heads, memtables(), wait);
+  }
+  void prefetch(std::span<const rpc::Request* const> requests) {
+    prefetcher_.prefetch(requests, memtables(), reserved_);
+  }
+  void handle(const PagesLoaded& message) { prefetcher_.disk().on_loaded(message); }
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX);
@@ -126,32 +129,20 @@ class ShardCopy {
   using Passer = std::function<bool(std::string_view key)>;
   Result<void> scan(std::string_view from, Direction direction, const Visitor& visit, const Passer& pass,
                     const Passer& wants = {}, DiskWait* wait = nullptr);
+  /// Store::scan_expiries(), which sees no memtable. It uses `wait` as scan() does.
+  Result<void> scan_expiries(const Expiry& after, const Store::ExpiryVisitor& visit, DiskWait& wait);
+  /// Valid until the next call that takes Effects.
+  Memtables memtables() const { return {active_.get(), frozen_.get(), cache_.table()}; }
 
   /// How many there are, about: those that are still in memory only are left out.
   std::uint64_t records() { return store_->records(); }
   /// See usage_estimate.hpp. `shard` is this one.
   ShardUsage usage(const SlotMap& slots, ShardId shard);
 
+  const ShardClock& clock() const { return *options_.clock; }
   /// By the shard's clock, in milliseconds.
-  std::uint64_t wall_ms(TimePoint now) const;
-  bool is_over(std::uint64_t expires_ms, TimePoint now) const {
-    return expires_ms != 0 && expires_ms <= wall_ms(now);
-  }
-  /// What is left of it in milliseconds; 0: for ever.
-  std::uint64_t ttl_ms(std::uint64_t expires_ms, TimePoint now) const;
-  /// Calls `take` with each key whose newest record's time is over, which it removes; looks at `most` at
-  /// most, and returns whether that were all. Errors as get().
-  /// If `take` returns false the record stays, and may not be offered again before review_expiries().
-  /// It leaves `wait` pending if it lacks pages.
-  using Taker = std::function<bool(std::string_view key)>;
-  Result<bool> take_expired(TimePoint now, std::size_t most, const Taker& take, DiskWait& wait);
-  void review_expiries();
-  /// When that may find something, at the earliest.
-  TimePoint next_expiry() const;
-  /// Outcomes are not offered to `take`. This says whether the store has one that a horizon would drop now.
-  /// It may miss one until next_outcome_expiry(), and leaves `wait` pending if it lacks pages.
-  bool stores_expired_outcome(TimePoint now, DiskWait& wait);
-  TimePoint next_outcome_expiry() const;
+  std::uint64_t wall_ms(TimePoint now) const { return in_ms(clock().at(now)); }
+  ExpiryIndex& expiries() { return expiries_; }
 
   /// What the memtables take that are not in the store yet.
   std::size_t unwritten_bytes() const;
@@ -187,13 +178,13 @@ class ShardCopy {
   /// The disk does not take what memory may: the log is to give back what it can.
   bool disk_is_tight() const { return room_ < options_.max_bytes * growth_; }
   /// The last checkpoint failed because the disk is full, or left it short of room.
-  bool disk_is_full() const { return disk_is_full_ || found_no_room_; }
+  bool disk_is_full() const { return failure_.code == Errc::disk_full || found_no_room_; }
   /// Empty, or why checkpoints fail.
-  const std::string& problem() const { return problem_; }
+  const std::string& problem() const { return failure_.message; }
   /// Checkpoints fail again and again, not for want of room, or the store cannot even be read any more.
   bool store_has_failed() const { return failures_ >= kMostFailures; }
   /// Checkpoints fail because of damage, and memory is full. Reads still work.
-  bool is_full_for_good() const { return is_unwritable_ && full(); }
+  bool is_full_for_good() const { return failure_.code == Errc::corrupt && full(); }
   CopyHealth& health() const { return *options_.health; }
 
   /// Forgets what is in memory: the store is being emptied. Until restart() nothing is written to it.
@@ -227,31 +218,15 @@ class ShardCopy {
  private:
   static constexpr int kMostFailures = 3;
 
-  struct Due {
-    std::uint64_t at_ms;
-    std::string_view key;                                                   // in a memtable
-    bool operator<(const Due& other) const { return at_ms > other.at_ms; }  // the earliest is on top
-  };
-  /// Of one memtable: each of its records that expires is in here, for when it does or before.
-  using Queue = std::priority_queue<Due>;
-  void take_due(Queue& queue, std::vector<Due>& kept, const Memtable& table, TimePoint now, std::size_t& left,
-                const Taker& take);
-  void note_stored_outcome(std::uint64_t expires_ms);
-  bool pass_outcome(std::size_t& passed);
-  void forget_expiries();
-  static std::size_t bytes_of(const Memtable& table, const Queue& queue);
+  std::size_t active_bytes() const { return active_->bytes() + expiries_.active_bytes(); }
   std::size_t freeze_bytes() const { return share().memtable.cap(options_.freeze_bytes * growth_); }
   std::size_t max_bytes() const { return share().unwritten.cap(options_.max_bytes * growth_); }
 
-  // In shard_copy_outcomes.cpp.
   void put_outcome(const Event& event, Position version);
   void remove_reserved(const Event& event, Position position);
 
   /// Returns `error`, after noting it if it is damage.
   const Error& noted(const Error& error) const;
-  void prefetch_writes(std::span<const HashedKey> keys);
-  void add_unless_in_memory(std::span<const HashedKey> keys);
-  bool await(Uncached&& missing, DiskWait& wait);
   void grow();
   // In shard_copy_memory.cpp.
   std::shared_ptr<SpareMemory> new_spare() const;
@@ -263,9 +238,7 @@ class ShardCopy {
   void look_for_room(TimePoint now);
   bool is_short_of_room() const { return unwritten_bytes() >= room_; }
   double room_taken() const;
-  const Record* find(const HashedKey& key) const;
-  const Record* find_or_recall(const HashedKey& key) const;
-  void remember(const HashedKey& key, const StoredRecord& record);
+  std::size_t cache_limit() const;
 
   Address checkpoint_;
   std::shared_ptr<Store> store_;
@@ -279,27 +252,10 @@ class ShardCopy {
   std::unique_ptr<Memtable> active_;
   std::shared_ptr<Memtable> frozen_;
   HeldOutcomes held_;  // newer than active_
-  // The last one that went to the store, with what has been read from there since. It holds nothing that the
-  // store has not, and answers faster.
-  std::shared_ptr<Memtable> written_;
-  std::uint64_t store_pages_ = 0;  // Store::shared_pages() at the last grow()
-  DiskReads disk_reads_;
-  bool is_reading_cold_ = false;  // the last prepared request has waited for the disk
-  std::vector<std::uint64_t>
-      prefetched_;  // hashes of keys whose records prefetch() found cached in this turn
-  // Of prepare() and apply(); kept for their memory.
-  ReadSet read_set_;
-  std::vector<HashedKey> to_write_;
-  std::vector<const HashedKey*> sought_;
-  std::vector<std::string_view> sought_in_store_;
-  Queue active_due_;
-  Queue frozen_due_;
-  // Taken from these queues, but not removed: see take_expired().
-  std::vector<Due> active_kept_;
-  std::vector<Due> frozen_kept_;
-  Expiry swept_;                  // of the store's expiries, those up to here have been seen to
-  std::uint64_t stored_due_ = 0;  // the next one behind them, or before: 0 when it is not known
-  Expiry first_outcome_{UINT64_MAX, {}};  // up to swept_, no outcome in the store comes before it
+  RecordCache cache_{checkpoint_};
+  Prefetcher prefetcher_;
+  ExpiryIndex expiries_{clock()};
+  std::vector<HashedKey> to_write_;  // of apply(); kept for its memory
   Position frozen_last_;
   Seq requested_upto_;
   TimePoint frozen_at_ = kNever;                         // when its checkpoint could begin, last
@@ -312,10 +268,8 @@ class ShardCopy {
   Position store_reached_;
   Position last_;
   ReservedSummary reserved_;
-  std::string problem_;
-  int failures_ = 0;  // of checkpoints, in a row
-  bool disk_is_full_ = false;
-  bool is_unwritable_ = false;  // the last checkpoint met damage
+  Error failure_{Errc::ok, {}};  // of the last checkpoint
+  int failures_ = 0;             // in a row
   bool found_no_room_ = false;
   bool has_removals_ = false;           // in active_
   bool has_just_checkpointed_ = false;  // the log may not have been trimmed yet

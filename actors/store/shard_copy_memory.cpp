@@ -41,7 +41,7 @@ void ShardCopy::release_memory(bool with_cache, Effects& out) {
   // An empty memtable still has its predecessor's hash table.
   if (active_->empty())
     out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
-  if (with_cache && written_) out.send(checkpoint_, DiscardMemtable{std::exchange(written_, nullptr)});
+  if (with_cache) cache_.clear(out);
   ++options_.share->releases;
 }
 
@@ -53,7 +53,7 @@ void ShardCopy::tend_memory(TimePoint now, Effects& out) {
   charge_overdraft();
   const bool is_unused = idle_.tick(now);
   const std::size_t before = std::exchange(memtable_share_, share().memtable.bytes());
-  if (memtable_share_ != before || (is_unused && written_))
+  if (memtable_share_ != before || (is_unused && cache_.table() != nullptr))
     release_memory(is_unused || memtable_share_ < before, out);
   is_cache_unused_ = is_unused || (is_cache_unused_ && idle_.is_due());
 }

@@ -43,6 +43,7 @@ class ReservedSummary {
   /// A content type is about to be written.
   void expect_types() { *has_types_ = true; }
   HighestNumbers& highest_numbers() { return highest_numbers_; }
+  const HighestNumbers& highest_numbers() const { return highest_numbers_; }
 
  private:
   void look_for_outcomes(Store& store);

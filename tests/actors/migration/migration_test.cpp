@@ -358,7 +358,8 @@ TEST_F(Taker, ALateReplyDoesNotExtendATtl) {  // M15
   const auto asked = question();
   world_.pass(8s);
   answer(asked, {{EventType::put, "moves", "1", 31'000, {Epoch{5}, Seq{502}}}}, {Epoch{5}, Seq{502}});
-  EXPECT_EQ(shard_.copy().ttl_ms(shard_.copy().get("moves")->value().expires_ms, world_.now()), 22'000U);
+  EXPECT_EQ(shard_.copy().clock().ttl_ms(shard_.copy().get("moves")->value().expires_ms, world_.now()),
+            22'000U);
 }
 
 TEST_F(Taker, ASlowLinkDoesNotStopAMove) {  // M15

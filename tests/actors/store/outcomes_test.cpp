@@ -9,11 +9,11 @@
 #include <string>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/expiry_scan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/memory_store.hpp"
 #include "actors/store/reserved/highest_numbers.hpp"
-#include "actors/store/shard_copy.hpp"
 #include "actors/store/store_space.hpp"
 
 namespace dkv {
@@ -81,7 +81,7 @@ class StoredOutcomes : public testing::TestWithParam<bool> {
       return taken.emplace(key, expected_[std::string(key)]).second;
     };
     for (int step = 0; step < 100; ++step) {
-      if (*copy_->take_expired(now, 128, take, wait_)) return taken;
+      if (*ExpiryScan(*copy_, now, wait_).take_expired(128, take)) return taken;
     }
     ADD_FAILURE() << "the sweep does not end";
     return taken;
@@ -191,12 +191,12 @@ TEST_P(StoredOutcomes, TheSweepTakesEveryOtherRecordOfTheSameTime) {
     checkpoint();
     restart();
     EXPECT_EQ(sweep(now), others);
-    EXPECT_LE(copy_->next_outcome_expiry(), now);
-    EXPECT_TRUE(copy_->stores_expired_outcome(now, wait_));
+    EXPECT_LE(copy_->expiries().next_outcome(), now);
+    EXPECT_TRUE(ExpiryScan(*copy_, now, wait_).stores_expired_outcome());
     horizon(at_ms);
     checkpoint();
-    EXPECT_FALSE(copy_->stores_expired_outcome(now, wait_));
-    EXPECT_EQ(copy_->next_outcome_expiry(), kNever);
+    EXPECT_FALSE(ExpiryScan(*copy_, now, wait_).stores_expired_outcome());
+    EXPECT_EQ(copy_->expiries().next_outcome(), kNever);
   }
 }
 

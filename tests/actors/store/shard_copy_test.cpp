@@ -212,6 +212,16 @@ TEST_F(SmallRequests, AreSearchedTogetherAndOnlyOnceInTheirTurn) {
   EXPECT_FALSE(is_ready(a_));
 }
 
+TEST_F(SmallRequests, AreRecognizedAfterAMoveButOnlyOnce) {
+  rpc::Request remove = request_of(OpCode::remove, "removed");
+  copy_.prefetch(std::array<const rpc::Request*, 3>{&a_, &remove, &b_});
+  const rpc::Request moved = std::move(remove);
+  EXPECT_TRUE(is_ready(moved) && is_ready(b_));
+  EXPECT_EQ(store_->told, "abremoved;");
+  store_->is_cold = true;
+  EXPECT_FALSE(is_ready(b_)) << "a request that has waited is checked again";
+}
+
 TEST_F(SmallRequests, EachWaitForTheDiskIfTheirGroupLacksAPage) {
   store_->is_cold = true;
   prefetch();

@@ -1,0 +1,107 @@
+#include "actors/store/prefetcher.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace dkv {
+
+namespace {
+// To prefetch from the store is to search it twice. That pays only when several waits overlap, and
+// when the store does not fit into the processor's cache.
+constexpr std::uint64_t kLeastPrefetchedStoreBytes = std::uint64_t{32} << 20;
+constexpr std::size_t kFewestPrefetched = 4;
+
+bool is_small_request(const rpc::Request& request) {
+  return !request.operations.empty() && request.operations.size() < kFewestPrefetched;
+}
+}  // namespace
+
+bool Prefetcher::prepare(const rpc::Request& request, const Memtables& tables,
+                         const ReservedSummary& reserved, DiskWait& wait) {
+  if (!ready_.empty() && is_small_request(request)) {
+    const auto found = std::find(ready_.rbegin(), ready_.rend(), request.operations.front().key.data());
+    if (found != ready_.rend()) {
+      ready_.erase(found.base() - 1, ready_.end());
+      return true;
+    }
+  }
+  read_set_.clear();
+  read_set_.add(request, reserved.has_types(), reserved.highest_numbers());
+  if (!prepare(read_set_.records, read_set_.heads, tables, wait)) return false;
+  tables.active->prefetch_writes(read_set_.blind_puts);
+  return true;
+}
+
+bool Prefetcher::prepare(Keys records, Keys heads, const Memtables& tables, DiskWait& wait) {
+  if (records.empty() && heads.empty()) return true;
+  Uncached missing;
+  return !fetch(records, heads, tables, disk_.may_wait(&wait) ? &missing : nullptr) ||
+         !await(std::move(missing), wait);
+}
+
+void Prefetcher::prefetch(std::span<const rpc::Request* const> requests, const Memtables& tables,
+                          const ReservedSummary& reserved) {
+  ready_.clear();
+  // While reads miss the page cache, most groups would be searched in vain.
+  if (!is_store_large_ || disk_.is_loading()) return;
+  read_set_.clear();
+  for (const rpc::Request* request : requests) {
+    if (!is_small_request(*request)) continue;
+    read_set_.add(*request, reserved.has_types(), reserved.highest_numbers());
+    ready_.push_back(request->operations.front().key.data());
+  }
+  std::ranges::reverse(ready_);
+  Uncached missing;
+  fetch(read_set_.records, read_set_.heads, tables, &missing);
+  tables.active->prefetch_writes(read_set_.blind_puts);
+  if (!missing.empty() || missing.has_unchecked_values) ready_.clear();
+}
+
+/// Returns whether any key must be looked up in the store.
+bool Prefetcher::fetch(Keys records, Keys heads, const Memtables& tables, Uncached* missing) {
+  stored_.clear();
+  add_stored(records, tables);
+  const std::size_t whole_records = stored_.size();
+  add_stored(heads, tables);
+  if (stored_.empty()) return false;
+  if (missing != nullptr) {
+    store_->prefetch(stored_, whole_records, missing);
+  } else if (stored_.size() >= kFewestPrefetched && is_store_large_) {
+    store_->prefetch(stored_);
+  }
+  return true;
+}
+
+void Prefetcher::add_stored(Keys keys, const Memtables& tables) {
+  if (keys.empty()) return;
+  sought_.clear();
+  for (const HashedKey& key : keys) sought_.push_back(&key);
+  for (const Memtable* table : {tables.active, tables.frozen, tables.cached}) {
+    if (table == nullptr) continue;
+    for (const HashedKey* key : sought_) table->prefetch_slot(*key);
+    std::erase_if(sought_, [&](const HashedKey* key) { return table->prefetch_entry(*key); });
+  }
+  for (const HashedKey* key : sought_) stored_.push_back(key->key);
+}
+
+bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {
+  if (missing.empty()) {
+    disk_.read_ahead(std::move(missing));
+    return false;
+  }
+  measures_->disk_waits.add();
+  disk_.request(std::move(missing), wait);
+  return true;
+}
+
+void Prefetcher::set_store_bytes(std::uint64_t bytes) {
+  is_store_large_ = bytes >= kLeastPrefetchedStoreBytes;
+  ready_.clear();
+}
+
+void Prefetcher::end_turn(Effects& out) {
+  ready_.clear();
+  disk_.end_turn(out);
+}
+
+}  // namespace dkv
