@@ -8,7 +8,7 @@ namespace dkv {
 namespace {
 /// Such an event is directly followed by the put of the value that it describes.
 bool is_content_type_put(const Event& event) {
-  return event.type == EventType::put && record_kind(event.key) == RecordKind::content_type;
+  return event.type == EventType::put && is_type_key(event.key);
 }
 }  // namespace
 

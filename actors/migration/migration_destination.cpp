@@ -4,7 +4,7 @@
 #include <chrono>
 
 #include "messages/limits.hpp"
-#include "messages/reserved/keys.hpp"
+#include "messages/reserved/kinds.hpp"
 
 namespace dkv {
 
@@ -22,8 +22,6 @@ constexpr Duration kFollowInterval = 100ms;
 // capped, because a slow network does not mean a busy node.
 constexpr int kPauseFactor = 9;
 constexpr Duration kMaxChunkPause = 250ms;
-// A content type and its value may be copied with different clock offsets. The type must not expire first.
-constexpr std::uint64_t kTypeOutlivesValueMs = 10'000;
 }  // namespace
 
 void MigrationDestination::begin(ShardId source, std::uint64_t placement, std::uint64_t process,
@@ -146,8 +144,7 @@ void MigrationDestination::on_changes(const peer::SlotsReply& reply, std::uint64
 
 std::uint64_t MigrationDestination::expiry_of(const Event& event) const {
   if (event.expires_ms == 0) return 0;
-  const std::uint64_t extra_ms =
-      record_kind(event.key) == RecordKind::content_type ? kTypeOutlivesValueMs : 0;
+  const std::uint64_t extra_ms = traits_of_key(event.key).migration_grace_ms;
   return std::min(offset_.translate(event.expires_ms) + extra_ms, kMaxTimeMs);
 }
 

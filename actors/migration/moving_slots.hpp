@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <string_view>
 
-#include "messages/reserved/keys.hpp"
+#include "messages/reserved/kinds.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -14,8 +14,7 @@ inline bool is_slot_moving(const Topology& topology, std::size_t slot, ShardId f
 }
 
 inline bool is_record_moving(const Topology& topology, std::string_view key, ShardId from, ShardId to) {
-  return record_kind(key) != RecordKind::slots_note &&
-         is_slot_moving(topology, slot_of_record(key).value, from, to);
+  return traits_of_key(key).migrates && is_slot_moving(topology, slot_of_record(key).value, from, to);
 }
 
 }  // namespace dkv

@@ -53,7 +53,7 @@ Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) {
   const Topology& topology = *state_.topology;
   const ShardId self = state_.self.shard;
   const auto stays = [&](std::string_view key) {
-    return record_kind(key) == RecordKind::slots_note || topology.owner_of(key) == self ||
+    return !traits_of_key(key).migrates || topology.owner_of(key) == self ||
            (source != ShardId{} && is_record_moving(topology, key, source, self));
   };
   Step step;

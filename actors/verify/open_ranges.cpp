@@ -5,8 +5,7 @@
 #include <utility>
 
 #include "actors/verify/range_hash.hpp"
-#include "messages/reserved/keys.hpp"
-#include "messages/reserved/outcomes.hpp"
+#include "messages/reserved/kinds.hpp"
 
 namespace dkv::verify {
 
@@ -87,7 +86,7 @@ bool OpenRanges::Range::track(const FrameView& frame) {
     ++position.seq.value;
     if (wanted && position.seq > *wanted) break;
     if (event.type == EventType::epoch_start || event.key < from || !is_below(event.key, to)) continue;
-    if (is_outcome_key(event.key)) continue;
+    if (!traits_of_key(event.key).is_verified) continue;
     Hash hash;
     if (event.type == EventType::put)
       hash = hash_record(

@@ -8,8 +8,7 @@
 
 #include "messages/codec/little_endian.hpp"
 #include "messages/limits.hpp"
-#include "messages/reserved/keys.hpp"
-#include "messages/reserved/outcomes.hpp"
+#include "messages/reserved/kinds.hpp"
 
 namespace dkv::verify {
 
@@ -45,9 +44,8 @@ class RangeHasher {
 
   bool visit(const RecordView& record) {
     if (record.key >= next_ && is_below(record.key, query_.to)) {
-      // Each copy drops expired outcomes at its own checkpoints. Their bytes do not count either,
-      // because writers add them faster than a limited rate would pass them.
-      if (is_outcome_key(record.key)) return pass(record.key);
+      // Their bytes do not count either: writers add outcomes faster than a limited rate would pass them.
+      if (!traits_of_key(record.key).is_verified) return pass(record.key);
       const std::uint64_t hash = hash_record(record);
       if (!is_reserved(record.key)) ++answer_.user_keys;
       answer_.bytes += record.key.size() + record.value.size();

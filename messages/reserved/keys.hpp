@@ -1,5 +1,5 @@
 // The keys of reserved records: data that a shard keeps for itself among the users' records, so that it is
-// logged, replicated, migrated and expired like them. Only this folder knows their kinds and formats.
+// logged, replicated, migrated and expired like them. Their formats are defined only in this folder.
 //
 //   prefix = ff ff 64 6b 76 ff                       numbers are big-endian
 //   prefix                                           RecordKind::slots_note

@@ -10,7 +10,7 @@
 #include "gateway/cli/long_task.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/repair.hpp"
-#include "messages/reserved/keys.hpp"
+#include "messages/reserved/kinds.hpp"
 
 namespace dkv::cli {
 
@@ -94,10 +94,8 @@ RepairAdvice advise_repair(const ShardFindings& shard, const GlobalOptions& opti
 // ---- text
 
 void print_found_key(const char* what, const std::string& key) {
-  const char* note = !is_reserved(key)  ? ""
-                     : is_type_key(key) ? " (a content type)"
-                                        : " (an internal record)";
-  std::printf("    %-8s %s%s\n", what, printable(key).c_str(), note);
+  const std::string note = is_reserved(key) ? std::string(" (") + traits_of_key(key).description + ")" : "";
+  std::printf("    %-8s %s%s\n", what, printable(key).c_str(), note.c_str());
 }
 
 void print_unnamed_count(std::uint64_t count) {
