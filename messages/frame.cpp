@@ -111,8 +111,7 @@ Result<FrameBounds> decode_frame_bounds(std::string_view bytes) {
   FrameView head;
   const std::size_t count = read_head(in, head);
   if (!in.done() || count > bytes.size() / kMinEventBytes) return malformed_frame();
-  return FrameBounds{head.prev,
-                     count == 0 ? head.prev : Position{head.epoch, Seq{head.prev.seq.value + count}}};
+  return FrameBounds{head.prev, head.after(count)};
 }
 
 void FramePacker::add(const Event& event) {

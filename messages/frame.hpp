@@ -51,8 +51,10 @@ struct FrameView {
   std::vector<Event> events;  // numbered prev.seq + 1 onward; none in a heartbeat
 
   /// The position of the last event; a heartbeat's is the primary's head.
-  Position last() const {
-    return events.empty() ? prev : Position{epoch, Seq{prev.seq.value + events.size()}};
+  Position last() const { return after(events.size()); }
+  /// The position after the first `count` events.
+  Position after(std::size_t count) const {
+    return count == 0 ? prev : Position{epoch, Seq{prev.seq.value + count}};
   }
 };
 

@@ -16,7 +16,6 @@ constexpr std::uint64_t kRegisterRestartGap = 500'000;
 constexpr std::uint64_t kRaiseGap = 100'000'000;
 /// Raised versions count microseconds, so two clusters raised in the same minutes may be any distance apart.
 /// Then only a gap this close to a whole number of millions counts as a restart.
-constexpr std::uint64_t kRestartStep = 1'000'000;
 constexpr std::uint64_t kRaisedRestartSlack = 1'000;
 
 bool may_be_restart(std::uint64_t older_version, std::uint64_t gap) {

@@ -11,6 +11,10 @@
 
 namespace dkv {
 
+/// A register that restarts from what the nodes remember skips this many versions. Nobody may remember the
+/// last ones, and an epoch must never be used twice.
+inline constexpr std::uint64_t kRestartStep = 1'000'000;
+
 /// The part of a topology that identifies its cluster.
 struct Lineage {
   std::uint64_t id = 0;

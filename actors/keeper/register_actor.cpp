@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "topology/codec.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv {
 
@@ -31,9 +32,6 @@ constexpr unsigned kUntoldRounds = 8;
 constexpr std::size_t kMaxReads = 1024;
 /// Who is to be given up has so long to answer.
 constexpr Duration kAnswersWithin = 1s;
-/// A register that begins anew from what is remembered skips so many versions: what was lost may have had
-/// some that nobody remembers, and an epoch is never used twice.
-constexpr std::uint64_t kForgottenVersions = 1'000'000;
 
 bool introduces_keeper(const Topology& topology) {
   return topology.version > 1 &&
@@ -193,7 +191,7 @@ Topology RegisterActor::begun_anew(Effects& out) const {
   const TopologyPtr& newest = round_->newest() || file_->change == 0 ? round_->newest() : file_;
   if (newest) {
     first = successor_of(*newest, change);
-    first.version += kForgottenVersions;
+    first.version += kRestartStep;
     for (ShardInfo& shard : first.shards) {
       shard.in_sync.clear();
       shard.folders.clear();
