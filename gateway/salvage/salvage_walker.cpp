@@ -10,12 +10,6 @@ namespace {
 
 namespace layout = lmdb_layout;
 
-SalvageWalker::Tree tree_at(std::string_view bytes, std::size_t at) {
-  return {.root = layout::u64(bytes, at + layout::kRootAt),
-          .depth = layout::u16(bytes, at + layout::kDepthAt),
-          .entries = layout::u64(bytes, at + layout::kEntriesAt)};
-}
-
 /// Empty unless all of it can be read.
 std::string read_exactly(const File& file, std::uint64_t offset, std::uint64_t bytes) {
   if (offset > file.size() || bytes > file.size() - offset) return {};
@@ -44,17 +38,15 @@ std::optional<SalvageWalker> SalvageWalker::open(const File& file, std::uint64_t
   if (meta.empty() ||
       (layout::u16(meta, layout::kFlagsAt) != layout::kMetaPage && !layout::known_page_bytes(meta)))
     return std::nullopt;
-  walker.transaction_ = layout::u64(meta, layout::kTransactionAt);
-  walker.names_ = tree_at(meta, layout::kNamesTreeAt);
-  walker.last_page_ = layout::u64(meta, layout::kLastPageAt);
-  walker.read_free_pages(tree_at(meta, layout::kFreeTreeAt));
+  walker.meta_ = layout::decode_meta(meta);
+  walker.read_free_pages(walker.meta_.free);
   return walker;
 }
 
 void SalvageWalker::read_free_pages(const Tree& tree) {
   std::vector<bool> free(pages_);
   std::uint64_t entries = 0;
-  std::uint64_t last_freed_by = transaction_;
+  std::uint64_t last_freed_by = meta_.transaction;
   bool is_whole = true;
   constexpr std::size_t kWord = sizeof(std::uint64_t);
   const Visitor visitor{.accepts =
@@ -75,7 +67,7 @@ void SalvageWalker::read_free_pages(const Tree& tree) {
   if (tree.entries != 0 || tree.depth != 0)
     walk_page(tree.root, tree.depth, {.range = {}, .order = layout::KeyOrder::numbers}, visitor);
   // Every commit frees pages, so an old version of the list ends with another transaction.
-  knows_free_pages_ = is_whole && entries == tree.entries && last_freed_by == transaction_;
+  knows_free_pages_ = is_whole && entries == tree.entries && last_freed_by == meta_.transaction;
   if (knows_free_pages_) free_ = std::move(free);
 }
 
@@ -91,8 +83,7 @@ std::string SalvageWalker::read_page(std::uint64_t number) const {
 }
 
 bool SalvageWalker::fits(const std::string& page, std::uint64_t number, const Slot& slot) {
-  return !page.empty() && !layout::check_header(page, number, slot.is_leaf) &&
-         !layout::check_nodes(page, slot.order) && !layout::check_range(page, slot.range, slot.order);
+  return !page.empty() && !layout::check_page(page, number, slot.is_leaf, slot.range, slot.order);
 }
 
 /// A branch leads to a page that the free list has, so one of the two is damaged. If the page fits, it may
@@ -110,13 +101,13 @@ bool SalvageWalker::is_in_use_after_all(const std::string& page, std::uint64_t n
 std::optional<SalvageWalker::Tree> SalvageWalker::find_tree(std::string_view name) {
   std::optional<Tree> found;
   visited_.assign(pages_, false);
-  walk(names_, {.accepts = [](std::string_view,
-                              std::string_view value) { return value.size() == layout::kTreeBytes; },
-                .take =
-                    [&](std::string_view key, std::string_view value, bool) {
-                      if (key == name) found = tree_at(value, 0);
-                    },
-                .gap = [] {}});
+  walk(meta_.names, {.accepts = [](std::string_view,
+                                   std::string_view value) { return value.size() == layout::kTreeBytes; },
+                     .take =
+                         [&](std::string_view key, std::string_view value, bool) {
+                           if (key == name) found = layout::decode_tree(value);
+                         },
+                     .gap = [] {}});
   return found;
 }
 
@@ -140,13 +131,9 @@ void SalvageWalker::walk_page(std::uint64_t number, std::uint16_t levels, const 
     return walk_leaf(page, is_sound, here, visitor);
   }
   if (!is_sound) return visitor.gap();
-  const std::size_t count = layout::node_count(page);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::string_view node = layout::node_at(page, i);
-    Slot below = here;
-    if (i > 0) below.range.low = layout::key_of(node);
-    if (i + 1 < count) below.range.high = layout::key_of(layout::node_at(page, i + 1));
-    walk_page(layout::child_of(node), static_cast<std::uint16_t>(levels - 1), below, visitor);
+  for (std::size_t i = 0; i < layout::node_count(page); ++i) {
+    walk_page(layout::child_of(layout::node_at(page, i)), static_cast<std::uint16_t>(levels - 1),
+              {.range = layout::range_of_child(page, i, slot.range), .order = slot.order}, visitor);
   }
 }
 
@@ -175,8 +162,7 @@ std::optional<std::string> SalvageWalker::intact_value(const std::string& page, 
       layout::node_bytes(node, true) > node.size())
     return std::nullopt;
   const std::string_view key = layout::key_of(node);
-  std::string value(
-      node.substr(0, layout::node_bytes(node, true)).substr(layout::kNodeHeaderBytes + key.size()));
+  std::string value(layout::payload_of(node));
   if (layout::u16(node, layout::kNodeFlagsAt) == layout::kOnOverflowPages) {
     const std::uint64_t first = layout::u64(value, 0);
     value = read_large_value(first, layout::u32(node, 0));
@@ -202,7 +188,8 @@ void SalvageWalker::walk_unvisited(const Visitor& visitor) {
       .take = [&](std::string_view key, std::string_view value, bool) { visitor.take(key, value, false); },
       .gap = [] {}};
   // Later pages are of a transaction that did not commit.
-  for (std::uint64_t number = 2; number < pages_ && number <= last_page_ && knows_free_pages_; ++number) {
+  for (std::uint64_t number = 2; number < pages_ && number <= meta_.last_page && knows_free_pages_;
+       ++number) {
     const std::string page = is_free(number) || visited_[number] ? std::string() : read_page(number);
     if (page.empty()) continue;
     if (layout::u16(page, layout::kFlagsAt) == layout::kOverflowPage) {

@@ -19,11 +19,7 @@ namespace dkv {
 
 class SalvageWalker {
  public:
-  struct Tree {
-    std::uint64_t root = 0;
-    std::uint16_t depth = 0;
-    std::uint64_t entries = 0;
-  };
+  using Tree = lmdb_layout::Tree;
   struct Visitor {
     /// Returns whether the entry is intact.
     std::function<bool(std::string_view key, std::string_view value)> accepts;
@@ -36,7 +32,7 @@ class SalvageWalker {
   /// Nothing if meta page `number` is unreadable. `file` must outlive the result.
   static std::optional<SalvageWalker> open(const File& file, std::uint64_t number);
 
-  std::uint64_t transaction() const { return transaction_; }
+  std::uint64_t transaction() const { return meta_.transaction; }
   /// Nothing if the list of databases is damaged.
   std::optional<Tree> find_tree(std::string_view name);
   void walk(const Tree& tree, const Visitor& visitor);
@@ -66,10 +62,8 @@ class SalvageWalker {
 
   const File* file_;
   std::uint64_t page_bytes_;
-  std::uint64_t transaction_ = 0;
-  std::uint64_t last_page_ = 0;
   std::uint64_t pages_;  // that the file has
-  Tree names_;
+  lmdb_layout::Meta meta_;
   std::vector<bool> free_;
   std::vector<bool> visited_;  // of leaves
   bool knows_free_pages_ = false;

@@ -4,6 +4,10 @@ namespace dkv::lmdb_layout {
 
 namespace {
 
+// In a meta page.
+constexpr std::size_t kFreeTreeAt = 40;
+constexpr std::size_t kNamesTreeAt = 88;
+
 constexpr const char* kOutOfOrder = "a key is out of order";
 
 bool is_before(std::string_view a, std::string_view b, KeyOrder order) {
@@ -20,6 +24,22 @@ std::size_t offset_of_node(std::string_view page, std::size_t index) {
 }
 
 }  // namespace
+
+Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
+  return {.described_at = offset,
+          .flags = u16(bytes, 4),
+          .depth = u16(bytes, 6),
+          .branch_pages = u64(bytes, 8),
+          .leaf_pages = u64(bytes, 16),
+          .overflow_pages = u64(bytes, 24),
+          .entries = u64(bytes, 32),
+          .root = u64(bytes, 40)};
+}
+
+Meta decode_meta(std::string_view bytes, std::uint64_t offset) {
+  const auto tree_at = [&](std::size_t at) { return decode_tree(bytes.substr(at), offset + at); };
+  return {tree_at(kFreeTreeAt), tree_at(kNamesTreeAt), u64(bytes, kLastPageAt), u64(bytes, kTransactionAt)};
+}
 
 std::optional<Place> search(std::string_view page, std::string_view key) {
   std::size_t low = first_with_key(page);
@@ -83,6 +103,18 @@ std::optional<PageFault> check_range(std::string_view page, const KeyBounds& ran
   if (range.high && !is_before(key_of(node_at(page, last)), *range.high, order))
     return PageFault{offset_of_node(page, last), kOutOfOrder};
   return std::nullopt;
+}
+
+std::optional<PageFault> check_page(std::string_view page, std::uint64_t number, bool is_leaf,
+                                    const KeyBounds& range, KeyOrder order) {
+  auto fault = check_header(page, number, is_leaf);
+  if (!fault) fault = check_nodes(page, order);
+  return fault ? fault : check_range(page, range, order);
+}
+
+KeyBounds range_of_child(std::string_view page, std::size_t index, const KeyBounds& range) {
+  return {index == 0 ? range.low : key_of(node_at(page, index)),
+          index + 1 < node_count(page) ? key_of(node_at(page, index + 1)) : range.high};
 }
 
 }  // namespace dkv::lmdb_layout

@@ -34,10 +34,9 @@ inline constexpr std::size_t kMagicAt = 16;
 inline constexpr std::size_t kVersionAt = 20;
 inline constexpr std::size_t kPageBytesAt = 40;  // the first word of the tree of free pages
 inline constexpr std::size_t kFormatBytes = 44;  // enough to recognize the format
-inline constexpr std::size_t kFreeTreeAt = 40;
-inline constexpr std::size_t kNamesTreeAt = 88;
 inline constexpr std::size_t kLastPageAt = 136;
 inline constexpr std::size_t kTransactionAt = 144;
+inline constexpr std::size_t kMetaBytes = 152;
 // In a node.
 inline constexpr std::size_t kNodeFlagsAt = 4;
 inline constexpr std::uint16_t kOnOverflowPages = 1;  // a flag of a leaf's node
@@ -45,9 +44,6 @@ inline constexpr std::uint16_t kValueIsTree = 2;      // another one, only in th
 inline constexpr std::size_t kKeySizeAt = 6;
 inline constexpr std::size_t kNodeHeaderBytes = 8;
 // In the description of a tree.
-inline constexpr std::size_t kDepthAt = 6;
-inline constexpr std::size_t kEntriesAt = 32;
-inline constexpr std::size_t kRootAt = 40;
 inline constexpr std::size_t kTreeBytes = 48;
 
 /// In the machine's byte order, like all of LMDB's numbers.
@@ -66,6 +62,28 @@ inline std::uint32_t u32(std::string_view bytes, std::size_t at) {
 inline std::uint64_t u64(std::string_view bytes, std::size_t at) {
   return number_at<std::uint64_t>(bytes, at);
 }
+
+/// The description of a tree.
+struct Tree {
+  std::uint64_t described_at = 0;  // in the file
+  std::uint16_t flags = 0;
+  std::uint16_t depth = 0;
+  std::uint64_t branch_pages = 0;
+  std::uint64_t leaf_pages = 0;
+  std::uint64_t overflow_pages = 0;
+  std::uint64_t entries = 0;
+  std::uint64_t root = kNoPage;
+};
+struct Meta {
+  Tree free;
+  Tree names;
+  std::uint64_t last_page = 0;
+  std::uint64_t transaction = 0;
+};
+
+/// They check nothing, and require kTreeBytes and kMetaBytes. `offset` is that of `bytes` in the file.
+Tree decode_tree(std::string_view bytes, std::uint64_t offset = 0);
+Meta decode_meta(std::string_view bytes, std::uint64_t offset = 0);
 
 /// Of a branch or a leaf. 0 for any other page.
 inline std::size_t node_count(std::string_view page) {
@@ -96,6 +114,12 @@ inline std::size_t node_bytes(std::string_view node, bool is_leaf) {
   if (!is_leaf) return head;
   const bool is_large = u16(node, kNodeFlagsAt) == kOnOverflowPages;
   return head + (is_large ? sizeof(std::uint64_t) : u32(node, 0));
+}
+
+/// What follows the key in a leaf's node: its value, or the number of its first overflow page. Requires
+/// node_bytes(node, true) <= node.size().
+inline std::string_view payload_of(std::string_view node) {
+  return node.substr(0, node_bytes(node, true)).substr(node_bytes(node, false));
 }
 
 /// Where a search ends in one page: at the first key that is not less, or behind the last one.
@@ -129,6 +153,11 @@ std::optional<PageFault> check_nodes(std::string_view page, KeyOrder order = Key
 /// Checks its first and last key. Requires a sound header.
 std::optional<PageFault> check_range(std::string_view page, const KeyBounds& range,
                                      KeyOrder order = KeyOrder::bytes);
+/// All three checks.
+std::optional<PageFault> check_page(std::string_view page, std::uint64_t number, bool is_leaf,
+                                    const KeyBounds& range, KeyOrder order);
+/// The range of the page below node `index` of a sound branch, whose own range is `range`.
+KeyBounds range_of_child(std::string_view page, std::size_t index, const KeyBounds& range);
 
 /// A build of LMDB. Its pages use the machine's word size and byte order.
 struct Library {

@@ -13,22 +13,6 @@ using namespace lmdb_layout;
 
 constexpr std::uint16_t kKeysAreNumbers = 8;
 
-// In a meta page.
-constexpr std::size_t kMetaEnd = 152;
-
-LmdbPages::Tree decode_tree(std::string_view bytes, std::uint64_t offset) {
-  LmdbPages::Tree tree;
-  tree.described_at = offset;
-  tree.flags = u16(bytes, 4);
-  tree.depth = u16(bytes, 6);
-  tree.branch_pages = u64(bytes, 8);
-  tree.leaf_pages = u64(bytes, 16);
-  tree.overflow_pages = u64(bytes, 24);
-  tree.entries = u64(bytes, kEntriesAt);
-  tree.root = u64(bytes, kRootAt);
-  return tree;
-}
-
 std::string page_text(std::uint64_t number) { return "page " + std::to_string(number); }
 
 }  // namespace
@@ -67,7 +51,7 @@ std::optional<std::string> LmdbPages::read(std::uint64_t offset, std::uint64_t b
 
 std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uint64_t page_bytes) {
   const std::uint64_t at = page * page_bytes;
-  const auto bytes = read(at, kMetaEnd);
+  const auto bytes = read(at, kMetaBytes);
   if (!bytes) return std::nullopt;
   const auto refuse = [&](const std::string& what) {
     add(at, "the meta page is damaged: " + what);
@@ -87,11 +71,7 @@ std::optional<LmdbPages::Meta> LmdbPages::read_meta(std::uint64_t page, std::uin
     return refuse("invalid page size " + std::to_string(size));
   }
   page_bytes_ = size;
-  Meta meta;
-  meta.free = decode_tree(std::string_view(*bytes).substr(kFreeTreeAt), at + kFreeTreeAt);
-  meta.names = decode_tree(std::string_view(*bytes).substr(kNamesTreeAt), at + kNamesTreeAt);
-  meta.last_page = u64(*bytes, kLastPageAt);
-  meta.transaction = u64(*bytes, kTransactionAt);
+  const Meta meta = decode_meta(*bytes, at);
   if (meta.free.flags != kKeysAreNumbers || meta.names.flags != 0) return refuse("invalid flags");
   return meta;
 }
@@ -109,14 +89,10 @@ bool LmdbPages::open() {
                             " and " + std::to_string(second->transaction) + " cannot be the two most recent");
     return false;
   }
-  const Meta& meta = first->transaction < second->transaction ? *second : *first;
-  free_ = meta.free;
-  names_ = meta.names;
-  last_page_ = meta.last_page;
-  transaction_ = meta.transaction;
+  meta_ = first->transaction < second->transaction ? *second : *first;
   // So that no sum of page numbers overflows.
-  if (last_page_ > UINT64_MAX / page_bytes_ / 2) {
-    add(kLastPageAt, "the meta page is damaged: invalid page count " + std::to_string(last_page_));
+  if (meta_.last_page > UINT64_MAX / page_bytes_ / 2) {
+    add(kLastPageAt, "the meta page is damaged: invalid page count " + std::to_string(meta_.last_page));
     return false;
   }
   claimed_.assign(file_.size() / page_bytes_, false);
@@ -131,9 +107,9 @@ bool LmdbPages::open() {
 
 /// Whether the pages may be read: each belongs to one place only. `named_at`: who says that they are here.
 bool LmdbPages::claim(std::uint64_t first, std::uint64_t count, std::uint64_t named_at) {
-  if (first > last_page_ || count > last_page_ - first + 1) {
+  if (first > meta_.last_page || count > meta_.last_page - first + 1) {
     add(named_at,
-        "invalid reference to " + page_text(first) + ": the last page is " + std::to_string(last_page_));
+        "invalid reference to " + page_text(first) + ": the last page is " + std::to_string(meta_.last_page));
     return false;
   }
   if (first + count > claimed_.size()) {
@@ -193,9 +169,7 @@ std::optional<LmdbPages::Page> LmdbPages::read_page(const Tree& tree, const std:
   auto bytes = read(number * page_bytes_, page_bytes_);
   if (!bytes) return std::nullopt;
   const KeyOrder order = tree.flags == kKeysAreNumbers ? KeyOrder::numbers : KeyOrder::bytes;
-  auto fault = check_header(*bytes, number, depth == tree.depth);
-  if (!fault) fault = check_nodes(*bytes, order);
-  if (!fault) fault = check_range(*bytes, range, order);
+  const auto fault = check_page(*bytes, number, depth == tree.depth, range, order);
   if (!fault) return Page{number, std::move(*bytes)};
   add(number * page_bytes_ + fault->at, page_text(number) + " of " + what + " is damaged: " + fault->what);
   return std::nullopt;
@@ -215,8 +189,7 @@ void LmdbPages::walk_branch(Walk& walk, const Page& page, std::uint16_t depth, c
   ++walk.new_branches;
   for (std::size_t i = 0; i < count && !walk.is_paused; ++i) {
     const std::string_view node = node_at(page.bytes, i);
-    const Range below{i == 0 ? range.low : key_of(node),
-                      i + 1 < count ? key_of(node_at(page.bytes, i + 1)) : range.high};
+    const Range below = range_of_child(page.bytes, i, range);
     if (!walk.from.empty() && i + 1 < count && *below.high <= walk.from) {
       walk.new_branches = 0;
       continue;
@@ -245,7 +218,8 @@ void LmdbPages::walk_leaf(Walk& walk, const Page& page) {
 
 bool LmdbPages::contains(const Tree& tree, const std::string& what, std::string_view key) {
   std::uint64_t number = tree.root;
-  for (std::uint16_t depth = 1; depth <= std::min(tree.depth, kMaxDepth) && number <= last_page_; ++depth) {
+  for (std::uint16_t depth = 1; depth <= std::min(tree.depth, kMaxDepth) && number <= meta_.last_page;
+       ++depth) {
     auto known = searched_.find(number);
     if (known == searched_.end()) {
       auto page = read_page(tree, what, number, depth, {});
@@ -264,12 +238,11 @@ void LmdbPages::visit_value(Walk& walk, const Page& page, std::string_view node)
   const std::string_view key = key_of(node);
   const std::uint16_t flags = u16(node, kNodeFlagsAt);
   const std::uint64_t size = get_little_endian<std::uint32_t>(node);
-  const std::string_view inlined =
-      node.substr(0, node_bytes(node, true)).substr(kNodeHeaderBytes + key.size());
+  const std::string_view inlined = payload_of(node);
   const auto in_page = static_cast<std::uint64_t>(inlined.data() - page.bytes.data());
   Value value{inlined, page.number * page_bytes_ + in_page, flags == kValueIsTree};
   ++walk.walked.found.entries;
-  if (value.is_tree && &walk.tree != &names_) {
+  if (value.is_tree && &walk.tree != &meta_.names) {
     return add(value.offset,
                page_text(page.number) + " of " + walk.what + " is damaged: an entry has the wrong type");
   }
@@ -304,12 +277,12 @@ std::optional<LmdbPages::Tree> LmdbPages::tree_in(const Value& value) {
 
 void LmdbPages::walk_free() {
   const std::uint64_t problems_before = problems_.count;
-  walk(free_, "the list of free pages",
+  walk(meta_.free, "the list of free pages",
        [this](std::string_view key, const Value& value) { take_free(key, value); });
-  if (problems_.count != problems_before || last_page_ < claimed_.size()) return;
+  if (problems_.count != problems_before || meta_.last_page < claimed_.size()) return;
   // LMDB makes its file longer only by what it writes there.
-  if (free_beyond_end_ < last_page_ + 1 - claimed_.size()) {
-    add(kLastPageAt, "pages up to number " + std::to_string(last_page_) +
+  if (free_beyond_end_ < meta_.last_page + 1 - claimed_.size()) {
+    add(kLastPageAt, "pages up to number " + std::to_string(meta_.last_page) +
                          " are expected, but the file ends at " + std::to_string(file_.size()) +
                          " bytes: it is truncated, or the page count is damaged");
   }
@@ -319,7 +292,7 @@ void LmdbPages::walk_free() {
 void LmdbPages::take_free(std::string_view key, const Value& value) {
   const std::uint64_t room = value.bytes.size() / sizeof(std::uint64_t);
   const std::uint64_t count = room == 0 ? UINT64_MAX : u64(value.bytes, 0);
-  if (key.size() != sizeof(std::uint64_t) || u64(key, 0) == 0 || u64(key, 0) > transaction_ ||
+  if (key.size() != sizeof(std::uint64_t) || u64(key, 0) == 0 || u64(key, 0) > meta_.transaction ||
       count >= room) {
     return add(value.offset, "an entry of the list of free pages is damaged");
   }
@@ -327,7 +300,7 @@ void LmdbPages::take_free(std::string_view key, const Value& value) {
   for (std::uint64_t i = 1; i <= count; ++i) {
     const std::uint64_t at = i * sizeof(std::uint64_t);
     const std::uint64_t page = u64(value.bytes, at);
-    if (page >= std::exchange(last, page) || page > last_page_) {
+    if (page >= std::exchange(last, page) || page > meta_.last_page) {
       return add(value.offset + at, "the list of free pages is damaged: " + page_text(page) +
                                         " is out of order or out of range");
     }

@@ -34,17 +34,7 @@ namespace dkv {
 
 class LmdbPages {
  public:
-  /// What a page says of a tree.
-  struct Tree {
-    std::uint64_t described_at = 0;  // where it says so
-    std::uint16_t flags = 0;
-    std::uint16_t depth = 0;
-    std::uint64_t branch_pages = 0;
-    std::uint64_t leaf_pages = 0;
-    std::uint64_t overflow_pages = 0;
-    std::uint64_t entries = 0;
-    std::uint64_t root = lmdb_layout::kNoPage;
-  };
+  using Tree = lmdb_layout::Tree;
   struct Value {
     std::string_view bytes;
     std::uint64_t offset = 0;  // in the file
@@ -59,15 +49,15 @@ class LmdbPages {
   /// False: the rest cannot be found.
   bool open();
   /// The number of the last commit.
-  std::uint64_t transaction() const { return transaction_; }
+  std::uint64_t transaction() const { return meta_.transaction; }
   std::uint64_t page_bytes() const { return page_bytes_; }
   /// The file may end before it, if the rest is free.
-  std::uint64_t last_page() const { return last_page_; }
+  std::uint64_t last_page() const { return meta_.last_page; }
   std::uint64_t bytes_read() const { return bytes_read_; }
   /// For each page of the file: whether it is free, or a walk has come to it.
   const std::vector<bool>& claimed() const { return claimed_; }
   /// Calls `visit` with each entry of the tree of named trees, as far as that can be read.
-  void walk_names(const Visit& visit) { walk(names_, "the list of databases", visit); }
+  void walk_names(const Visit& visit) { walk(meta_.names, "the list of databases", visit); }
   /// Calls `visit` with each entry of `tree`, which problems call `what`, as far as that can be read. Each
   /// tree once.
   void walk(const Tree& tree, const std::string& what, const Visit& visit);
@@ -87,12 +77,7 @@ class LmdbPages {
   bool contains(const Tree& tree, const std::string& what, std::string_view key);
 
  private:
-  struct Meta {
-    Tree free;
-    Tree names;
-    std::uint64_t last_page = 0;
-    std::uint64_t transaction = 0;
-  };
+  using Meta = lmdb_layout::Meta;
   struct Page {
     std::uint64_t number = 0;
     std::string bytes;
@@ -120,11 +105,8 @@ class LmdbPages {
   Problems& problems_;
   const CheckProgress& progress_;
   std::uint64_t page_bytes_ = 0;
-  std::uint64_t last_page_ = 0;
-  std::uint64_t transaction_ = 0;
   std::uint64_t bytes_read_ = 0;
-  Tree free_;
-  Tree names_;
+  Meta meta_;                               // of the last commit
   std::vector<bool> claimed_;               // of the pages in the file: what each is used for is known
   std::uint64_t free_beyond_end_ = 0;       // free pages that have never been written
   std::map<std::uint64_t, Page> searched_;  // by contains()
