@@ -62,7 +62,9 @@ Result<void> MemoryStore::scan_expiries(const Expiry& after, const ExpiryVisitor
 void MemoryStore::put(const RecordView& record) {
   remove(record.key);
   bytes_ += record.key.size() + record.value.size();
-  charge_.add(footprint_of(record.key, record.value, record.expires_ms));
+  const std::uint64_t footprint = footprint_of(record.key, record.value, record.expires_ms);
+  charge_.add(footprint);
+  if (is_outcome_key(record.key)) outcome_bytes_ += footprint;
   std::string key(record.key);
   if (record.expires_ms != 0) expiries_.insert({record.expires_ms, key});
   records_.insert_or_assign(std::move(key),
@@ -74,7 +76,9 @@ void MemoryStore::remove(std::string_view key) {
   if (at == records_.end()) return;
   if (at->second.expires_ms != 0) expiries_.erase({at->second.expires_ms, at->first});
   bytes_ -= at->first.size() + at->second.value.size();
-  charge_.remove(footprint_of(key, at->second.value, at->second.expires_ms));
+  const std::uint64_t footprint = footprint_of(key, at->second.value, at->second.expires_ms);
+  charge_.remove(footprint);
+  if (is_outcome_key(key)) outcome_bytes_ -= footprint;
   records_.erase(at);
 }
 
@@ -100,6 +104,11 @@ std::uint64_t MemoryStore::bytes() {
   return bytes_;
 }
 
+std::uint64_t MemoryStore::outcome_bytes() const {
+  const std::lock_guard lock(mutex_);
+  return outcome_bytes_;
+}
+
 Result<void> MemoryStore::write(const Memtable& memtable, Position applied) {
   const std::lock_guard lock(mutex_);
   for (auto at = memtable.seek(); !at.at_end(); at.next()) {
@@ -122,7 +131,7 @@ Result<void> MemoryStore::write(const Memtable& memtable, Position applied) {
 Result<void> MemoryStore::begin_import(Position at) {
   const std::lock_guard lock(mutex_);
   records_.clear();
-  bytes_ = 0;
+  bytes_ = outcome_bytes_ = 0;
   charge_.set(0);
   expiries_.clear();
   applied_ = at;

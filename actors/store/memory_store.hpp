@@ -30,6 +30,7 @@ class MemoryStore : public Store {
   std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
   std::uint64_t bytes() override;
+  std::uint64_t outcome_bytes() const override;
   Result<void> begin_import(Position at) override;
   Result<void> import(const std::vector<RecordView>& records, std::string_view next_key,
                       Position at) override;
@@ -52,6 +53,7 @@ class MemoryStore : public Store {
   Records records_;
   std::uint64_t bytes_ = 0;  // of their keys and values
   MemoryCharge charge_;
+  std::uint64_t outcome_bytes_ = 0;  // their part of charge_
   std::set<Expiry> expiries_;
   Position applied_;
   std::optional<Import> import_;

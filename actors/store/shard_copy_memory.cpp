@@ -29,6 +29,13 @@ std::optional<Error> ShardCopy::no_memory_to_add(std::size_t bytes) const {
   if (frozen_ || will_freeze || has_just_checkpointed_)
     return Error{Errc::overloaded,
                  "the volatile shard is nearly full, and memory is being reclaimed; retry shortly"};
+  if (const std::uint64_t outcomes = store_->outcome_bytes(); outcomes >= kLeastVolatileRoom) {
+    return Error{Errc::disk_full,
+                 "the volatile shard is full, and stored results of idempotent writes take " +
+                     std::to_string(outcomes >> 10) +
+                     " KiB of it. Deleting keys does not free them: wait about ten minutes until they "
+                     "expire, or raise --memory on all its nodes"};
+  }
   return Error{Errc::disk_full,
                "the volatile shard is full: delete keys, or raise --memory on all its nodes"};
 }

@@ -142,6 +142,8 @@ class Store {
   virtual std::uint64_t records() { return 0; }
   /// The space that they take, without free space. The reader's thread.
   virtual std::uint64_t bytes() { return 0; }
+  /// What the outcomes of idempotent writes take from room(); 0 where that is not known.
+  virtual std::uint64_t outcome_bytes() const { return 0; }
   /// What the pages take on which records lie side by side. A checkpoint of random keys writes nearly all of
   /// them anew, however few it brings. 0: it writes only what is new. The reader's thread.
   virtual std::uint64_t shared_pages() { return 0; }

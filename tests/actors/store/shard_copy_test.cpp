@@ -6,7 +6,7 @@
 #include <random>
 
 #include "actors/store/memory_store.hpp"
-#include "messages/reserved/keys.hpp"
+#include "messages/reserved/outcomes.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -86,6 +86,34 @@ TEST(ShardCopy, VolatileStoresShareAQuotaAndGiveItBack) {
     EXPECT_EQ(copy.room_for_moves(), 0U);
   }
   EXPECT_EQ(quota->used(), 0U);
+}
+
+TEST(ShardCopy, AFullVolatileShardReportsStoredOutcomesUntilTheyExpire) {
+  CopyOptions options;
+  options.is_volatile = true;
+  options.share->volatile_data->set_limit(1 << 20);
+  const auto store = std::make_shared<MemoryStore>(options.share->volatile_data);
+  const ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, options);
+  Memtable outcomes;
+  const std::string result(208, 'r');  // 512 bytes with its key and overhead
+  for (std::uint64_t number = 1; number <= 2'000; ++number)
+    outcomes.set_outcome(outcome_key(1, {7, number}), {{}, false, result, 10});
+  outcomes.seal();
+  ASSERT_TRUE(store->write(outcomes, {}));
+  const Error refusal = copy.no_room_to_add(1).value_or(Error{});
+  EXPECT_EQ(refusal.code, Errc::disk_full);
+  EXPECT_EQ(refusal.message,
+            "the volatile shard is full, and stored results of idempotent writes take 1000 KiB of it. "
+            "Deleting keys does not free them: wait about ten minutes until they expire, or raise --memory "
+            "on all its nodes");
+
+  Memtable horizon;
+  horizon.outcomes().add_horizon(10);
+  horizon.seal();
+  ASSERT_TRUE(store->write(horizon, {}));
+  EXPECT_FALSE(copy.no_room_to_add(1));
+  EXPECT_EQ(copy.no_room_to_add(2 << 20).value_or(Error{}).message,
+            "the volatile shard is full: delete keys, or raise --memory on all its nodes");
 }
 
 TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
