@@ -28,30 +28,21 @@ Result<std::optional<RecordHead>> MemoryStore::head_of(std::string_view key, Che
   return std::optional(RecordHead{at->second.version, at->second.expires_ms});
 }
 
-bool MemoryStore::show(const Records::value_type& one, const Chooser& choose, const Visitor& visit) {
-  const Step step = choose(one.first);
-  if (step != Step::show) return step == Step::skip;
-  return visit({one.first, one.second.version, one.second.value, one.second.expires_ms});
-}
-
-Result<void> MemoryStore::scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
+Result<void> MemoryStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
+                                      const Visitor& visit, Uncached*) {
   const std::lock_guard lock(mutex_);
-  for (auto at = records_.lower_bound(from); at != records_.end(); ++at) {
-    if (!show(*at, choose, visit)) break;
+  auto at = is_up || !from.empty() ? records_.lower_bound(from) : records_.end();
+  while (at != (is_up ? records_.end() : records_.begin())) {
+    const auto& [key, kept] = is_up ? *at++ : *--at;
+    const Step step = choose(key);
+    if (step == Step::stop ||
+        (step == Step::show && !visit({key, kept.version, kept.value, kept.expires_ms})))
+      break;
   }
   return {};
 }
 
-Result<void> MemoryStore::scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) {
-  const std::lock_guard lock(mutex_);
-  for (auto at = before.empty() ? records_.end() : records_.lower_bound(before); at != records_.begin();) {
-    --at;
-    if (!show(*at, choose, visit)) break;
-  }
-  return {};
-}
-
-Result<void> MemoryStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit) {
+Result<void> MemoryStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit, Uncached*) {
   const std::lock_guard lock(mutex_);
   for (auto at = expiries_.upper_bound(after); at != expiries_.end(); ++at) {
     if (!visit(at->at_ms, at->key)) break;

@@ -19,10 +19,10 @@ class MemoryStore : public Store {
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
-  using Store::scan;
-  Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override;
-  Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) override;
-  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) override;
+  Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
+                           Uncached* missing) override;
+  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                             Uncached* missing = nullptr) override;
   Position applied() const override;
   Position reached() const override { return applied(); }
   Result<void> write(const Memtable& memtable, Position applied) override;
@@ -43,8 +43,6 @@ class MemoryStore : public Store {
     std::uint64_t expires_ms = 0;
   };
   using Records = std::map<std::string, Kept, std::less<>>;
-  /// False: no further.
-  static bool show(const Records::value_type& one, const Chooser& choose, const Visitor& visit);
 
   void put(const RecordView& record);
   void remove(std::string_view key);

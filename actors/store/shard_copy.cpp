@@ -307,7 +307,7 @@ Result<void> ShardCopy::scan_expiries(const Expiry& after, const Store::ExpiryVi
                                       DiskWait& wait) {
   Uncached missing;
   const auto scanned =
-      store_->scan_cached_expiries(after, visit, prefetcher_.disk().may_wait(&wait) ? &missing : nullptr);
+      store_->scan_expiries(after, visit, prefetcher_.disk().may_wait(&wait) ? &missing : nullptr);
   if (!scanned) return noted(scanned.error());
   prefetcher_.await(std::move(missing), wait);
   return {};

@@ -90,15 +90,14 @@ class Store {
   /// What is to be done with a key's record: one that is skipped is not read.
   using Chooser = std::function<Step(std::string_view key)>;
   using Visitor = std::function<bool(const RecordView&)>;
-  /// Goes through the records from `from` on, in key order, until `choose` says so or `visit` returns false.
-  /// On a snapshot of its own. Errors as get().
-  virtual Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) = 0;
-  /// The same downwards, of the records before `before`, or of all when that is empty.
-  virtual Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) = 0;
-  /// scan() or scan_down(). It ends early, and without an error, if it adds to `missing`.
+  /// Goes through the records until `choose` says so or `visit` returns false: up from `from`, or down from
+  /// before it (from the end if it is empty). On a snapshot of its own. It ends early, and without an error,
+  /// if it adds to `missing`. Errors as get().
   virtual Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose,
-                                   const Visitor& visit, Uncached* /*missing*/) {
-    return is_up ? scan(from, choose, visit) : scan_down(from, choose, visit);
+                                   const Visitor& visit, Uncached* missing) = 0;
+  /// Upwards, and it waits for the disk.
+  virtual Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
+    return scan_cached(from, true, choose, visit, nullptr);
   }
   /// Shows all.
   Result<void> scan(std::string_view from, const Visitor& visit) {
@@ -107,14 +106,10 @@ class Store {
   }
 
   /// Calls `visit` with the expiry of every record that has one, from behind `after` on, in their order,
-  /// until it returns false. Errors as get().
+  /// until it returns false. `missing` and errors as in scan_cached().
   using ExpiryVisitor = std::function<bool(std::uint64_t at_ms, std::string_view key)>;
-  virtual Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) = 0;
-  /// The same, but it ends early like scan_cached().
-  virtual Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
-                                            Uncached* /*missing*/) {
-    return scan_expiries(after, visit);
-  }
+  virtual Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                                     Uncached* missing = nullptr) = 0;
 
   /// The last event that the store contains; it contains all before it too.
   virtual Position applied() const = 0;

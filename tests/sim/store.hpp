@@ -46,15 +46,9 @@ class SimStore : public MemoryStore {
   }
 
   using MemoryStore::scan;
+  /// Costs no time: it serves only the few seeks when a role begins.
   Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override {
-    if (!damage_ || from >= damage_->to) return MemoryStore::scan(from, choose, visit);
     return scan_to_damage(from, true, choose, visit);
-  }
-
-  Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) override {
-    if (!damage_ || (!before.empty() && before <= damage_->from))
-      return MemoryStore::scan_down(before, choose, visit);
-    return scan_to_damage(before, false, choose, visit);
   }
 
   /// It takes three steps, so that other things happen meanwhile.
@@ -86,14 +80,14 @@ class SimStore : public MemoryStore {
     const auto guarded = [&](std::string_view key) {
       return is_cached(key, missing) ? choose(key) : Step::stop;
     };
-    return MemoryStore::scan_cached(from, is_up, guarded, visit, nullptr);
+    return scan_to_damage(from, is_up, guarded, visit);
   }
 
-  Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
-                                    Uncached* missing) override {
-    return scan_expiries(after, [&](std::uint64_t at_ms, std::string_view key) {
+  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit, Uncached* missing) override {
+    const auto guarded = [&](std::uint64_t at_ms, std::string_view key) {
       return is_cached(std::to_string(at_ms), missing) && visit(at_ms, key);
-    });
+    };
+    return MemoryStore::scan_expiries(after, guarded, nullptr);
   }
 
   Position reached() const override { return std::max(reached_, applied()); }
@@ -147,6 +141,8 @@ class SimStore : public MemoryStore {
   /// Succeeds only if the caller stops before the damaged range.
   Result<void> scan_to_damage(std::string_view from, bool is_up, const Chooser& choose,
                               const Visitor& visit) {
+    const bool is_past = damage_ && (is_up ? from >= damage_->to : !from.empty() && from <= damage_->from);
+    if (!damage_ || is_past) return MemoryStore::scan_cached(from, is_up, choose, visit, nullptr);
     bool is_stopped = false;
     const auto guarded_choose = [&](std::string_view key) {
       if (is_up ? key >= damage_->from : key < damage_->to) return Step::stop;
@@ -158,8 +154,7 @@ class SimStore : public MemoryStore {
       is_stopped = !visit(record);
       return !is_stopped;
     };
-    auto scanned = is_up ? MemoryStore::scan(from, guarded_choose, guarded_visit)
-                         : MemoryStore::scan_down(from, guarded_choose, guarded_visit);
+    auto scanned = MemoryStore::scan_cached(from, is_up, guarded_choose, guarded_visit, nullptr);
     return is_stopped ? scanned : damage_error();
   }
 

@@ -283,14 +283,6 @@ void LmdbStore::end_batch() {
   databases_->env.end_reading();
 }
 
-Result<void> LmdbStore::scan(std::string_view from, const Chooser& choose, const Visitor& visit) {
-  return scan_cached(from, true, choose, visit, nullptr);
-}
-
-Result<void> LmdbStore::scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) {
-  return scan_cached(before, false, choose, visit, nullptr);
-}
-
 Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
                                     const Visitor& visit, Uncached* missing) {
   const MDB_cursor_op first = !from.empty() ? MDB_SET_RANGE : is_up ? MDB_FIRST : MDB_LAST;
@@ -328,12 +320,7 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
 Position LmdbStore::applied() const { return databases_->applied(); }
 Position LmdbStore::reached() const { return databases_->reached; }
 
-Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit) {
-  return scan_cached_expiries(after, visit, nullptr);
-}
-
-Result<void> LmdbStore::scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
-                                             Uncached* missing) {
+Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& visit, Uncached* missing) {
   const auto view = databases_->env.read();
   if (!view) return view.error();
   const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().expiry);

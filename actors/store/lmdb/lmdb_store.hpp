@@ -41,14 +41,10 @@ class LmdbStore : public Store {
   std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole_records = 0,
                        Uncached* missing = nullptr) override;
   void end_batch() override;
-  using Store::scan;
-  Result<void> scan(std::string_view from, const Chooser& choose, const Visitor& visit) override;
-  Result<void> scan_down(std::string_view before, const Chooser& choose, const Visitor& visit) override;
-  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) override;
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override;
-  Result<void> scan_cached_expiries(const Expiry& after, const ExpiryVisitor& visit,
-                                    Uncached* missing) override;
+  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit,
+                             Uncached* missing = nullptr) override;
   Position applied() const override;
   Position reached() const override;
   Result<void> write(const Memtable& memtable, Position applied) override;

@@ -297,7 +297,7 @@ class MisindexedStore : public MemoryStore {
   Result<std::optional<RecordHead>> head_of(std::string_view, Check) override {
     return std::optional(RecordHead{{Epoch{1}, Seq{1}}, 0});
   }
-  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit) override {
+  Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit, Uncached*) override {
     if (after.at_ms == 0) visit(1, "k");
     return {};
   }

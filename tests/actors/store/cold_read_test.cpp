@@ -144,7 +144,7 @@ TEST_F(UncachedStore, ALongScanLoadsManyPagesAtOnce) {
   std::size_t count = 0;
   const int misses = misses_of([&](Uncached& missing) {
     count = 0;
-    EXPECT_TRUE(store_->scan_cached_expiries(
+    EXPECT_TRUE(store_->scan_expiries(
         {}, [&](std::uint64_t, std::string_view) { return ++count > 0; }, &missing));
   });
   EXPECT_EQ(count, values_.size());
@@ -163,7 +163,7 @@ TEST_F(UncachedStore, ALongScanRequestsPagesBeforeItMissesThem) {
       after = {at_ms, std::string(key)};
       return ++count % 20 != 0;
     };
-    ASSERT_TRUE(store_->scan_cached_expiries(Expiry(after), take, &missing));
+    ASSERT_TRUE(store_->scan_expiries(Expiry(after), take, &missing));
     goes_on = count > before || !missing.empty();
     early_requests += missing.empty() && !missing.ahead.empty();
     missing.needed.insert(missing.needed.end(), missing.ahead.begin(), missing.ahead.end());

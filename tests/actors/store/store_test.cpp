@@ -185,7 +185,7 @@ TYPED_TEST(StoreConformance, ScansDownwards) {
     seen += std::string(record.key) + "=" + std::string(record.value) + " ";
     return record.key != "b";
   };
-  ASSERT_TRUE(this->store_->scan_down("", kAll, visit).has_value());
+  ASSERT_TRUE(this->store_->scan_cached("", false, kAll, visit, nullptr).has_value());
   EXPECT_EQ(seen, "");
   ASSERT_TRUE(
       this->store_->write(memtable_of({{"c", "3"}, {"a", "1"}, {"b", "2"}, {"d", "4"}}), at(4)).has_value());
@@ -196,7 +196,7 @@ TYPED_TEST(StoreConformance, ScansDownwards) {
                                        {"b", "a=1 "},
                                        {"a", ""}}) {
     seen.clear();
-    ASSERT_TRUE(this->store_->scan_down(before, kAll, visit).has_value());
+    ASSERT_TRUE(this->store_->scan_cached(before, false, kAll, visit, nullptr).has_value());
     EXPECT_EQ(seen, wanted) << before;
   }
 }
