@@ -42,8 +42,8 @@ void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_v
 }
 
 bool BackupSource::admit(std::uint64_t run, TimePoint now) {
-  const std::size_t pending =
-      marks_.size() + checks_.size() + unread_.size() + unsent_.size() + awaiting_frames_.size();
+  const std::size_t pending = marks_.size() + checks_.size() + unread_.size() + outbox_.count(Topic::backup) +
+                              awaiting_frames_.size();
   if (pending >= kMaxBackupQueries || (runs_.size() >= kMaxBackupRuns && !runs_.contains(run))) return false;
   runs_.try_emplace(run, Run{state_.head.seq, {}}).first->second.forgotten_at = now + kBackupPatience;
   return true;
@@ -114,18 +114,13 @@ const char* BackupSource::objection_to(const backup::Query& query, const Reveale
   return nullptr;
 }
 
-void BackupSource::tick(Seq commit, TimePoint now, Effects& out) {
+void BackupSource::tick(TimePoint now, Effects& out) {
   for (Call& call : marks_) {
     pauses_.begin(call.query.run, state_.head.seq, now);
     answer(call, backup::encode(backup::Marked{state_.head, state_.copy.wall_ms(now)}), out);
   }
   marks_.clear();
   if (has_chunk_to_read()) read_chunk(out);
-  std::erase_if(unsent_, [&](UnsentChunk& chunk) {
-    if (chunk.at > commit) return false;
-    answer(chunk.call, std::move(chunk.answer), out);
-    return true;
-  });
   std::erase_if(runs_, [&](const auto& entry) { return entry.second.forgotten_at <= now; });
 }
 
@@ -141,7 +136,14 @@ void BackupSource::read_chunk(Effects& out) {
   unread_.pop_front();
   if (!chunk) return refuse(call, chunk.error(), out);
   std::string bytes = backup::encode(backup::Chunk{state_.head, chunk->next_key, chunk->records});
-  unsent_.push_back({std::move(call), state_.head.seq, std::move(bytes)});
+  PendingMessage message{.topic = Topic::backup, .depends_on = state_.head.seq, .needs_lease = false};
+  message.fail = [this, call](const std::string& reason, Effects& later) mutable {
+    refuse(call, {Errc::unavailable, reason}, later);
+  };
+  message.send = [this, call, bytes = std::move(bytes)](TimePoint, Effects& later) mutable {
+    answer(call, std::move(bytes), later);
+  };
+  outbox_.post(std::move(message));
 }
 
 // ---- replies
@@ -151,7 +153,7 @@ void BackupSource::abandon(const std::string& reason, Effects& out) {
   for (Call& call : std::exchange(marks_, {})) refuse(call, error, out);
   for (Call& call : std::exchange(checks_, {})) refuse(call, error, out);
   for (Call& call : std::exchange(unread_, {})) refuse(call, error, out);
-  for (UnsentChunk& chunk : std::exchange(unsent_, {})) refuse(chunk.call, error, out);
+  outbox_.fail(Topic::backup, reason, out);
   for (auto& [id, call] : std::exchange(awaiting_frames_, {})) refuse(call, error, out);
 }
 

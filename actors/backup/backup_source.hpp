@@ -15,6 +15,7 @@
 #include "actors/backup/cut_rules.hpp"
 #include "actors/backup/shard_history.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/outbox.hpp"
 #include "actors/reply.hpp"
 #include "messages/backup.hpp"
 
@@ -29,9 +30,10 @@ class BackupSource {
     bool has_lease = false;
   };
 
-  /// `state` must outlive it.
-  BackupSource(PrimaryState& state, std::shared_ptr<const ShardHistory> history, CutRules rules)
-      : state_(state), history_(std::move(history)), rules_(rules) {}
+  /// `state` and `outbox` must outlive it.
+  BackupSource(PrimaryState& state, Outbox& outbox, std::shared_ptr<const ShardHistory> history,
+               CutRules rules)
+      : state_(state), outbox_(outbox), history_(std::move(history)), rules_(rules) {}
 
   /// `committed` is the last committed event.
   void on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
@@ -42,9 +44,8 @@ class BackupSource {
   /// At the end of a turn, before the commit: answers the checks, and returns the last event that may be
   /// committed or answered.
   Seq check_cuts(const Revealed& revealed, TimePoint now, Effects& out);
-  /// After the commit: sets marks, reads one chunk and sends the committed ones. Requires that the head ends
-  /// a frame.
-  void tick(Seq commit, TimePoint now, Effects& out);
+  /// After the commit: sets marks and reads one chunk. Requires that the head ends a frame.
+  void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return has_chunk_to_read() ? TimePoint{} : pauses_.wake_at(); }
 
   void on_checkpoint(Seq applied);
@@ -60,11 +61,6 @@ class BackupSource {
     backup::Query query;
     DiskWait disk{};
   };
-  struct UnsentChunk {
-    Call call;
-    Seq at;
-    std::string answer;
-  };
   struct Run {
     Seq log_needed_after;
     TimePoint forgotten_at;
@@ -79,6 +75,7 @@ class BackupSource {
   void refuse(Call& call, Error error, Effects& out) const;
 
   PrimaryState& state_;
+  Outbox& outbox_;
   std::shared_ptr<const ShardHistory> history_;
   CutRules rules_;
   std::map<std::uint64_t, Run> runs_;
@@ -87,7 +84,6 @@ class BackupSource {
   std::vector<Call> marks_;
   std::vector<Call> checks_;
   std::deque<Call> unread_;
-  std::vector<UnsentChunk> unsent_;
   std::map<std::uint64_t, Call> awaiting_frames_;  // by ChangesRequest::process
   std::uint64_t last_frames_request_ = 0;
 };

@@ -20,8 +20,6 @@ constexpr Duration kLogPinLifetime = 10s;
 constexpr Duration kMaxHold = 500ms;
 // A chunk that cannot be read is not tried again sooner.
 constexpr Duration kChunkPauseAfterError = 1s;
-// The memory of a held request, apart from keys and values.
-constexpr std::size_t kHeldRequestBytes = 256;
 // The version of a forwarded delete. It hides the event from watches, and predates every topology.
 constexpr Position kForwardedDelete{Epoch{1}, {}};
 
@@ -32,6 +30,10 @@ peer::SlotsReply slots_reply(const peer::SlotsRequest& request, peer::PullOutcom
   reply.request = request.request;
   reply.outcome = outcome;
   return reply;
+}
+
+PendingMessage::Request name_of_request(NodeId node, const peer::SlotsRequest& request) {
+  return {{node, Role::member, request.taker}, request.process, request.request};
 }
 
 std::string finish_events(FramePacker& packer, const peer::SlotsReply& reply) {
@@ -58,10 +60,11 @@ void MigrationSource::on_request(NodeId node, peer::SlotsRequest request, bool m
   if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold)
     hold_ = Hold{destination, placement, state_.shard->change, state_.head, now + kMaxHold};
   log_pins_[destination] = {request.from == Position{} ? state_.head.seq : request.from.seq, now};
+  if (outbox_.has_answer_to(Topic::migration, name_of_request(node, request))) return;
+  outbox_.cancel(Topic::migration, destination);
   Fetch& fetch = fetches_[destination];
-  const bool is_repeat = fetch.node == node && fetch.request.process == request.process &&
-                         fetch.request.request == request.request;
-  if (!is_repeat) fetch = {node, std::move(request), 0, std::nullopt};
+  if (name_of_request(fetch.node, fetch.request) != name_of_request(node, request))
+    fetch = {node, std::move(request)};
 }
 
 void MigrationSource::refuse(NodeId node, const peer::SlotsRequest& request, Effects& out) {
@@ -78,15 +81,13 @@ void MigrationSource::tick(Position committed, TimePoint now, std::uint64_t& nex
     if (fetch.request.wanted != peer::SlotsWanted::records) {
       start_log_read(fetch, committed, next_token, out);
     } else if (fetch.can_read_chunk() && !std::exchange(has_read, true)) {
-      fetch.chunk = read_chunk(fetch.request, fetch.disk, now, out);
+      if (auto chunk = read_chunk(fetch.request, fetch.disk, now, out)) {
+        post_chunk(fetch, std::move(*chunk));
+        at = fetches_.erase(at);
+        continue;
+      }
     }
-    if (fetch.chunk && fetch.chunk->at.seq <= committed.seq) {
-      fetch.chunk->time_ms = state_.copy.wall_ms(now);
-      send_to_destination(fetch.node, std::move(*fetch.chunk), out);
-      at = fetches_.erase(at);
-    } else {
-      ++at;
-    }
+    ++at;
   }
 }
 
@@ -104,18 +105,15 @@ void MigrationSource::on_topology(const Topology& before, Effects& out) {
   retries_at_.clear();
 }
 
-void MigrationSource::abandon(const std::string& reason, Effects& out) {
+void MigrationSource::abandon(Effects& out) {
   refuse_fetches(out);
   end_hold();
-  while (auto held = pop_held()) {
-    send_reply(state_.self.node, std::move(held->asker),
-               {held->request.request_id, Error{Errc::unavailable, reason}}, out);
-  }
 }
 
 void MigrationSource::refuse_fetches(Effects& out) {
   for (const auto& [destination, fetch] : fetches_) refuse(fetch.node, fetch.request, out);
   fetches_.clear();
+  outbox_.fail(Topic::migration, {}, out);
 }
 
 std::uint64_t MigrationSource::count_slots_for(ShardId destination) const {
@@ -172,6 +170,19 @@ std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsReq
   reply.records = estimate_records(request.taker);
   reply.events = finish_events(packer, reply);
   return reply;
+}
+
+void MigrationSource::post_chunk(const Fetch& fetch, peer::SlotsReply chunk) {
+  PendingMessage message{.topic = Topic::migration,
+                         .depends_on = rules_.committed_only ? chunk.at.seq : Seq{},  // M11
+                         .needs_lease = false,
+                         .answers = name_of_request(fetch.node, fetch.request)};
+  message.send = [this, node = fetch.node, chunk = std::move(chunk)](TimePoint now, Effects& out) mutable {
+    chunk.time_ms = state_.copy.wall_ms(now);
+    send_to_destination(node, std::move(chunk), out);
+  };
+  message.fail = [fetch](const std::string&, Effects& out) { refuse(fetch.node, fetch.request, out); };
+  outbox_.post(std::move(message));
 }
 
 /// Assumes that keys are spread evenly over slots.
@@ -261,24 +272,8 @@ bool MigrationSource::touches_held_slots(const rpc::Request& request) const {
          });
 }
 
-void MigrationSource::hold(Asker asker, rpc::Request request, std::string connection) {
-  std::size_t bytes = kHeldRequestBytes;
-  for (const Operation& operation : request.operations)
-    bytes += operation.key.size() + operation.value.size();
-  held_bytes_ += bytes;
-  held_.push_back({std::move(asker), std::move(request), std::move(connection), bytes});
-}
-
 bool MigrationSource::is_hold_settled() const {
   return hold_ && (hold_->change != state_.shard->change || hold_->placement != state_.topology->placement);
-}
-
-std::optional<MigrationSource::HeldRequest> MigrationSource::pop_held() {
-  if (held_.empty()) return std::nullopt;
-  HeldRequest oldest = std::move(held_.front());
-  held_.pop_front();
-  held_bytes_ -= oldest.bytes;
-  return oldest;
 }
 
 }  // namespace dkv

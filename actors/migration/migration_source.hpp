@@ -2,13 +2,11 @@
 // their later changes from the log, as events that the destination can log unchanged. It sends only what is
 // committed (M11), and serves one request per destination at a time.
 //
-// For the last step it holds the slots (M2): client requests for them are queued here, unexecuted, until it
-// is known which shard owns them.
+// For the last step it holds the slots (M2): client requests for them wait in the AdmissionQueue until
+// it is known which shard owns them.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -16,13 +14,14 @@
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/read_errors.hpp"
 #include "actors/migration/move_rules.hpp"
-#include "actors/reply.hpp"
+#include "actors/outbox.hpp"
 
 namespace dkv {
 
 class MigrationSource {
  public:
-  MigrationSource(PrimaryState& state, const MoveRules& rules) : state_(state), rules_(rules) {}
+  MigrationSource(PrimaryState& state, Outbox& outbox, const MoveRules& rules)
+      : state_(state), outbox_(outbox), rules_(rules) {}
 
   // Destinations. `committed` is the last committed event, and must end a frame.
 
@@ -30,8 +29,8 @@ class MigrationSource {
   /// destination's previous one. A request for the last changes starts a hold, if `may_hold`.
   void on_request(NodeId node, peer::SlotsRequest request, bool may_hold, TimePoint now, Effects& out);
   static void refuse(NodeId node, const peer::SlotsRequest& request, Effects& out);
-  /// Reads at most one chunk, starts log reads, and sends what is committed. Call at the end of a turn, when
-  /// the head ends a frame. `next_token` numbers all of the primary's log reads.
+  /// Reads at most one chunk, and starts log reads. Call at the end of a turn, when the head
+  /// ends a frame. `next_token` numbers all of the primary's log reads.
   void tick(Position committed, TimePoint now, std::uint64_t& next_token, Effects& out);
   bool has_chunk_to_read() const;
   /// Both return false if the read was not started here.
@@ -43,32 +42,20 @@ class MigrationSource {
   const std::string& problem() const { return errors_.problem(); }
   /// Call after the state's topology has replaced `before`.
   void on_topology(const Topology& before, Effects& out);
-  /// Refuses all requests, from destinations and from clients, and ends the hold.
-  void abandon(const std::string& reason, Effects& out);
+  /// Refuses all requests of destinations, and ends the hold.
+  void abandon(Effects& out);
 
   // The hold.
-
-  struct HeldRequest {
-    Asker asker;
-    rpc::Request request;
-    std::string connection;
-    std::size_t bytes = 0;
-  };
 
   bool is_holding() const { return hold_.has_value(); }
   /// The request is a scan, or names a key in a held slot.
   bool must_hold(const rpc::Request& request) const { return hold_ && touches_held_slots(request); }
-  void hold(Asker asker, rpc::Request request, std::string connection);
-  /// The approximate memory of the held requests.
-  std::size_t held_bytes() const { return held_bytes_; }
   /// The destination is too slow. The hold must still last until it is settled (M3).
   bool is_hold_overdue(TimePoint now) const { return hold_ && now >= hold_->overdue_at; }
   /// By the current topology, the change of owner has happened or never can.
   bool is_hold_settled() const;
-  /// The caller must then execute every request that pop_held() returns.
+  /// The caller must then release the held requests.
   void end_hold() { hold_.reset(); }
-  /// The oldest held request, if there is one.
-  std::optional<HeldRequest> pop_held();
 
  private:
   struct Hold {
@@ -81,13 +68,10 @@ class MigrationSource {
   struct Fetch {
     NodeId node;
     peer::SlotsRequest request;
-    std::uint64_t token = 0;                // of the log read, once it has started
-    std::optional<peer::SlotsReply> chunk;  // read, and waiting for the commit
+    std::uint64_t token = 0;  // of the log read, once it has started
     DiskWait disk{};
 
-    bool can_read_chunk() const {
-      return request.wanted == peer::SlotsWanted::records && !chunk && !disk.is_pending();
-    }
+    bool can_read_chunk() const { return request.wanted == peer::SlotsWanted::records && !disk.is_pending(); }
   };
   using Fetches = std::map<ShardId, Fetch>;  // by destination
   struct LogPin {
@@ -103,6 +87,7 @@ class MigrationSource {
   /// Nothing if it leaves `disk` pending.
   std::optional<peer::SlotsReply> read_chunk(const peer::SlotsRequest& request, DiskWait& disk, TimePoint now,
                                              Effects& out);
+  void post_chunk(const Fetch& fetch, peer::SlotsReply chunk);
   std::uint64_t estimate_records(ShardId destination) const;
   void start_log_read(Fetch& fetch, Position committed, std::uint64_t& next_token, Effects& out) const;
   void pack_changes(const FrameView& frame, const peer::SlotsRequest& request, FramePacker& packer) const;
@@ -110,12 +95,11 @@ class MigrationSource {
   void refuse_fetches(Effects& out);
 
   PrimaryState& state_;
+  Outbox& outbox_;
   MoveRules rules_;
   Fetches fetches_;
   std::map<ShardId, LogPin> log_pins_;  // by destination
   std::optional<Hold> hold_;
-  std::deque<HeldRequest> held_;
-  std::size_t held_bytes_ = 0;
   ReadErrors errors_;
   std::map<ShardId, TimePoint> retries_at_;  // by destination, after a read error
 };

@@ -140,13 +140,14 @@ void CommitQueue::release_committed(TimePoint now) {
 }
 
 void CommitQueue::abandon(const std::string& reason, Effects& out) {
-  const auto fail = [&](Waiters& waiters) {
+  while (!messages_.empty()) fail(messages_.front().topic, reason, out);
+  const auto fail_replies = [&](Waiters& waiters) {
     replies_.fail(waiters.for_durable, reason, out);
     replies_.fail(waiters.for_commit, reason, out);
   };
   replies_.fail_queued(reason, out);
-  for (Frame& frame : frames_) fail(frame.waiters);
-  fail(open_waiters_);
+  for (Frame& frame : frames_) fail_replies(frame.waiters);
+  fail_replies(open_waiters_);
   frames_.clear();
   in_flight_bytes_ = 0;
 }
@@ -158,6 +159,51 @@ void CommitQueue::on_durable(Position last) {
 
 void CommitQueue::on_log_blocked(const Error& error) {
   log_problem_ = "the disk is full; writes are refused until space is freed: " + error.message;
+}
+
+// ---- messages
+
+void CommitQueue::post(PendingMessage&& message) {
+  message_bytes_ += message.bytes;
+  messages_.push_back(std::move(message));
+}
+
+std::size_t CommitQueue::count(Topic topic) const {
+  return static_cast<std::size_t>(std::ranges::count(messages_, topic, &PendingMessage::topic));
+}
+
+bool CommitQueue::has_answer_to(Topic topic, const PendingMessage::Request& request) const {
+  return std::ranges::any_of(
+      messages_, [&](const auto& message) { return message.topic == topic && message.answers == request; });
+}
+
+template <class Predicate>
+std::vector<PendingMessage> CommitQueue::take_messages(const Predicate& is_taken) {
+  std::vector<PendingMessage> taken;
+  for (auto at = messages_.begin(); (at = std::find_if(at, messages_.end(), is_taken)) != messages_.end();) {
+    message_bytes_ -= at->bytes;
+    taken.push_back(std::move(*at));
+    at = messages_.erase(at);
+  }
+  return taken;
+}
+
+void CommitQueue::cancel(Topic topic, ShardId shard) {
+  take_messages(
+      [&](const auto& message) { return message.topic == topic && message.answers.from.shard == shard; });
+}
+
+void CommitQueue::fail(Topic topic, const std::string& reason, Effects& out) {
+  for (const PendingMessage& message : take_messages([&](const auto& any) { return any.topic == topic; })) {
+    if (message.fail) message.fail(reason, out);
+  }
+}
+
+void CommitQueue::send_committed(Topic topic, bool has_lease, TimePoint now, Effects& out) {
+  const auto may_leave = [&](const PendingMessage& message) {
+    return message.topic == topic && message.depends_on <= commit_ && (has_lease || !message.needs_lease);
+  };
+  for (const PendingMessage& message : take_messages(may_leave)) message.send(now, out);
 }
 
 // ---- queries

@@ -1,4 +1,4 @@
-// A primary's uncommitted events, and the replies that wait for them.
+// A primary's uncommitted events, and the replies and other messages that wait for them.
 //
 // An event is applied at once and packed into the open frame. That frame is sealed at the end of the turn, or
 // when it is full, and the same bytes go to the log and to the replicas. A frame is committed once the local
@@ -15,13 +15,14 @@
 
 #include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/outbox.hpp"
 #include "actors/primary/change_feed.hpp"
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/reply_queue.hpp"
 
 namespace dkv {
 
-class CommitQueue final : public Journal {
+class CommitQueue final : public Journal, public Outbox {
  public:
   /// The log has been given all events up to state.head, and has synced those up to `durable`. All references
   /// must outlive the queue.
@@ -41,8 +42,19 @@ class CommitQueue final : public Journal {
   /// Ends a turn: seals and publishes the new frames, then commits. Every counted replica has synced the
   /// events up to `replicated`. No event after `limit` is committed or answered.
   void advance(Seq replicated, Seq limit, TimePoint now, Effects& out);
-  /// Fails every unsent reply, and drops the frames. Nobody here can tell whether they will be committed.
+  /// Fails every unsent reply and message, and drops the frames. Nobody here can tell whether they will be
+  /// committed.
   void abandon(const std::string& reason, Effects& out);
+
+  void post(PendingMessage&& message) override;
+  std::size_t count(Topic topic) const override;
+  bool has_answer_to(Topic topic, const PendingMessage::Request& request) const override;
+  void cancel(Topic topic, ShardId shard) override;
+  void fail(Topic topic, const std::string& reason, Effects& out) override;
+  /// Sends the topic's messages that may leave, oldest first.
+  void send_committed(Topic topic, bool has_lease, TimePoint now, Effects& out);
+  /// The size of the unsent replies and messages.
+  std::size_t unsent_bytes() const { return replies_.bytes() + message_bytes_; }
 
   void on_durable(Position last);
   /// The disk is full. Writes are refused until the next on_durable().
@@ -88,6 +100,8 @@ class CommitQueue final : public Journal {
   void publish(Effects& out);
   void release_durable(Seq upto, TimePoint now);
   void release_committed(TimePoint now);
+  template <class Predicate>
+  std::vector<PendingMessage> take_messages(const Predicate& is_taken);
 
   PrimaryState& state_;
   const PrimaryOptions& options_;
@@ -98,6 +112,8 @@ class CommitQueue final : public Journal {
   Waiters open_waiters_;
   std::deque<Frame> frames_;
   std::size_t in_flight_bytes_ = 0;
+  std::vector<PendingMessage> messages_;
+  std::size_t message_bytes_ = 0;
 
   Position sealed_;  // the last event in a sealed frame
   Position published_;

@@ -53,7 +53,8 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
     : options_(options),
       state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
-      waiting_(self.node, options.max_owed_bytes, state_.copy.share().waiting, options.connection_order),
+      admission_(self.node, *this, options.max_owed_bytes, state_.copy.share().waiting,
+                 options.connection_order),
       replies_(self.node),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
@@ -65,9 +66,9 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                 {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
                  options.stored_outcomes}),
       sweeper_(state_, commits_, options.moves.owner_expires),
-      snapshots_(options.sound_source),
-      backups_(state_, options.history, options.cuts),
-      migration_source_(state_, options.moves),
+      snapshots_(commits_, options.sound_source),
+      backups_(state_, commits_, options.history, options.cuts),
+      migration_source_(state_, commits_, options.moves),
       migrator_(state_, commits_, options.slots_chunk_bytes, options.moves,
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {
   state_.copy.measures().led.add();
@@ -112,11 +113,12 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
 }
 
 void PrimaryActor::abandon_pending(const std::string& reason, Effects& out) {
-  waiting_.refuse_all(reason, out);
+  admission_.refuse_blocking(reason, out);
   snapshots_.refuse_all(out);
   backups_.abandon(reason, out);
   changes_.refuse_all(out);
-  migration_source_.abandon(reason, out);
+  migration_source_.abandon(out);
+  admission_.refuse_all(reason, out);
   pulls_.refuse_all(out);
   commits_.abandon(reason, out);
 }
@@ -138,7 +140,10 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 }
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
-  if (waiting_.may_resume()) resume_waiting(now, out);
+  if (admission_.wake_at() <= now) {
+    if (handing_over_) admission_.refuse_blocking("the shard is changing its primary; retry", out);
+    admission_.resume(now, out);
+  }
   if (is_serving() && state_.shard->store == StoreKind::memory)
     state_.copy.note_replica_room(replicas_.least_room_in_sync());
   if (is_serving()) write_in_background(now, out);
@@ -176,25 +181,27 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
 
 /// Snapshots, backups, watches and migration. Requires that the head ends a frame.
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
+  const bool has_lease = now < lease_until_;
   if (snapshots_.has_chunk_to_read() && !is_overloaded())
     snapshots_.read_chunk(state_.copy, state_.head, state_.epoch, out);
-  snapshots_.send_committed(commits_.commit(), out);
-  backups_.tick(commits_.commit(), now, out);
+  commits_.send_committed(Topic::snapshot, has_lease, now, out);
+  backups_.tick(now, out);
+  commits_.send_committed(Topic::backup, has_lease, now, out);
   const Position visible = commits_.visible();
   changes_.answer(visible, now, next_token_, out);
   migration_source_.tick(visible, now, next_token_, out);
+  commits_.send_committed(Topic::migration, has_lease, now, out);
 }
 
 TimePoint PrimaryActor::wake_at() const {
   TimePoint wake = std::min(state_.copy.wake_at(), replies_.wake_at());
   if (is_leading()) wake = std::min(wake, heartbeats_.wake_at());
   if (!is_serving()) return wake;
-  if (waiting_.may_resume()) return {};
   // Chunks are read one per turn, so the next turn is due at once.
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
-  return std::min({wake, changes_.wake_at(), migrator_.wake_at(), backups_.wake_at()});
+  return std::min({wake, admission_.wake_at(), changes_.wake_at(), migrator_.wake_at(), backups_.wake_at()});
 }
 
 // ---- requests
@@ -205,12 +212,11 @@ void PrimaryActor::prefetch(std::span<const rpc::Request* const> requests) {
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
   if (message.request.release) return release_outcomes(message, out);
-  std::string connection = message.origin.connection;
-  serve({std::move(message.origin), std::move(message.request), std::move(connection), now}, out);
+  admission_.submit(ClientCall(std::move(message)), now, out);
 }
 
 void PrimaryActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
-  serve({message.token, std::move(message.request), std::move(message.connection), now}, out);
+  admission_.submit(ClientCall(std::move(message)), now, out);
 }
 
 /// A release is a hint, so the reply does not wait for its commit, and does not say whether it was logged.
@@ -224,29 +230,17 @@ void PrimaryActor::release_outcomes(ClientRequest& message, Effects& out) {
   send_reply(state_.self.node, std::move(message.origin), {request.request_id, rpc::ReleaseReply{}}, out);
 }
 
-/// A call requests its pages even if it must wait for its turn, so that the reads overlap.
-void PrimaryActor::serve(WaitingRequests::Request&& call, Effects& out) {
-  const bool is_cached = !is_serving() || state_.copy.prepare(call.request, call.disk);
-  if (is_cached && !waiting_.blocks(call.connection) && try_to_run(call, call.since, out)) return;
-  waiting_.add(std::move(call), out);
+bool PrimaryActor::prepare(ClientCall& call) {
+  return !is_serving() || state_.copy.prepare(call.request, call.disk);
 }
 
-/// A request that has waited is checked again from the start, because anything may have changed.
-void PrimaryActor::resume_waiting(TimePoint now, Effects& out) {
-  if (handing_over_) return waiting_.refuse_all("the shard is changing its primary; retry", out);
-  const auto run = [&](WaitingRequests::Request& call) {
-    return state_.copy.prepare(call.request, call.disk) && try_to_run(call, now, out);
-  };
-  waiting_.resume(now, run, out);
-}
-
-bool PrimaryActor::try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out) {
+std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effects& out) {
   Asker& asker = call.asker;
   rpc::Request& request = call.request;
   const auto answer = [&](rpc::Reply reply) {
     invite_retry(reply);
     send_reply(state_.self.node, std::move(asker), std::move(reply), out);
-    return true;
+    return std::nullopt;
   };
   const auto refuse = [&](Errc code, std::string text) {
     return answer({request.request_id, Error{code, std::move(text)}});
@@ -257,21 +251,18 @@ bool PrimaryActor::try_to_run(WaitingRequests::Request& call, TimePoint now, Eff
   if (request.maintenance && request.maintenance->service == rpc::Service::backup) {
     backups_.on_query(std::move(asker), request.request_id, request.maintenance->query, commits_.visible(),
                       now, out);
-    return true;
+    return std::nullopt;
   }
-  if (!request.maintenance && migration_source_.must_hold(request)) {
-    migration_source_.hold(std::move(asker), std::move(request), std::move(call.connection));
-    return true;
-  }
+  if (!request.maintenance && migration_source_.must_hold(request)) return WaitFor{WaitReason::slot_hold};
   if (request.atomic) {
     if (auto refusal = executor_.refuse_batch(request, now)) return answer(std::move(*refusal));
   }
   Response response = request.maintenance ? verify_range(state_, request, call.disk)
                                           : executor_.execute(request, now, out, &call.disk);
-  if (call.disk.is_pending()) return false;
+  if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
   if (!request.maintenance) invite_retry(response.reply);
   commits_.enqueue({std::move(asker), std::move(response)});
-  return true;
+  return std::nullopt;
 }
 
 /// An operation that met damage has had no effect, and the next primary can execute it.
@@ -288,18 +279,13 @@ void PrimaryActor::invite_retry(rpc::Reply& reply) const {
   }
 }
 
-/// R26: a connection's held requests are older than those that wait for the disk.
 void PrimaryActor::release_hold(TimePoint now, Effects& out) {
   migration_source_.end_hold();
-  std::vector<WaitingRequests::Request> later = waiting_.take_all();
-  while (auto held = migration_source_.pop_held())
-    serve({std::move(held->asker), std::move(held->request), std::move(held->connection), now}, out);
-  for (WaitingRequests::Request& call : later) waiting_.add(std::move(call), out);
+  admission_.release(WaitReason::slot_hold, now, out);
 }
 
 bool PrimaryActor::is_overloaded() const {
-  return replies_.bytes() + migration_source_.held_bytes() + snapshots_.bytes() >=
-         state_.copy.share().waiting.cap(options_.max_owed_bytes);
+  return commits_.unsent_bytes() >= state_.copy.share().waiting.cap(options_.max_owed_bytes);
 }
 
 // ---- the log and the store
@@ -335,7 +321,7 @@ void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Eff
 
 void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effects&) {
   state_.copy.handle(message);
-  waiting_.on_pages_loaded();
+  admission_.on_pages_loaded(message);
 }
 
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/admission/admission_queue.hpp"
 #include "actors/backup/backup_source.hpp"
 #include "actors/execution/executor.hpp"
 #include "actors/execution/expiry_sweeper.hpp"
@@ -25,11 +26,10 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/snapshot/snapshot_source.hpp"
 #include "actors/store/inheritance.hpp"
-#include "actors/store/waiting_requests.hpp"
 
 namespace dkv {
 
-class PrimaryActor : public Actor {
+class PrimaryActor : public Actor, private RequestHandler {
  public:
   /// Begins `epoch`, which the register has given to this process. The log must be open. It has no lease yet.
   PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
@@ -120,13 +120,11 @@ class PrimaryActor : public Actor {
   void abandon_pending(const std::string& reason, Effects& out);
 
   void release_outcomes(ClientRequest& message, Effects& out);
-  void serve(WaitingRequests::Request&& call, Effects& out);
-  /// False if the call must wait for the disk. Then it has had no effect.
-  bool try_to_run(WaitingRequests::Request& call, TimePoint now, Effects& out);
+  bool prepare(ClientCall& call) override;
+  std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) override;
   void invite_retry(rpc::Reply& reply) const;
-  void resume_waiting(TimePoint now, Effects& out);
   void release_hold(TimePoint now, Effects& out);
-  /// Replies, held requests and snapshot chunks have reached their memory limit.
+  /// Unsent replies and snapshot chunks have reached their memory limit.
   bool is_overloaded() const;
 
   void write_in_background(TimePoint now, Effects& out);
@@ -147,7 +145,7 @@ class PrimaryActor : public Actor {
   std::string remark_;            // shown in the status while there is no problem
   std::uint64_t next_token_ = 1;  // of a log read
 
-  WaitingRequests waiting_;
+  AdmissionQueue admission_;
   ReplyQueue replies_;
   ChangeFeed changes_;
   CommitQueue commits_;

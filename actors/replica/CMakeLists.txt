@@ -1,1 +1,4 @@
-dkv_library(dkv_replica SOURCES backlog.cpp replica_actor.cpp replica_room.cpp replica_requests.cpp LINKS dkv_store dkv_snapshot dkv_verify USES dkv_log)
+dkv_library(dkv_replica
+  SOURCES acknowledger.cpp backlog.cpp replica_actor.cpp replica_log.cpp replica_reader.cpp space_guard.cpp
+  LINKS dkv_admission dkv_store dkv_snapshot dkv_verify
+  USES dkv_log)

@@ -4,169 +4,143 @@
 
 #include "actors/log/epoch_history.hpp"
 #include "messages/compat.hpp"
-#include "messages/limits.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
 
 namespace {
-// An unanswered pull is asked again after this, then after twice as long, and so on up to the last: the
-// question stays the same, so that an answer that takes long still counts.
-constexpr Duration kFirstPullTimeout = 300ms;
-constexpr Duration kLastPullTimeout = 2s;
 // A pull that brought nothing is not repeated sooner.
 constexpr Duration kPullPause = 50ms;
 // A history that is not the primary's stays so until somebody does something.
 constexpr Duration kDivergedRetry = 1s;
-// When idle, so that the primary knows that we live.
-constexpr Duration kAckInterval = 100ms;
-constexpr Duration kRepeatedAckInterval = 400ms;  // of the same once more
-// Room for moved records is reported below this limit, in steps, so that few turns send a report.
-constexpr std::uint64_t kAmpleRoomBytes = std::uint64_t{128} << 20;
-constexpr std::uint64_t kRoomStepBytes = std::uint64_t{256} << 10;
 // The primary's heartbeats come every 100 ms: past this it is not heard.
 constexpr Duration kSilenceLimit = 1s;
-// Live frames kept while a gap before them is being pulled.
-constexpr std::size_t kMaxStashBytes = std::size_t{32} << 20;
-// Events taken but not yet applied: a disk slower than the primary's must not fill the memory.
-constexpr std::size_t kMaxUnappliedBytes = std::size_t{64} << 20;
 // How far behind a replica that had been level may be and still be called caught up: under load it is
 // always a little behind.
 constexpr std::uint64_t kCaughtUpLag = 100'000;
-// A log that takes longer for what it was given stands still, as far as a primary is concerned that waits for
-// it.
-constexpr Duration kLogPatience = 2s;
 }  // namespace
 
 ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptions copy_options,
                            ReplicaOptions options)
-    : self_(self),
-      options_(options),
-      copy_(self, store, copy_options),
-      snapshot_(self, options.process, options.snapshot_chunk_bytes, store->importing()),
-      store_(std::move(store)) {}
+    : state_{self, options, ShardCopy(self, store, std::move(copy_options)),
+             SnapshotDestination(self, options.process, options.snapshot_chunk_bytes, store->importing())} {}
 
 void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
-  std::visit([&](auto& message) { handle(std::move(message), envelope.from, now, out); }, envelope.message);
+  const Address& from = envelope.from;
+  const Overloaded dispatch{
+      [&](ClientRequest& call) { reader_.queue().submit(ClientCall(std::move(call)), now, out); },
+      [&](PartRequest& call) { reader_.queue().submit(ClientCall(std::move(call)), now, out); },
+      [&](PagesLoaded& loaded) {
+        state_.copy.handle(loaded);
+        reader_.queue().on_pages_loaded(loaded);
+      },
+      [&](StatusQuery& query) {
+        out.send(from, StatusReport{query.token, status(now)});
+      },
+      [&](peer::ChangesRequest& watch) { out.send(from, changes_reply(watch, peer::PullOutcome::refused)); },
+      [&](ImportFailed& failure) { state_.snapshot.handle(failure, now); },
+      [&](LogBlocked& blocked) { log_.on_blocked(blocked.error); },
+      [&](LogFailed& failure) { stop(failure.error.message, out); },
+      [&](auto& other) { handle(std::move(other), now, out); }};
+  std::visit(dispatch, envelope.message);
 }
 
 TimePoint ReplicaActor::wake_at() const {
-  if (waiting_.may_resume()) return {};
-  TimePoint wake = copy_.wake_at();
-  if (!parked_.empty()) wake = std::min(wake, parked_.front().until);
-  if (backlog_) wake = std::min(wake, backlog_->due_at());
-  if (may_fetch_chunks()) wake = std::min(wake, snapshot_.wake_at());
-  if (state_ != State::following && state_ != State::diverged) return wake;
-  if (may_pull()) wake = std::min(wake, pull_due_at_);
-  return std::min(wake, acknowledges_at());
+  TimePoint wake = std::min({state_.copy.wake_at(), reader_.wake_at(), space_.wake_at()});
+  if (may_fetch_chunks()) wake = std::min(wake, state_.snapshot.wake_at());
+  if (!may_ask_primary()) return wake;
+  if (may_pull()) wake = std::min(wake, puller_.due_at());
+  return std::min(wake, acknowledger_.wake_at());
 }
 
-TimePoint ReplicaActor::acknowledges_at() const {
-  return acknowledged_at_ + (is_repeated_ ? kRepeatedAckInterval : kAckInterval);
+void ReplicaActor::prefetch(std::span<const rpc::Request* const> requests) {
+  if (answers_reads()) state_.copy.prefetch(requests);
 }
 
 // ---- start
 
-void ReplicaActor::handle(TopologyChanged message, const Address&, TimePoint now, Effects& out) {
-  topology_ = std::move(message.topology);
-  const ShardInfo* shard = topology_->find_shard(self_.shard);
+void ReplicaActor::handle(TopologyChanged message, TimePoint now, Effects& out) {
+  state_.topology = std::move(message.topology);
+  const ShardInfo* shard = state_.topology->find_shard(state_.self.shard);
   DKV_ASSERT(shard != nullptr);
-  is_known_ = is_known_ || knows_folder(*shard, self_.node, options_.incarnation);
-  if (state_ != State::waiting) return follow(shard->primary, shard->epoch, now, out);
-  primary_ = {shard->primary, Role::member, self_.shard};
+  state_.is_known = state_.is_known || state_.is_folder_registered();
+  if (state_.phase != ReplicaPhase::waiting) return follow(shard->primary, shard->epoch, now, out);
+  state_.primary = {shard->primary, Role::member, state_.self.shard};
   highest_epoch_ = shard->epoch;
-  state_ = State::opening;
-  const Address log{self_.node, Role::log, self_.shard};
-  if (snapshot_.store_is_partial() && !snapshot_.progress().begun) {
+  state_.phase = ReplicaPhase::opening;
+  const Address log = state_.log_address();
+  if (state_.snapshot.store_is_partial() && !state_.snapshot.progress().begun) {
     // The crash may have come between emptying the store and resetting the log.
-    out.send(log, ResetLog{copy_.store_applied()});
+    out.send(log, ResetLog{state_.copy.store_applied()});
   } else {
-    out.send(log, OpenLog{copy_.store_applied(), copy_.store_reached()});
+    out.send(log, OpenLog{state_.copy.store_applied(), state_.copy.store_reached()});
   }
 }
 
 /// R4: what an earlier primary has yet to say is not listened to.
 void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& out) {
-  const bool is_another = primary != primary_.node;
-  primary_ = {primary, Role::member, self_.shard};
+  const bool is_another = primary != state_.primary.node;
+  state_.primary = {primary, Role::member, state_.self.shard};
   if (epoch > highest_epoch_) raise_epoch(epoch, now);
-  if (!is_another || state_ == State::opening || state_ == State::failed) return;
+  if (!is_another || state_.phase == ReplicaPhase::opening || state_.phase == ReplicaPhase::failed) return;
   aligned_epoch_ = Epoch{};
-  pull_request_ = 0;
-  if (primary == self_.node) return;
+  puller_.close();
+  if (primary == state_.self.node) return;
   out.subscribe(primary);
-  want_pull();
+  puller_.want();
 }
 
 Inheritance ReplicaActor::hand_over(Effects& out) {
   DKV_ASSERT(can_lead());
-  for (Parked& parked : parked_) {
-    const Error refusal{Errc::unavailable, "the shard is changing its primary: try again in a moment"};
-    send_reply(self_.node, std::move(parked.asker), {parked.request.request_id, refusal}, out);
-  }
-  parked_.clear();
-  waiting_.refuse_all("the shard is changing its primary; retry", out);
-  Inheritance all{std::move(copy_), head_, durable_, commit_, {}, topology_};
-  for (Unapplied& one : unapplied_) all.unapplied.push_back(std::move(one.bytes));
-  state_ = State::failed;
-  return all;
+  reader_.queue().refuse_all("the shard is changing its primary; retry", out);
+  state_.phase = ReplicaPhase::failed;
+  return log_.hand_over();
 }
 
-void ReplicaActor::handle(LogRecovered message, const Address&, TimePoint now, Effects& out) {
-  for (FrameBytes& bytes : message.frames) {
-    const auto frame = decode_frame(*bytes);
-    DKV_ASSERT(frame.has_value());  // the log has checked it
-    commit_ = std::max(commit_, frame->commit);
-    unapplied_bytes_ += bytes->size();
-    unapplied_.push_back({frame->last(), std::move(bytes)});
-    durable_ = frame->last();
-  }
-  apply_committed();
-  const std::string& name = topology_->find_shard(self_.shard)->name;
-  recovery_.note(message, name, now, out);
+void ReplicaActor::handle(LogRecovered message, TimePoint now, Effects& out) {
+  log_.on_recovered(std::move(message.frames));
+  recovery_.note(message, state_.shard().name, now, out);
   continue_recovery(out);
 }
 
 /// The log may hold more than fits in memory, for example if it was written with a larger budget.
 void ReplicaActor::continue_recovery(Effects& out) {
-  if (!copy_.awaits_memory()) recovery_.ask_for_more({self_.node, Role::log, self_.shard}, out);
+  if (!state_.copy.awaits_memory()) recovery_.ask_for_more(state_.log_address(), out);
 }
 
-void ReplicaActor::handle(LogOpened message, const Address&, TimePoint, Effects& out) {
-  blocked_.clear();
-  if (state_ == State::resetting) return begin_anew(message.head, out);
-  if (state_ == State::cutting) return tail_was_cut(message.head);
-  if (state_ != State::opening) return;
-  head_ = durable_ = message.head;
-  highest_epoch_ = std::max(highest_epoch_, head_.epoch);
-  commit_ = std::max(commit_, copy_.store_reached().seq);
-  apply_committed();
-  state_ = State::following;
-  if (primary_.node == self_.node) return;  // until the register says whom to follow
+void ReplicaActor::handle(LogOpened message, TimePoint, Effects& out) {
+  log_.on_unblocked();
+  if (state_.phase == ReplicaPhase::resetting) return begin_anew(message.head, out);
+  if (state_.phase != ReplicaPhase::opening && state_.phase != ReplicaPhase::cutting) return;
+  log_.end_at(message.head);
+  if (std::exchange(state_.phase, ReplicaPhase::following) == ReplicaPhase::cutting) return puller_.want();
+  highest_epoch_ = std::max(highest_epoch_, log_.head().epoch);
+  log_.raise_commit(state_.copy.store_reached().seq);
+  log_.apply_committed();
+  if (state_.primary.node == state_.self.node) return;  // until the register says whom to follow
   // Subscribe first, then ask: what is published in between is stashed, not lost.
-  out.subscribe(primary_.node);
-  want_pull();
+  out.subscribe(state_.primary.node);
+  puller_.want();
 }
 
 // ---- following
 
-void ReplicaActor::handle(EventFrame message, const Address&, TimePoint now, Effects& out) {
-  if (state_ != State::following) return;
+void ReplicaActor::handle(EventFrame message, TimePoint now, Effects& out) {
+  if (!state_.is_following()) return;
   const auto frame = decode_frame(*message.bytes);
-  if (!frame || frame->shard != self_.shard) return;  // garbage: a loss like any other
+  if (!frame || frame->shard != state_.self.shard) return;  // garbage: a loss like any other
   if (frame->epoch < highest_epoch_) return;          // R4
   heard_ = now;
-  heard_once_ = true;
   primary_head_ = std::max(primary_head_, frame->last().seq);
   if (frame->epoch > highest_epoch_) raise_epoch(frame->epoch, now);
-  if (!options_.rules.align_first) aligned_epoch_ = frame->epoch;
+  if (!state_.options.rules.align_first) aligned_epoch_ = frame->epoch;
   if (aligned_epoch_ != frame->epoch) {  // R3
-    want_pull();
-    return stash(std::move(message.bytes), *frame);
+    puller_.want();
+    return stash_.add(std::move(message.bytes), *frame, state_.copy.share().waiting);
   }
-  commit_ = std::max(commit_, frame->commit);
+  log_.raise_commit(frame->commit);
   take_live(std::move(message.bytes), *frame, out);
-  apply_committed();
+  log_.apply_committed();
 }
 
 /// A primary began anew: what was kept of its predecessor's frames is of no use, and it is asked at once.
@@ -174,298 +148,217 @@ void ReplicaActor::raise_epoch(Epoch epoch, TimePoint now) {
   highest_epoch_ = epoch;
   reached_head_ = false;
   stash_.clear();
-  stash_bytes_ = 0;
-  pull_due_at_ = now;
-  if (snapshot_.waits_for_first() && !snapshot_.store_is_partial()) {
+  puller_.schedule(now);
+  if (state_.snapshot.waits_for_first() && !state_.snapshot.store_is_partial()) {
     // That our history is in its log, though too old, only its predecessor has said. This one's may be
     // another, or its log may still reach back to ours.
-    snapshot_.give_up();
-    want_pull();
+    state_.snapshot.give_up();
+    puller_.want();
   }
 }
 
 void ReplicaActor::take_live(FrameBytes bytes, const FrameView& frame, Effects& out) {
   if (frame.events.empty()) {
     // A head that is not ours: something was lost, or is still on its way, or the primary went back.
-    if (frame.last() != head_) want_pull();
+    if (frame.last() != log_.head()) puller_.want();
     return;
   }
-  if (frame.last() <= head_) return;  // seen before
-  if (log_pause_ || (snapshot_.active() && !events_fit(bytes->size()))) return want_pull();
-  if (frame.prev == head_ || !options_.rules.detect_gaps) return append(std::move(bytes), frame, out);
+  if (frame.last() <= log_.head()) return;  // seen before
+  if (space_.is_log_paused() || (state_.snapshot.active() && !space_.events_fit(bytes->size())))
+    return puller_.want();
+  if (frame.prev == log_.head() || !state_.options.rules.detect_gaps)
+    return log_.append(std::move(bytes), frame, out);
   if (stash_.empty()) ++gaps_repaired_;
-  want_pull();
-  stash(std::move(bytes), frame);
-}
-
-void ReplicaActor::append(FrameBytes bytes, const FrameView& frame, Effects& out) {
-  if (!has_room()) return;  // until there is; then it is pulled
-  head_ = frame.last();
-  out.send({self_.node, Role::log, self_.shard}, AppendFrame{bytes, head_});
-  unapplied_bytes_ += bytes->size();
-  unapplied_.push_back({head_, std::move(bytes)});
-}
-
-/// The share only holds back frames while some wait for this disk. Otherwise a pull may be the only way to
-/// learn that the unapplied ones are committed.
-bool ReplicaActor::has_room() const {
-  return !copy_.full() && unapplied_bytes_ < kMaxUnappliedBytes &&
-         (unapplied_bytes_ < copy_.share().uncommitted.bytes() || durable_ == head_);
-}
-
-void ReplicaActor::stash(FrameBytes bytes, const FrameView& frame) {
-  if (frame.events.empty() || stash_bytes_ + bytes->size() > copy_.share().waiting.cap(kMaxStashBytes))
-    return;
-  stash_bytes_ += bytes->size();
-  const auto [at, added] = stash_.emplace(frame.prev.seq, bytes);
-  if (!added) {
-    stash_bytes_ -= at->second->size();
-    at->second = std::move(bytes);
-  }
+  puller_.want();
+  stash_.add(std::move(bytes), frame, state_.copy.share().waiting);
 }
 
 void ReplicaActor::append_stashed(Effects& out) {
-  while (!stash_.empty() && stash_.begin()->first <= head_.seq) {
-    const auto node = stash_.extract(stash_.begin());
-    stash_bytes_ -= node.mapped()->size();
-    const auto frame = decode_frame(*node.mapped());
-    if (frame->epoch != aligned_epoch_ || frame->prev != head_) continue;
-    commit_ = std::max(commit_, frame->commit);
-    if (events_fit(node.mapped()->size())) append(node.mapped(), *frame, out);
+  while (const FrameBytes bytes = stash_.take_next(log_.head().seq)) {
+    const auto frame = decode_frame(*bytes);
+    if (frame->epoch != aligned_epoch_ || frame->prev != log_.head()) continue;
+    log_.raise_commit(frame->commit);
+    if (space_.events_fit(bytes->size())) log_.append(bytes, *frame, out);
   }
 }
 
-void ReplicaActor::handle(Durable message, const Address&, TimePoint, Effects&) {
-  if (state_ == State::resetting) return;
-  durable_ = std::max(durable_, message.last);
-  log_moved_ = true;
-  blocked_.clear();
-  acknowledge_wanted_ = true;
-  apply_committed();
-}
-
-/// R17. Waiting for our own disk too keeps what readers have seen from going back at a restart.
-void ReplicaActor::apply_committed() {
-  const Seq upto = options_.rules.committed_only ? std::min(commit_, durable_.seq) : durable_.seq;
-  while (!unapplied_.empty() && unapplied_.front().last.seq <= upto) {
-    const auto frame = decode_frame(*unapplied_.front().bytes);
-    DKV_ASSERT(frame.has_value());  // it was checked when it was taken
-    copy_.apply(*frame);
-    open_ranges_.observe(*frame);
-    unapplied_bytes_ -= unapplied_.front().bytes->size();
-    unapplied_.pop_front();
-  }
+void ReplicaActor::handle(Durable message, TimePoint, Effects&) {
+  if (state_.phase == ReplicaPhase::resetting) return;
+  log_.on_durable(message.last);
+  acknowledger_.want();
 }
 
 // ---- pulling
 
-void ReplicaActor::pull(TimePoint now, Effects& out) {
-  if (pull_request_ == 0 || pull_from_ != head_) {
-    pull_request_ = next_request_++;
-    pull_from_ = head_;
-    pull_timeout_ = kFirstPullTimeout;
-  } else {
-    pull_timeout_ = std::min<Duration>(2 * pull_timeout_, kLastPullTimeout);
-  }
-  peer::PullRequest request;
-  request.shard = self_.shard;
-  request.process = options_.process;
-  request.request = pull_request_;
-  request.from = head_;
-  request.max_bytes = kMaxPullBytes;
-  pull_wanted_ = false;
-  pull_due_at_ = now + pull_timeout_;
-  out.send(primary_, request);
-}
-
-void ReplicaActor::handle(peer::PullReply message, const Address&, TimePoint now, Effects& out) {
-  if (reads_ahead(message, now, out)) return;
-  // R5: only an answer to what this process has asked last.
-  const bool is_asked = message.process == options_.process && message.request == pull_request_;
-  if ((!is_asked || pull_request_ == 0) && options_.rules.cut_safe) return;
-  if (state_ != State::following && state_ != State::diverged) return;
-  pull_request_ = 0;
-  pull_due_at_ = now + kPullPause;
-  if (message.outcome == peer::PullOutcome::refused || message.epoch < highest_epoch_) return want_pull();
+void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) {
+  if (space_.awaits(message)) return read_ahead(message, now, out);
+  if ((!puller_.awaits(message) && state_.options.rules.cut_safe) || !may_ask_primary()) return;
+  puller_.close();
+  puller_.schedule(now + kPullPause);
+  if (message.outcome == peer::PullOutcome::refused || message.epoch < highest_epoch_) return puller_.want();
   heard_ = now;
-  heard_once_ = true;
   if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
   if (message.outcome == peer::PullOutcome::too_old) {
-    return take_snapshot("the primary's log no longer holds the events after " + to_string(head_), now, out);
+    return take_snapshot("the primary's log no longer holds the events after " + to_string(log_.head()), now,
+                         out);
   }
   if (message.outcome == peer::PullOutcome::diverged) return find_common(std::move(message.epochs), out);
-  if (snapshot_.is_filling() && message.epoch > snapshot_.progress().until.epoch) {
+  if (state_.snapshot.is_filling() && message.epoch > state_.snapshot.progress().until.epoch) {
     // What began this epoch must be known here, to say whether the chunks are of its history.
-    if (topology_->find_shard(self_.shard)->epoch != message.epoch) return want_pull();
+    if (state_.shard().epoch != message.epoch) return puller_.want();
     if (!copy_counts()) return take_snapshot("the partial snapshot belongs to a discarded history", now, out);
   }
   // R3: what was found in the primary's log must be the head that we have now.
-  if (message.epoch != aligned_epoch_ && pull_from_ != head_ && options_.rules.cut_safe) return want_pull();
-  state_ = State::following;
-  foreign_ = false;
-  problem_.clear();
+  if (message.epoch != aligned_epoch_ && puller_.from() != log_.head() && state_.options.rules.cut_safe)
+    return puller_.want();
+  state_.phase = ReplicaPhase::following;
+  state_.is_foreign = false;
+  state_.problem.clear();
   aligned_epoch_ = message.epoch;
-  acknowledge_wanted_ = true;
-  commit_ = std::max(commit_, message.commit);
+  acknowledger_.want();
+  log_.raise_commit(message.commit);
   primary_head_ = std::max(primary_head_, message.head.seq);
-  if (pauses_for(message, now)) return want_pull();
-  append_pulled(message.frames, out);
+  if (space_.pauses_for(message, now)) return puller_.want();
+  log_.append_pulled(message.frames, aligned_epoch_, out);
   append_stashed(out);
-  apply_committed();
-  reached_head_ = reached_head_ || head_.seq >= message.head.seq;
-  is_known_ = is_known_ || reached_head_;
-  pull_wanted_ = head_.seq < message.head.seq || !stash_.empty();
-  if (!message.frames.empty()) pull_due_at_ = now;
+  log_.apply_committed();
+  reached_head_ = reached_head_ || log_.head().seq >= message.head.seq;
+  state_.is_known = state_.is_known || reached_head_;
+  puller_.want(log_.head().seq < message.head.seq || !stash_.empty());
+  if (!message.frames.empty()) puller_.schedule(now);
+}
+
+void ReplicaActor::read_ahead(const peer::PullReply& reply, TimePoint now, Effects& out) {
+  if (!state_.is_following() || reply.outcome != peer::PullOutcome::ok || !is_aligned() ||
+      reply.epoch != aligned_epoch_)
+    return space_.resume_log();  // an ordinary pull finds out what has changed
+  heard_ = now;
+  if (space_.read_ahead(reply, now))
+    take_snapshot("the disk has no space for the missing events, but the shard has shrunk", now, out);
 }
 
 /// The last events of this log are not in the new primary's: they never were committed, and go.
 void ReplicaActor::find_common(std::vector<EpochRange> theirs, Effects& out) {
-  state_ = State::cutting;
+  state_.phase = ReplicaPhase::cutting;
   aligned_epoch_ = Epoch{};
   stash_.clear();
-  stash_bytes_ = 0;
   primary_epochs_ = std::move(theirs);
-  out.send({self_.node, Role::log, self_.shard}, ReadEpochs{next_request_++});
+  out.send(state_.log_address(), ReadEpochs{state_.next_request++});
 }
 
 /// R5: at the first difference, and nothing that is known to be committed.
-void ReplicaActor::handle(LogEpochs message, const Address&, TimePoint now, Effects& out) {
-  if (state_ != State::cutting) return;
+void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
+  if (state_.phase != ReplicaPhase::cutting) return;
   const std::vector<EpochRange> theirs = std::exchange(primary_epochs_, {});
   const auto common = last_common(message.epochs, theirs);
   // R23: with no event in common the shorter history cannot have what the longer one knows to be committed.
-  const bool lacks_committed = !common && (theirs.empty() || theirs.back().last < commit_);
-  if (!common && (!lacks_committed || !options_.rules.keep_committed)) {
+  const bool lacks_committed = !common && (theirs.empty() || theirs.back().last < log_.commit());
+  if (!common && (!lacks_committed || !state_.options.rules.keep_committed)) {
     return take_snapshot(
-        "the local log, which ends at " + to_string(head_) + ", shares no event with the primary's", now,
-        out);
+        "the local log, which ends at " + to_string(log_.head()) + ", shares no event with the primary's",
+        now, out);
   }
-  if (lacks_committed || common->seq < std::min(commit_, message.epochs.back().last)) {
+  if (lacks_committed || common->seq < std::min(log_.commit(), message.epochs.back().last)) {
     // What began the primary's epoch may have left this folder out: the topology, which comes later than the
     // primary's frames now and then, says so. Until then nothing of this history is shown.
-    if (topology_->find_shard(self_.shard)->epoch < highest_epoch_) return ask_again_later(now);
+    if (state_.shard().epoch < highest_epoch_) return ask_again_later(now);
     if (counts()) return diverge(now, out);
-    foreign_ = true;
-    out.log(LogLevel::warning, "replica of shard " + topology_->find_shard(self_.shard)->name +
-                                   ": discarding its history up to " + to_string(head_) +
-                                   ": it was not in sync when another replica became primary, by force or "
-                                   "because no in-sync replica was left");
+    state_.is_foreign = true;
+    state_.log(LogLevel::warning,
+               "discarding its history up to " + to_string(log_.head()) +
+                   ": it was not in sync when another replica became primary, by force or "
+                   "because no in-sync replica was left",
+               out);
     return take_snapshot("the primary has a different history", now, out);
   }
-  out.send({self_.node, Role::log, self_.shard}, CutLog{*common});
+  out.send(state_.log_address(), CutLog{*common});
 }
 
 /// Whether what this copy knows to be committed still is. Not when the change that began its primary's epoch
 /// left this folder out: what was lost then, an operator has given up, or it was a volatile shard's.
 bool ReplicaActor::counts() const {
-  const ShardInfo& shard = *topology_->find_shard(self_.shard);
-  if (shard.epoch != highest_epoch_) return true;  // what began it is not known here yet
-  return knows_folder(shard, self_.node, options_.incarnation);
+  if (state_.shard().epoch != highest_epoch_) return true;  // what began it is not known here yet
+  return state_.is_folder_registered();
 }
 
 /// Whether the copy under way is of the history that this epoch goes on with. Its giver had all that counted
 /// when it gave; so it is, unless that one's folder was left out since, or is another one now.
 bool ReplicaActor::copy_counts() const {
   if (counts()) return true;
-  if (is_volatile() || copied_from_ == NodeId{}) return false;
-  const ShardInfo& shard = *topology_->find_shard(self_.shard);
+  if (state_.is_volatile() || copied_from_ == NodeId{}) return false;
+  const ShardInfo& shard = state_.shard();
   return copied_from_ == shard.primary || folder_of(shard, copied_from_) != nullptr;
 }
 
-void ReplicaActor::handle(LogReadFailed, const Address&, TimePoint, Effects&) {
-  if (state_ != State::cutting) return;
-  state_ = State::following;
-  want_pull();
-}
-
-void ReplicaActor::tail_was_cut(Position head) {
-  state_ = State::following;
-  head_ = durable_ = head;
-  while (!unapplied_.empty() && unapplied_.back().last > head) {
-    unapplied_bytes_ -= unapplied_.back().bytes->size();
-    unapplied_.pop_back();
-  }
-  want_pull();
+void ReplicaActor::handle(LogReadFailed, TimePoint, Effects&) {
+  if (state_.phase != ReplicaPhase::cutting) return;
+  state_.phase = ReplicaPhase::following;
+  puller_.want();
 }
 
 void ReplicaActor::diverge(TimePoint now, Effects& out) {
-  if (problem_.empty()) {  // else it is said already
-    problem_ = "this replica's history, up to " + to_string(head_) +
-               ", is not in the primary's log: one of the two data folders is outdated or was emptied. Check "
-               "which one is correct; if it is the primary's, stop this node and empty this shard's folder";
-    out.log(LogLevel::error,
-            "replica of shard " + topology_->find_shard(self_.shard)->name + ": " + problem_);
+  if (state_.problem.empty()) {  // else it is said already
+    state_.problem =
+        "this replica's history, up to " + to_string(log_.head()) +
+        ", is not in the primary's log: one of the two data folders is outdated or was emptied. Check "
+        "which one is correct; if it is the primary's, stop this node and empty this shard's folder";
+    state_.log(LogLevel::error, state_.problem, out);
   }
   ask_again_later(now);
 }
 
 void ReplicaActor::ask_again_later(TimePoint now) {
-  state_ = State::diverged;
+  state_.phase = ReplicaPhase::diverged;
   aligned_epoch_ = Epoch{};
-  pull_due_at_ = now + kDivergedRetry;
-  want_pull();
-}
-
-void ReplicaActor::append_pulled(std::string_view frames, Effects& out) {
-  while (!frames.empty()) {
-    const std::size_t size = peek_frame_size(frames, self_.shard);
-    if (size == 0 || size > frames.size()) return;  // what is missing is pulled again
-    const auto frame = decode_frame(frames.substr(0, size));
-    if (!frame || frame->events.empty() || frame->epoch > aligned_epoch_) return;
-    if (frame->prev == head_) {
-      append(std::make_shared<const std::string>(frames.substr(0, size)), *frame, out);
-    } else if (frame->last() > head_) {
-      return;
-    }
-    frames.remove_prefix(size);
-  }
+  puller_.schedule(now + kDivergedRetry);
+  puller_.want();
 }
 
 bool ReplicaActor::may_pull() const {
-  return (pull_wanted_ || pull_request_ != 0) && has_room() && !snapshot_.waits_for_first() && !log_pause_ &&
-         primary_.node != self_.node;
+  return log_.has_room() && !state_.snapshot.waits_for_first() && !space_.is_log_paused() &&
+         state_.primary.node != state_.self.node;
 }
 
 /// A damaged copy is not overwritten. It is set aside, once its primary has been checked.
 bool ReplicaActor::may_fetch_chunks() const {
-  return (state_ == State::following || state_ == State::resetting) && !chunk_pause_ &&
-         !copy_.health().is_damaged();
+  return (state_.is_following() || state_.phase == ReplicaPhase::resetting) && !space_.is_snapshot_paused() &&
+         !state_.copy.health().is_damaged();
 }
 
 bool ReplicaActor::accepts_primary() const {
   if (is_opening() || is_contradicted()) return false;
-  return aligned_epoch_ == highest_epoch_ || has_failed() || snapshot_.active() || !has_room();
+  return is_aligned() || has_failed() || state_.snapshot.active() || !log_.has_room();
 }
 
 bool ReplicaActor::makes_progress(TimePoint now) const {
-  const bool follows = state_ == State::following || state_ == State::cutting || state_ == State::opening;
+  const bool follows =
+      state_.is_following() || state_.phase == ReplicaPhase::cutting || state_.phase == ReplicaPhase::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
-  if (follows && copy_.disk_is_tight() && !reached_head_ && !is_in_sync()) return false;
-  return follows && !snapshot_.active() && blocked_.empty() && !log_pause_ && !copy_.is_full_for_good() &&
-         now - log_moved_at_ < kLogPatience;
+  if (follows && state_.copy.disk_is_tight() && !reached_head_ && !state_.is_in_sync()) return false;
+  return follows && !state_.snapshot.active() && !space_.is_log_paused() && !state_.copy.is_full_for_good() &&
+         log_.is_moving(now);
 }
 
 void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
-  tend_pauses(now, out);
-  if (durable_ == head_ || std::exchange(log_moved_, false)) log_moved_at_ = now;
-  if (state_ == State::following || state_ == State::diverged) {
-    if (now >= pull_due_at_ && may_pull()) pull(now, out);
-    report_room(now, out);
-    if (acknowledge_wanted_ || now >= acknowledges_at()) acknowledge(now, out);
+  space_.tick(state_.is_following() && is_aligned(), now, out);
+  log_.end_turn(now);
+  if (may_ask_primary()) {
+    if (now >= puller_.due_at() && may_pull()) puller_.send(log_.head(), now, out);
+    acknowledger_.tick(is_aligned() ? aligned_epoch_ : Epoch{}, now, out);
   }
-  if (may_fetch_chunks()) snapshot_.end_turn(primary_, now, out);
-  if (waiting_.may_resume()) resume_waiting(now, out);
-  if (!parked_.empty()) answer_parked(now, out);
-  open_ranges_.expire(now);
+  if (may_fetch_chunks()) state_.snapshot.end_turn(state_.primary, now, out);
+  reader_.end_turn(now, out);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.
-  const bool completes_copy = snapshot_.has_all_chunks() && copy_.last() >= snapshot_.until();
+  const bool completes_copy =
+      state_.snapshot.has_all_chunks() && state_.copy.last() >= state_.snapshot.until();
   // A checkpoint frees the log and the space of deleted records, which may end a pause.
-  copy_.end_turn(commit_, now, out, completes_copy || log_pause_ || chunk_pause_);
-  if (state_ == State::opening) continue_recovery(out);
-  if (state_ == State::following && !snapshot_.active() && copy_.settle_if_idle(now, out)) {
-    out.send(
-        {self_.node, Role::log, self_.shard},
-        TrimLog{.upto = copy_.store_applied().seq, .disk_is_full = copy_.disk_is_tight(), .is_idle = true});
+  state_.copy.end_turn(log_.commit(), now, out,
+                       completes_copy || space_.is_log_paused() || space_.is_snapshot_paused());
+  if (state_.phase == ReplicaPhase::opening) continue_recovery(out);
+  if (state_.is_following() && !state_.snapshot.active() && state_.copy.settle_if_idle(now, out)) {
+    out.send(state_.log_address(), TrimLog{.upto = state_.copy.store_applied().seq,
+                                           .disk_is_full = state_.copy.disk_is_tight(),
+                                           .is_idle = true});
   }
 }
 
@@ -473,201 +366,156 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
 
 /// What we have stays until the first chunk comes.
 void ReplicaActor::take_snapshot(const std::string& why, TimePoint now, Effects& out) {
-  out.log(LogLevel::info, "replica of shard " + topology_->find_shard(self_.shard)->name + ": " + why +
-                              "; fetching a snapshot");
-  state_ = State::following;
-  problem_.clear();
+  state_.log(LogLevel::info, why + "; fetching a snapshot", out);
+  state_.phase = ReplicaPhase::following;
+  state_.problem.clear();
   aligned_epoch_ = Epoch{};
-  resume_log();
-  chunk_pause_.reset();
-  snapshot_.begin(now);
+  space_.resume_log();
+  space_.resume_snapshot();
+  state_.snapshot.begin(now);
 }
 
-/// Watchers ask primaries: this one knows of another.
-void ReplicaActor::handle(peer::ChangesRequest message, const Address& from, TimePoint, Effects& out) {
-  out.send(from, changes_reply(message, peer::PullOutcome::refused));
-}
-
-void ReplicaActor::handle(peer::SnapshotReply message, const Address&, TimePoint now, Effects& out) {
-  if ((state_ != State::following && state_ != State::resetting) || copy_.health().is_damaged()) return;
+void ReplicaActor::handle(peer::SnapshotReply message, TimePoint now, Effects& out) {
+  if ((!state_.is_following() && state_.phase != ReplicaPhase::resetting) ||
+      state_.copy.health().is_damaged())
+    return;
   if (message.outcome == peer::SnapshotOutcome::ok) {
     if (message.epoch < highest_epoch_) return;  // R4
     if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
     heard_ = now;
-    heard_once_ = true;
     // A new primary's: whether it goes on with the copy that has begun, a pull shows.
-    const bool is_news = snapshot_.is_filling() && message.epoch > snapshot_.progress().until.epoch;
-    if (is_news && aligned_epoch_ != message.epoch) return want_pull();
-    if (pauses_for(message, now)) return;
+    const bool is_news =
+        state_.snapshot.is_filling() && message.epoch > state_.snapshot.progress().until.epoch;
+    if (is_news && aligned_epoch_ != message.epoch) return puller_.want();
+    if (space_.pauses_for(message, now)) return;
   }
-  if (message.outcome == peer::SnapshotOutcome::ok) copied_from_ = primary_.node;
-  if (snapshot_.take(std::move(message), copy_.store_will_have(), now, out)) forget(out);
+  if (message.outcome == peer::SnapshotOutcome::ok) copied_from_ = state_.primary.node;
+  if (state_.snapshot.take(std::move(message), state_.copy.store_will_have(), now, out)) forget(out);
 }
 
 /// The store is being emptied: what is in memory and in the log has no place any more.
 void ReplicaActor::forget(Effects& out) {
-  state_ = State::resetting;
-  copy_.drop(out);
-  open_ranges_.clear();
-  unapplied_.clear();
-  unapplied_bytes_ = 0;
-  pull_request_ = 0;
+  state_.phase = ReplicaPhase::resetting;
+  state_.copy.drop(out);
+  state_.open_ranges.clear();
+  log_.drop_unapplied();
+  puller_.close();
   aligned_epoch_ = Epoch{};
 }
 
-bool ReplicaActor::is_volatile() const {
-  return topology_ && topology_->find_shard(self_.shard)->store == StoreKind::memory;
-}
-
-void ReplicaActor::handle(ImportBegun message, const Address&, TimePoint, Effects& out) {
-  if (state_ != State::resetting || !snapshot_.emptied(message)) return;
-  out.send({self_.node, Role::log, self_.shard}, ResetLog{message.at});
+void ReplicaActor::handle(ImportBegun message, TimePoint, Effects& out) {
+  if (state_.phase != ReplicaPhase::resetting || !state_.snapshot.emptied(message)) return;
+  out.send(state_.log_address(), ResetLog{message.at});
 }
 
 /// The log is empty too: from here on this is a replica whose last event is `at`.
 void ReplicaActor::begin_anew(Position at, Effects& out) {
-  state_ = State::following;
-  copy_.restart(at);
-  head_ = durable_ = at;
-  commit_ = primary_head_ = at.seq;
+  state_.phase = ReplicaPhase::following;
+  state_.copy.restart(at);
+  log_.restart(at);
+  primary_head_ = at.seq;
   reached_head_ = false;
-  want_pull();
-  snapshot_.log_was_reset(out);
+  puller_.want();
+  state_.snapshot.log_was_reset(out);
 }
 
-void ReplicaActor::handle(RecordsImported message, const Address&, TimePoint now, Effects& out) {
-  snapshot_.handle(message, now);
-  if (!snapshot_.active()) say_copied(out);
+void ReplicaActor::handle(RecordsImported message, TimePoint now, Effects& out) {
+  state_.snapshot.handle(message, now);
+  if (!state_.snapshot.active()) say_copied(out);
 }
 
 void ReplicaActor::say_copied(Effects& out) {
-  copy_.read_note();
-  out.log(LogLevel::info, "replica of shard " + topology_->find_shard(self_.shard)->name +
-                              ": the snapshot is complete, up to " + to_string(copy_.store_applied()));
-}
-
-void ReplicaActor::handle(ImportFailed message, const Address&, TimePoint now, Effects&) {
-  snapshot_.handle(message, now);
-}
-
-void ReplicaActor::acknowledge(TimePoint now, Effects& out) {
-  acknowledged_at_ = now;
-  acknowledge_wanted_ = false;
-  if (aligned_epoch_ == Epoch{} || aligned_epoch_ != highest_epoch_) return;  // R3, R4
-  if (snapshot_.store_is_partial()) return;  // what is on this disk is no copy of the shard
-  const peer::ReplicaAck ack{self_.shard, aligned_epoch_, options_.rules.sync_first ? durable_ : head_,
-                             options_.process | peer::kProcessBit, options_.incarnation};
-  is_repeated_ = ack == std::exchange(acknowledged_, ack);
-  out.send(primary_, ack);
-}
-
-/// Lets the primary pause a move before it fills this disk.
-void ReplicaActor::report_room(TimePoint now, Effects& out) {
-  std::uint64_t room = copy_.room_for_moves();
-  if (room >= kAmpleRoomBytes) return;
-  room -= std::min<std::uint64_t>(room, unapplied_bytes_);
-  room -= room % kRoomStepBytes;
-  if (room == reported_room_ && now < reports_room_at_) return;
-  reported_room_ = room;
-  reports_room_at_ = now + kRepeatedAckInterval;
-  out.send(primary_, peer::ReplicaRoom{self_.shard, room});
+  state_.copy.read_note();
+  state_.log(LogLevel::info, "the snapshot is complete, up to " + to_string(state_.copy.store_applied()),
+             out);
 }
 
 // ---- what can fail
 
-void ReplicaActor::handle(LogBlocked message, const Address&, TimePoint, Effects&) {
-  blocked_ = "the disk is full; replication is paused until space is freed: " + message.error.message;
-}
-
-void ReplicaActor::handle(LogFailed message, const Address&, TimePoint, Effects& out) {
-  stop(message.error.message, out);
-}
-
 void ReplicaActor::stop(const std::string& problem, Effects& out) {
-  if (state_ == State::failed) return;
-  state_ = State::failed;
-  problem_ = problem;
-  if (copy_.health().is_damaged()) return;  // the member reports it, and no restart is needed
-  const std::string shard =
-      topology_ ? topology_->find_shard(self_.shard)->name : std::to_string(self_.shard.value);
-  out.log(LogLevel::error,
-          "replica of shard " + shard + " has stopped; fix the cause and restart the node: " + problem_);
+  if (state_.phase == ReplicaPhase::failed) return;
+  state_.phase = ReplicaPhase::failed;
+  state_.problem = problem;
+  if (state_.copy.health().is_damaged()) return;  // the member reports it, and no restart is needed
+  const std::string shard = state_.topology ? state_.shard().name : std::to_string(state_.self.shard.value);
+  out.log(LogLevel::error, "replica of shard " + shard +
+                               " has stopped; fix the cause and restart the node: " + state_.problem);
 }
 
-void ReplicaActor::handle(CheckpointWritten message, const Address&, TimePoint, Effects& out) {
-  copy_.handle(message, out);
-  if (state_ == State::resetting) return;
-  if (snapshot_.checkpointed(message.applied)) say_copied(out);
-  out.send({self_.node, Role::log, self_.shard}, TrimLog{message.applied.seq, copy_.disk_is_tight()});
+void ReplicaActor::handle(CheckpointWritten message, TimePoint, Effects& out) {
+  state_.copy.handle(message, out);
+  if (state_.phase == ReplicaPhase::resetting) return;
+  if (state_.snapshot.checkpointed(message.applied)) say_copied(out);
+  out.send(state_.log_address(), TrimLog{message.applied.seq, state_.copy.disk_is_tight()});
 }
 
-void ReplicaActor::handle(CheckpointFailed message, const Address&, TimePoint now, Effects& out) {
-  copy_.handle(message, now);
-  if (copy_.store_has_failed()) return stop(copy_.problem(), out);
-  if (!copy_.disk_is_full()) return;
-  out.send({self_.node, Role::log, self_.shard}, TrimLog{copy_.store_applied().seq, true});
+void ReplicaActor::handle(CheckpointFailed message, TimePoint now, Effects& out) {
+  state_.copy.handle(message, now);
+  if (state_.copy.store_has_failed()) return stop(state_.copy.problem(), out);
+  if (!state_.copy.disk_is_full()) return;
+  out.send(state_.log_address(), TrimLog{state_.copy.store_applied().seq, true});
 }
 
 // ---- status
 
-bool ReplicaActor::caught_up(TimePoint now) const {
-  return state_ == State::following && !snapshot_.active() && blocked_.empty() && !log_pause_ &&
-         aligned_epoch_ == highest_epoch_ && reached_head_ && now - heard_ < kSilenceLimit &&
-         primary_head_.value - std::min(primary_head_, head_.seq).value < kCaughtUpLag;
-}
+bool ReplicaActor::is_primary_silent(TimePoint now) const { return heard_ && now - *heard_ >= kSilenceLimit; }
 
-void ReplicaActor::handle(StatusQuery message, const Address& from, TimePoint now, Effects& out) {
-  out.send(from, StatusReport{message.token, status(now)});
+bool ReplicaActor::caught_up(TimePoint now) const {
+  return state_.is_following() && !state_.snapshot.active() && log_.problem().empty() &&
+         !space_.is_log_paused() && is_aligned() && reached_head_ && !is_primary_silent(now) &&
+         lag() < kCaughtUpLag;
 }
 
 MemberStatus ReplicaActor::status(TimePoint now) const {
   MemberStatus status;
-  status.shard = self_.shard;
-  if (topology_) status.shard_name = topology_->find_shard(self_.shard)->name;
+  status.shard = state_.self.shard;
+  if (state_.topology) status.shard_name = state_.shard().name;
   status.ready = caught_up(now);
-  status.problem = !problem_.empty() ? problem_ : !blocked_.empty() ? blocked_ : copy_.problem();
-  switch (state_) {
-    case State::waiting:
+  status.problem = !state_.problem.empty()   ? state_.problem
+                   : !log_.problem().empty() ? log_.problem()
+                                             : state_.copy.problem();
+  switch (state_.phase) {
+    case ReplicaPhase::waiting:
       compat::set_state(status, compat::State::starting);
       break;
-    case State::opening:
+    case ReplicaPhase::opening:
       compat::set_state(status, compat::State::recovering);
       if (status.problem.empty()) status.problem = recovery_.text();
       break;
-    case State::following:
+    case ReplicaPhase::following:
       status.state = status.ready ? "following" : "catching_up";
       break;
-    case State::resetting:
+    case ReplicaPhase::resetting:
       break;
-    case State::cutting:
+    case ReplicaPhase::cutting:
       status.state = "aligning";
       break;
-    case State::diverged:
+    case ReplicaPhase::diverged:
       status.state = "diverged";
       break;
-    case State::failed:
+    case ReplicaPhase::failed:
       compat::set_state(status, compat::State::failed);
       break;
   }
-  if ((state_ == State::following && snapshot_.active()) || state_ == State::resetting) {
+  if ((state_.is_following() && state_.snapshot.active()) || state_.phase == ReplicaPhase::resetting) {
     compat::set_state(status, compat::State::copying);
-    status.copied_records = snapshot_.progress().records;
-    status.copied_bytes = snapshot_.progress().bytes;
-    if (!snapshot_.problem().empty()) status.problem = snapshot_.problem();
+    status.copied_records = state_.snapshot.progress().records;
+    status.copied_bytes = state_.snapshot.progress().bytes;
+    if (!state_.snapshot.problem().empty()) status.problem = state_.snapshot.problem();
   }
-  if (auto paused = pause_problem(now); state_ == State::following && !paused.empty())
+  if (auto paused = space_.problem(now); state_.is_following() && !paused.empty())
     status.problem = std::move(paused);
-  if (state_ == State::following && heard_once_ && now - heard_ >= kSilenceLimit) {
+  if (state_.is_following() && is_primary_silent(now)) {
     status.state = "primary_silent";
     status.problem = "no heartbeat from the primary for more than a second; check that its node is running";
   }
-  status.is_volatile = is_volatile();
+  status.is_volatile = state_.is_volatile();
   status.epoch = highest_epoch_;
-  status.head = head_.seq;
-  status.durable = durable_.seq;
-  status.commit = commit_;
-  status.applied = copy_.store_applied().seq;
-  status.lag_events = primary_head_.value - std::min(primary_head_, head_.seq).value;
+  status.head = log_.head().seq;
+  status.durable = log_.durable().seq;
+  status.commit = log_.commit();
+  status.applied = state_.copy.store_applied().seq;
+  status.lag_events = lag();
   status.gaps_repaired = gaps_repaired_;
   return status;
 }

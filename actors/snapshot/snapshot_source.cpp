@@ -22,16 +22,13 @@ peer::SnapshotReply snapshot_reply(const peer::SnapshotRequest& request, peer::S
 }  // namespace
 
 void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest request, Effects& out) {
-  for (const Chunk& chunk : chunks_) {
-    if (chunk.to == from && chunk.reply.process == request.process && chunk.reply.request == request.request)
-      return;
-  }
+  if (outbox_.has_answer_to(Topic::snapshot, {from, request.process, request.request})) return;
   for (Request& earlier : requests_) {
     if (earlier.from != from) continue;
     earlier.request = std::move(request);
     return;
   }
-  if (requests_.size() + chunks_.size() >= kMaxChunks) return refuse(from, request, out);
+  if (requests_.size() + outbox_.count(Topic::snapshot) >= kMaxChunks) return refuse(from, request, out);
   requests_.push_back({from, std::move(request)});
 }
 
@@ -48,9 +45,6 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
   if (next.disk.is_pending()) return;
   const Request oldest = std::move(requests_.front());
   requests_.pop_front();
-  Chunk chunk{oldest.from, snapshot_reply(oldest.request, peer::SnapshotOutcome::ok)};
-  chunk.reply.epoch = epoch;
-  chunk.reply.at = head;
   if (!scanned) {
     if (std::exchange(unreadable_from_, oldest.request.from_key) != oldest.request.from_key) {
       out.log(LogLevel::error, "cannot read a snapshot chunk for a replica; check this node's disk: " +
@@ -58,19 +52,20 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
     }
     return refuse(oldest.from, oldest.request, out);
   }
-  chunk.reply.next_key = std::move(scanned->next_key);
-  chunk.reply.records = std::move(scanned->records);
-  bytes_ += chunk.reply.records.size();
-  chunks_.push_back(std::move(chunk));
-}
-
-void SnapshotSource::send_committed(Seq commit, Effects& out) {
-  std::erase_if(chunks_, [&](Chunk& chunk) {
-    if (chunk.reply.at.seq > commit) return false;
-    bytes_ -= chunk.reply.records.size();
-    out.send(chunk.to, std::move(chunk.reply));
-    return true;
-  });
+  peer::SnapshotReply reply = snapshot_reply(oldest.request, peer::SnapshotOutcome::ok);
+  reply.epoch = epoch;
+  reply.at = head;
+  reply.next_key = std::move(scanned->next_key);
+  reply.records = std::move(scanned->records);
+  PendingMessage chunk{.topic = Topic::snapshot,
+                       .depends_on = head.seq,
+                       .needs_lease = false,
+                       .answers = {oldest.from, reply.process, reply.request},
+                       .bytes = reply.records.size()};
+  chunk.send = [to = oldest.from, reply = std::move(reply)](TimePoint, Effects& later) mutable {
+    later.send(to, std::move(reply));
+  };
+  outbox_.post(std::move(chunk));
 }
 
 void SnapshotSource::refuse(const Address& from, const peer::SnapshotRequest& request, Effects& out) {
@@ -80,8 +75,6 @@ void SnapshotSource::refuse(const Address& from, const peer::SnapshotRequest& re
 void SnapshotSource::refuse_all(Effects& out) {
   for (const Request& unread : requests_) refuse(unread.from, unread.request, out);
   requests_.clear();
-  chunks_.clear();
-  bytes_ = 0;
 }
 
 }  // namespace dkv

@@ -6,17 +6,16 @@
 #include <deque>
 #include <optional>
 #include <string>
-#include <vector>
 
-#include "actors/runtime/actor.hpp"
+#include "actors/outbox.hpp"
 #include "actors/store/shard_copy.hpp"
 
 namespace dkv {
 
 class SnapshotSource {
  public:
-  /// `sound_source` is rule D4: a damaged copy starts no snapshot.
-  explicit SnapshotSource(SafetyRule sound_source = {}) : sound_source_(sound_source) {}
+  /// `outbox` must outlive it. `sound_source` is rule D4: a damaged copy starts no snapshot.
+  SnapshotSource(Outbox& outbox, SafetyRule sound_source) : outbox_(outbox), sound_source_(sound_source) {}
 
   /// Ignores a repeat, and lets any other request replace the sender's unread one. Refuses requests beyond
   /// the limit.
@@ -25,12 +24,9 @@ class SnapshotSource {
   /// Reads the chunk for the oldest request. Requires has_chunk_to_read(), and that `head`, the last event in
   /// `copy`, ends a frame.
   void read_chunk(ShardCopy& copy, Position head, Epoch epoch, Effects& out);
-  void send_committed(Seq commit, Effects& out);
-  /// The size of the chunks that wait for their commit.
-  std::size_t bytes() const { return bytes_; }
 
   static void refuse(const Address& from, const peer::SnapshotRequest& request, Effects& out);
-  /// Refuses the unread requests, and drops the unsent chunks.
+  /// Refuses the unread requests.
   void refuse_all(Effects& out);
 
  private:
@@ -39,16 +35,11 @@ class SnapshotSource {
     peer::SnapshotRequest request;
     DiskWait disk{};
   };
-  struct Chunk {
-    Address to;
-    peer::SnapshotReply reply;
-  };
 
+  Outbox& outbox_;
   SafetyRule sound_source_;
   std::optional<std::string> unreadable_from_;  // the key of the last chunk that could not be read
   std::deque<Request> requests_;
-  std::vector<Chunk> chunks_;
-  std::size_t bytes_ = 0;
 };
 
 }  // namespace dkv

@@ -26,6 +26,7 @@ void DiskReads::request(Uncached pages, DiskWait& wait) {
   ranges.insert(ranges.end(), pages.needed.begin(), pages.needed.end());
   read_ahead(std::move(pages));
   wait.load_ = pending_.rbegin()->second;
+  wait.token_ = last_token_;
   ++wait.attempts_;
 }
 

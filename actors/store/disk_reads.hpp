@@ -26,6 +26,8 @@ class DiskWait {
   /// The last attempt stopped for lack of pages, and they have not arrived yet.
   bool is_pending() const { return load_ && !load_->is_done; }
   bool has_waited() const { return attempts_ > 0; }
+  /// Of the PagesLoaded that it last waited for.
+  std::uint64_t token() const { return token_; }
 
  private:
   friend class DiskReads;
@@ -34,6 +36,7 @@ class DiskWait {
     bool has_failed = false;
   };
   std::shared_ptr<const Load> load_;
+  std::uint64_t token_ = 0;
   int attempts_ = 0;
 };
 

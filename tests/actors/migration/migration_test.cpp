@@ -108,6 +108,20 @@ TEST_F(Giver, TellsTheRecordsOfSlotsThatAreToGoWithTheirVersions) {
   EXPECT_EQ(events[0].version, version);
 }
 
+TEST_F(Giver, SendsOnlyTheLatestChunkOnceItIsCommitted) {  // M11
+  world_.tell(ClientRequest{{0, "caller"}, put("moves", "1")});
+  for (const std::uint64_t number : {1U, 2U, 2U}) {
+    world_.tell(
+        peer::SlotsRequest{
+            kShard, 7, number, kOther, kPlacement, peer::SlotsWanted::records, {}, "", 1 << 20},
+        kTaker);
+  }
+  EXPECT_FALSE(world_.has_said<peer::SlotsReply>());
+  commit();
+  EXPECT_EQ(world_.said<peer::SlotsReply>().request, 2U);
+  EXPECT_FALSE(world_.has_said<peer::SlotsReply>());
+}
+
 TEST_F(Giver, TellsWhatHasHappenedToThemSince) {
   write(put("stays", "2"));
   const Position version = write(put("moves", "1"));

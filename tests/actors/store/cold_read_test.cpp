@@ -9,7 +9,6 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/waiting_requests.hpp"
 
 namespace dkv {
 namespace {
@@ -177,41 +176,6 @@ TEST(MergeRanges, JoinsThoseThatTouchOrOverlap) {
   std::vector<ByteRange> ranges{{30, 5}, {0, 10}, {10, 5}, {2, 3}, {30, 5}, {16, 1}};
   merge_ranges(ranges);
   EXPECT_EQ(ranges, (std::vector<ByteRange>{{0, 15}, {16, 1}, {30, 5}}));
-}
-
-TEST(WaitingRequests, ThoseThatOnlyStoodInLineResumeTogether) {
-  const Ceiling none;
-  WaitingRequests waiting(NodeId{1}, SIZE_MAX, none);
-  Effects out;
-  rpc::Request batch;
-  batch.operations.resize(64);
-  for (std::uint64_t token = 0; token < 40; ++token) waiting.add({token, batch, "a", TimePoint{}}, out);
-  int resumed = 0;
-  const auto run = [&](WaitingRequests::Request&) { return ++resumed > 0; };
-  waiting.resume(TimePoint{}, run, out);
-  EXPECT_EQ(resumed, 32);
-  ASSERT_TRUE(waiting.may_resume());
-  waiting.resume(TimePoint{}, run, out);
-  EXPECT_FALSE(waiting.blocks("a"));
-}
-
-TEST(WaitingRequests, RefusesPastItsLimitAndAfterFiveSeconds) {
-  const Ceiling none;
-  WaitingRequests waiting(NodeId{1}, 1, none);
-  Effects out;
-  const auto code_of_reply = [&] {
-    return std::get<Error>(std::get<PartReply>(out.sends.back().second).reply.body).code;
-  };
-  waiting.add({std::uint64_t{1}, {}, "a", TimePoint{}}, out);
-  EXPECT_TRUE(out.sends.empty());
-  EXPECT_TRUE(waiting.blocks("a"));
-  EXPECT_FALSE(waiting.blocks("b"));
-  waiting.add({std::uint64_t{2}, {}, "b", TimePoint{}}, out);
-  EXPECT_EQ(code_of_reply(), Errc::overloaded);
-  waiting.resume(
-      TimePoint{} + 5s, [](WaitingRequests::Request&) { return false; }, out);
-  EXPECT_EQ(code_of_reply(), Errc::unavailable);
-  EXPECT_FALSE(waiting.blocks("a"));
 }
 
 }  // namespace

@@ -1,0 +1,234 @@
+#include "actors/admission/admission_queue.hpp"
+
+#include <array>
+
+namespace dkv {
+
+namespace {
+/// What a waiting request means for the later ones of its connection (R26).
+enum class ConnectionOrder : std::uint8_t {
+  blocks,  // they wait behind it
+  yields,  // they pass it; once woken, it goes before those that still wait
+  leaves,  // they pass it, for good
+};
+
+struct WaitPolicy {
+  const char* awaited;  // in error messages
+  ConnectionOrder order;
+  std::optional<std::chrono::milliseconds> patience;
+  std::size_t max_requests = SIZE_MAX;
+};
+
+/// By WaitReason.
+constexpr std::array<WaitPolicy, 3> kWaitPolicies{{
+    // The gateway gives up after 5 s, so the client may have moved on.
+    {"the disk", ConnectionOrder::blocks, 5s},
+    // The hold has its own time limit (M3).
+    {"a migration", ConnectionOrder::yields, std::nullopt},
+    // What a session has seen normally arrives with the next frame or heartbeat.
+    {"replication", ConnectionOrder::leaves, 200ms, 1024},
+}};
+
+// A turn resumes about so many operations, because new requests wait until it ends.
+constexpr std::size_t kResumedPerTurn = 2048;
+// An operation that has waited for the disk counts as so many. Those that only stood behind it must drain
+// fast, or a pipelining client would keep its line filled for ever after a single miss.
+constexpr std::size_t kColdOperationCost = 32;
+
+const WaitPolicy& policy_of(WaitReason reason) { return kWaitPolicies.at(static_cast<std::size_t>(reason)); }
+
+std::size_t bytes_while_waiting(const rpc::Request& request) {
+  constexpr std::size_t kFixedBytes = 1024;
+  std::size_t bytes = kFixedBytes + request.operations.size() * sizeof(Operation);
+  for (const Operation& operation : request.operations)
+    bytes += operation.key.size() + operation.value.size();
+  return bytes;
+}
+
+/// A scan takes a whole turn.
+std::size_t cost_to_resume(const ClientCall& call) {
+  if (call.request.operations.empty()) return kResumedPerTurn;
+  return call.request.operations.size() * (call.disk.has_waited() ? kColdOperationCost : 1);
+}
+}  // namespace
+
+/// A call requests its pages even if it must wait for its turn, so that the reads overlap.
+std::optional<WaitFor> AdmissionQueue::attempt(ClientCall& call, std::uint64_t arrival, TimePoint now,
+                                               Effects& out) {
+  if (!handler_.prepare(call)) return WaitFor{WaitReason::disk};
+  if (!lines_.empty()) {
+    const auto line = lines_.find(LineOrder::View{call.connection(), 0});
+    if (line != lines_.end() && line->second.begin()->first < arrival) return WaitFor{WaitReason::disk};
+  }
+  return handler_.run(call, now, out);
+}
+
+void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint now, Effects& out) {
+  const WaitPolicy& policy = policy_of(wait.reason);
+  if (bytes_ >= ceiling_.cap(max_bytes_) || counts_[wait.reason] >= policy.max_requests) {
+    const Error error{Errc::overloaded,
+                      std::string("too many requests are waiting for ") + policy.awaited + "; retry shortly"};
+    return send_reply(node_, std::move(call.asker), handler_.refusal(call.request, wait.reason, error), out);
+  }
+  const Ticket ticket = ++last_number_;
+  const std::size_t bytes = bytes_while_waiting(call.request);
+  bytes_ += bytes;
+  ++counts_[wait.reason];
+  if (wait.reason != WaitReason::disk) call.disk = {};
+  Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
+                policy.patience ? now + *policy.patience : kNever, bytes};
+  if (policy.order == ConnectionOrder::blocks) {
+    const std::string_view connection = arrival == 0 ? std::string_view() : waiter.call.connection();
+    waiter.line.emplace(connection, connection.empty() || !keeps_order_ ? ticket : 0);
+    lines_[*waiter.line].emplace(arrival, ticket);
+  }
+  waiters_.emplace(ticket, std::move(waiter));
+  sleep(ticket);
+}
+
+/// Requires that it is awake.
+AdmissionQueue::Waiter AdmissionQueue::remove(Ticket ticket) {
+  Waiter waiter = std::move(waiters_.extract(ticket).mapped());
+  bytes_ -= waiter.bytes;
+  --counts_[waiter.wait.reason];
+  woken_.erase(ticket);
+  if (waiter.line) {
+    const auto line = lines_.find(*waiter.line);
+    line->second.erase(waiter.arrival);
+    if (line->second.empty()) lines_.erase(line);
+  }
+  return waiter;
+}
+
+// ---- sleeping and waking
+
+void AdmissionQueue::sleep(Ticket ticket) {
+  Waiter& waiter = waiters_.at(ticket);
+  if (waiter.wait.reason == WaitReason::disk) {
+    if (!waiter.call.disk.is_pending()) return;  // it only stands behind another request
+    waiter.wait.subject = waiter.call.disk.token();
+  }
+  waiter.is_asleep = true;
+  asleep_.emplace(waiter.wait.reason, waiter.wait.subject, ticket);
+  deadlines_.emplace(waiter.deadline, ticket);
+}
+
+void AdmissionQueue::rouse(Ticket ticket) {
+  Waiter& waiter = waiters_.at(ticket);
+  waiter.is_asleep = false;
+  asleep_.erase({waiter.wait.reason, waiter.wait.subject, ticket});
+  deadlines_.erase({waiter.deadline, ticket});
+  if (waiter.line) {
+    ready_lines_.insert(*waiter.line);
+    are_lines_due_ = true;
+  } else {
+    woken_.insert(ticket);
+  }
+}
+
+void AdmissionQueue::wake(WaitReason reason, std::uint64_t first, std::uint64_t last,
+                          const Condition& is_ready) {
+  const auto end = asleep_.upper_bound({reason, last, UINT64_MAX});
+  for (auto at = asleep_.lower_bound({reason, first, 0}); at != end;) {
+    const Ticket ticket = std::get<2>(*at++);
+    if (is_ready(waiters_.at(ticket).call)) rouse(ticket);
+  }
+}
+
+void AdmissionQueue::on_pages_loaded(const PagesLoaded& message) {
+  wake(WaitReason::disk, message.token, message.token,
+       [](const ClientCall& call) { return !call.disk.is_pending(); });
+  are_lines_due_ = true;
+}
+
+TimePoint AdmissionQueue::wake_at() const {
+  if (are_lines_due_ || !woken_.empty()) return {};
+  return deadlines_.empty() ? kNever : deadlines_.begin()->first;
+}
+
+// ---- resuming
+
+void AdmissionQueue::release(WaitReason reason, TimePoint now, Effects& out) {
+  wake(reason, 0, UINT64_MAX, [](const ClientCall&) { return true; });
+  resume_parked(now, out);
+}
+
+void AdmissionQueue::resume(TimePoint now, Effects& out) {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    const Ticket ticket = deadlines_.begin()->second;
+    waiters_.at(ticket).is_overdue = true;
+    rouse(ticket);
+  }
+  if (are_lines_due_) resume_lines(now, out);
+  resume_parked(now, out);
+}
+
+void AdmissionQueue::resume_lines(TimePoint now, Effects& out) {
+  std::size_t cost = 0;
+  while (!ready_lines_.empty() && cost < kResumedPerTurn) {
+    const auto next = ready_lines_.upper_bound(last_resumed_);
+    const LineName name = *(next == ready_lines_.end() ? ready_lines_.begin() : next);
+    for (;;) {
+      const auto line = lines_.find(name);
+      const auto first = line == lines_.end() ? waiters_.end() : waiters_.find(line->second.begin()->second);
+      if (first == waiters_.end() || first->second.is_asleep) {
+        ready_lines_.erase(name);
+        break;
+      }
+      if (cost >= kResumedPerTurn) break;
+      cost += cost_to_resume(first->second.call);
+      last_resumed_ = name;
+      first->second.is_overdue = first->second.deadline <= now;
+      retry(first->first, now, out);
+    }
+  }
+  are_lines_due_ = cost >= kResumedPerTurn && !lines_.empty();
+}
+
+void AdmissionQueue::resume_parked(TimePoint now, Effects& out) {
+  while (!woken_.empty()) retry(woken_.extract(woken_.begin()).value(), now, out);
+}
+
+/// A request that waits again for the same reason keeps its ticket and its deadline.
+void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
+  Waiter& waiter = waiters_.at(ticket);
+  ClientCall& call = waiter.call;
+  std::optional<WaitFor> wait;
+  if (waiter.is_overdue) {
+    const Error error{Errc::unavailable, std::string("the request waited too long for ") +
+                                             policy_of(waiter.wait.reason).awaited + "; retry"};
+    send_reply(node_, std::move(call.asker), handler_.refusal(call.request, waiter.wait.reason, error), out);
+  } else {
+    wait = attempt(call, waiter.arrival, now, out);
+  }
+  if (wait && wait->reason == waiter.wait.reason) {
+    waiter.wait = *wait;
+    return sleep(ticket);
+  }
+  Waiter removed = remove(ticket);
+  if (wait) add(removed.call, removed.arrival, *wait, now, out);
+}
+
+// ---- refusing
+
+void AdmissionQueue::refuse(Ticket ticket, const std::string& reason, Effects& out) {
+  rouse(ticket);
+  ClientCall call = remove(ticket).call;
+  send_reply(node_, std::move(call.asker), {call.request.request_id, Error{Errc::unavailable, reason}}, out);
+}
+
+void AdmissionQueue::refuse_blocking(const std::string& reason, Effects& out) {
+  while (!lines_.empty()) refuse(lines_.begin()->second.begin()->second, reason, out);
+  ready_lines_.clear();
+  are_lines_due_ = false;
+}
+
+void AdmissionQueue::refuse_all(const std::string& reason, Effects& out) {
+  for (auto at = waiters_.begin(); at != waiters_.end();) {
+    const auto& [ticket, waiter] = *at++;
+    if (!waiter.line) refuse(ticket, reason, out);
+  }
+  refuse_blocking(reason, out);
+}
+
+}  // namespace dkv

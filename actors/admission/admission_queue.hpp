@@ -1,0 +1,148 @@
+// The one place where clients' requests wait, on a primary and on a replica. A waiting request has had no
+// effect, and is checked again from the start when it is woken. See README.md.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "actors/reply.hpp"
+#include "actors/safety_rule.hpp"
+#include "actors/store/disk_reads.hpp"
+#include "actors/store/memory_share.hpp"
+
+namespace dkv {
+
+/// A client's request, or the router's part of one.
+struct ClientCall {
+  explicit ClientCall(ClientRequest&& from)
+      : asker(std::move(from.origin)), request(std::move(from.request)) {}
+  explicit ClientCall(PartRequest&& from)
+      : asker(from.token), request(std::move(from.request)), part_connection(std::move(from.connection)) {}
+
+  /// Empty if the sender awaits each reply.
+  std::string_view connection() const {
+    const auto* origin = std::get_if<Origin>(&asker);
+    return origin != nullptr ? origin->connection : part_connection;
+  }
+
+  Asker asker;
+  rpc::Request request;
+  std::string part_connection;
+  DiskWait disk;
+};
+
+/// Each has a row in kWaitPolicies, in admission_queue.cpp.
+enum class WaitReason : std::uint8_t { disk, slot_hold, session };
+
+struct WaitFor {
+  WaitReason reason{};
+  std::uint64_t subject = 0;  ///< what wake() selects by, such as a log position
+};
+
+/// The role that runs the requests. It must not call the queue's non-const functions from here.
+class RequestHandler {
+ public:
+  virtual ~RequestHandler() = default;
+
+  /// Requests the call's pages. False if that leaves call.disk pending.
+  virtual bool prepare(ClientCall& call) = 0;
+  /// Either takes the call and returns nothing, or says why it must wait, and has had no effect.
+  virtual std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) = 0;
+  /// The reply to a request that has passed its deadline, or found the queue full.
+  virtual rpc::Reply refusal(const rpc::Request& request, WaitReason, Error error) const {
+    return {request.request_id, std::move(error)};
+  }
+};
+
+class AdmissionQueue {
+ public:
+  using Condition = std::function<bool(const ClientCall&)>;
+
+  /// `ceiling` caps `max_bytes`. It and `handler` must outlive the queue. `keeps_order` is R26.
+  AdmissionQueue(NodeId node, RequestHandler& handler, std::size_t max_bytes, const Ceiling& ceiling,
+                 SafetyRule keeps_order = {})
+      : node_(node), handler_(handler), max_bytes_(max_bytes), ceiling_(ceiling), keeps_order_(keeps_order) {}
+
+  /// Runs the call at once, or makes it wait. One that does not wait costs no allocation here.
+  void submit(ClientCall&& call, TimePoint now, Effects& out) {
+    if (const auto wait = attempt(call, ++last_number_, now, out)) add(call, last_number_, *wait, now, out);
+  }
+
+  /// Wakes the requests with this reason, and a subject from `first` to `last`, that meet `is_ready`. It
+  /// visits no others.
+  void wake(WaitReason reason, std::uint64_t first, std::uint64_t last, const Condition& is_ready);
+  /// Call after the copy has handled the message.
+  void on_pages_loaded(const PagesLoaded& message);
+  /// Runs all requests with this reason now, so that no new request passes them. Requires that the reason
+  /// does not block connections.
+  void release(WaitReason reason, TimePoint now, Effects& out);
+  /// Call at the end of each turn. Runs a bounded share of the woken requests, and refuses overdue ones.
+  void resume(TimePoint now, Effects& out);
+  /// When resume() has work.
+  TimePoint wake_at() const;
+
+  /// Answers `unavailable` to the requests that block their connections.
+  void refuse_blocking(const std::string& reason, Effects& out);
+  /// The same for all requests.
+  void refuse_all(const std::string& reason, Effects& out);
+
+ private:
+  using Ticket = std::uint64_t;  // names one wait; a later wait has a higher one
+  /// A connection and 0. A request that is in no order has a line of its own, with its ticket.
+  using LineName = std::pair<std::string, Ticket>;
+  /// Lets a line be found without a copy of its name.
+  struct LineOrder {
+    using is_transparent = void;
+    using View = std::pair<std::string_view, Ticket>;
+    bool operator()(const View& left, const View& right) const { return left < right; }
+  };
+  struct Waiter {
+    ClientCall call;
+    std::uint64_t arrival;  // 0: it has left its connection's order
+    WaitFor wait;
+    TimePoint deadline;
+    std::size_t bytes;
+    std::optional<LineName> line{};  // set if it blocks its connection
+    bool is_asleep = false;
+    bool is_overdue = false;
+  };
+
+  std::optional<WaitFor> attempt(ClientCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
+  void add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint now, Effects& out);
+  Waiter remove(Ticket ticket);
+  void sleep(Ticket ticket);
+  void rouse(Ticket ticket);
+  void retry(Ticket ticket, TimePoint now, Effects& out);
+  void resume_lines(TimePoint now, Effects& out);
+  void resume_parked(TimePoint now, Effects& out);
+  void refuse(Ticket ticket, const std::string& reason, Effects& out);
+
+  NodeId node_;
+  RequestHandler& handler_;
+  std::size_t max_bytes_;
+  const Ceiling& ceiling_;
+  SafetyRule keeps_order_;
+
+  std::map<Ticket, Waiter> waiters_;
+  std::uint64_t last_number_ = 0;  // of arrivals and tickets
+  std::size_t bytes_ = 0;
+  std::map<WaitReason, std::size_t> counts_;
+  std::set<std::tuple<WaitReason, std::uint64_t, Ticket>> asleep_;  // by reason and subject
+  std::set<std::pair<TimePoint, Ticket>> deadlines_;                // of those asleep
+  std::set<Ticket> woken_;                                          // those that are in no line
+
+  std::map<LineName, std::map<std::uint64_t, Ticket>, LineOrder> lines_;  // each by arrival
+  std::set<LineName> ready_lines_;  // their first request may be awake
+  LineName last_resumed_;           // lines take turns
+  bool are_lines_due_ = false;
+};
+
+}  // namespace dkv

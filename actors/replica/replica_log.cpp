@@ -1,0 +1,103 @@
+#include "actors/replica/replica_log.hpp"
+
+#include <utility>
+
+namespace dkv {
+
+namespace {
+// A disk slower than the primary's must not fill the memory.
+constexpr std::size_t kMaxUnappliedBytes = std::size_t{64} << 20;
+// A log that takes longer to sync a frame counts as stalled.
+constexpr Duration kLogPatience = 2s;
+}  // namespace
+
+/// The share only holds back frames while some wait for this disk. Otherwise a pull may be the only way to
+/// learn that the unapplied ones are committed.
+bool ReplicaLog::has_room() const {
+  return !state_.copy.full() && unapplied_bytes_ < kMaxUnappliedBytes &&
+         (unapplied_bytes_ < state_.copy.share().uncommitted.bytes() || durable_ == head_);
+}
+
+void ReplicaLog::append(FrameBytes bytes, const FrameView& frame, Effects& out) {
+  if (!has_room()) return;  // it is pulled later
+  head_ = frame.last();
+  out.send(state_.log_address(), AppendFrame{bytes, head_});
+  unapplied_bytes_ += bytes->size();
+  unapplied_.push_back({head_, std::move(bytes)});
+}
+
+void ReplicaLog::append_pulled(std::string_view frames, Epoch newest, Effects& out) {
+  while (!frames.empty()) {
+    const std::size_t size = peek_frame_size(frames, state_.self.shard);
+    if (size == 0 || size > frames.size()) return;  // what is missing is pulled again
+    const auto frame = decode_frame(frames.substr(0, size));
+    if (!frame || frame->events.empty() || frame->epoch > newest) return;
+    if (frame->prev == head_) {
+      append(std::make_shared<const std::string>(frames.substr(0, size)), *frame, out);
+    } else if (frame->last() > head_) {
+      return;
+    }
+    frames.remove_prefix(size);
+  }
+}
+
+void ReplicaLog::apply_committed() {
+  const Seq upto = state_.options.rules.committed_only ? std::min(commit_, durable_.seq) : durable_.seq;
+  while (!unapplied_.empty() && unapplied_.front().last.seq <= upto) {
+    const auto frame = decode_frame(*unapplied_.front().bytes);
+    DKV_ASSERT(frame.has_value());  // it was checked when it was taken
+    state_.copy.apply(*frame);
+    state_.open_ranges.observe(*frame);
+    unapplied_bytes_ -= unapplied_.front().bytes->size();
+    unapplied_.pop_front();
+  }
+}
+
+void ReplicaLog::on_recovered(std::vector<FrameBytes> frames) {
+  for (FrameBytes& bytes : frames) {
+    const auto frame = decode_frame(*bytes);
+    DKV_ASSERT(frame.has_value());  // the log has checked it
+    raise_commit(frame->commit);
+    durable_ = frame->last();
+    unapplied_bytes_ += bytes->size();
+    unapplied_.push_back({durable_, std::move(bytes)});
+  }
+  apply_committed();
+}
+
+void ReplicaLog::end_at(Position head) {
+  head_ = durable_ = head;
+  for (; !unapplied_.empty() && unapplied_.back().last > head; unapplied_.pop_back())
+    unapplied_bytes_ -= unapplied_.back().bytes->size();
+}
+
+void ReplicaLog::drop_unapplied() {
+  unapplied_.clear();
+  unapplied_bytes_ = 0;
+}
+
+void ReplicaLog::restart(Position at) {
+  end_at(at);
+  commit_ = at.seq;
+}
+
+void ReplicaLog::on_durable(Position last) {
+  durable_ = std::max(durable_, last);
+  has_moved_ = true;
+  problem_.clear();
+  apply_committed();
+}
+
+Inheritance ReplicaLog::hand_over() {
+  Inheritance all{std::move(state_.copy), head_, durable_, commit_, {}, state_.topology};
+  for (Unapplied& frame : unapplied_) all.unapplied.push_back(std::move(frame.bytes));
+  return all;
+}
+
+void ReplicaLog::end_turn(TimePoint now) {
+  if (durable_ == head_ || std::exchange(has_moved_, false)) moved_at_ = now;
+}
+
+bool ReplicaLog::is_moving(TimePoint now) const { return problem_.empty() && now - moved_at_ < kLogPatience; }
+
+}  // namespace dkv

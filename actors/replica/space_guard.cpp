@@ -1,0 +1,104 @@
+#include "actors/replica/space_guard.hpp"
+
+namespace dkv {
+
+namespace {
+// Left above the reserve, for the clients of the node's other shards.
+constexpr std::uint64_t kSpareRoomBytes = std::uint64_t{4} << 20;
+// Of the store's free pages, left for those that a commit rewrites.
+constexpr std::uint64_t kSparePagesBytes = std::uint64_t{1} << 20;
+// A shorter pause usually just waits for a checkpoint.
+constexpr Duration kLastingPause = 1s;
+
+struct Pulled {
+  Seq last;
+  bool has_puts = false;
+};
+
+Pulled summary_of(const peer::PullReply& reply) {
+  Pulled pulled;
+  for (std::string_view rest = reply.frames; !rest.empty();) {
+    const std::string_view bytes = rest.substr(0, peek_frame_size(rest, reply.shard));
+    const auto frame = decode_frame(bytes);
+    if (!frame) break;
+    rest.remove_prefix(bytes.size());
+    pulled.last = frame->last().seq;
+    for (const Event& event : frame->events) pulled.has_puts |= event.type == EventType::put;
+  }
+  return pulled;
+}
+}  // namespace
+
+bool SpaceGuard::fits_free_pages(std::size_t bytes) const {
+  return state_.copy.store().reusable_bytes() >= kSparePagesBytes + 2 * bytes;
+}
+
+/// Without room, the log holds one batch at a time.
+bool SpaceGuard::events_fit(std::size_t bytes) const {
+  if (state_.copy.room_for_moves() > log_.unapplied_bytes() + bytes || state_.is_in_sync()) return true;
+  return is_checkpointed() && (bytes == 0 || fits_free_pages(bytes));
+}
+
+/// Asks the store each time: chunks arrive faster than the copy checks its room.
+bool SpaceGuard::chunk_fits(std::size_t bytes) const {
+  return state_.copy.store().room() >= kSpareRoomBytes + 2 * bytes || fits_free_pages(bytes);
+}
+
+bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
+  if (reply.frames.empty() || events_fit(reply.frames.size())) return false;
+  const Pulled pulled = summary_of(reply);
+  const bool is_last_step = pulled.last >= reply.commit && reply.frames.size() <= kMaxPullBytes &&
+                            (!state_.snapshot.active() || state_.snapshot.has_all_chunks());
+  const std::size_t bytes = pulled.has_puts ? reply.frames.size() : 0;
+  if (is_last_step || events_fit(bytes)) return false;
+  log_pause_ = Pause{bytes, now};
+  backlog_.emplace(log_.head(), now + kLastingPause);
+  return true;
+}
+
+bool SpaceGuard::pauses_for(const peer::SnapshotReply& reply, TimePoint now) {
+  const bool frees_store = state_.snapshot.waits_for_first() && log_.head() != Position{};
+  if (!state_.snapshot.awaits(reply) || reply.records.empty() || frees_store ||
+      chunk_fits(reply.records.size()))
+    return false;
+  chunk_pause_ = Pause{reply.records.size(), now};
+  return true;
+}
+
+void SpaceGuard::resume_log() {
+  log_pause_.reset();
+  backlog_.reset();
+}
+
+void SpaceGuard::tick(bool is_aligned, TimePoint now, Effects& out) {
+  if (chunk_pause_ && (!state_.snapshot.active() || chunk_fits(chunk_pause_->bytes))) chunk_pause_.reset();
+  if (!log_pause_ || !backlog_) return;
+  if (!is_aligned || events_fit(log_pause_->bytes)) return resume_log();
+  if (now >= backlog_->due_at())
+    out.send(state_.primary,
+             backlog_->ask(state_.self.shard, state_.options.process, state_.next_request, now));
+}
+
+bool SpaceGuard::awaits(const peer::PullReply& reply) const {
+  return backlog_ && reply.process == state_.options.process && backlog_->awaits(reply.request);
+}
+
+bool SpaceGuard::read_ahead(const peer::PullReply& reply, TimePoint now) {
+  backlog_->take(reply, state_.copy, now);
+  // Those events were committed without this replica, so no commit depends on what it gives up.
+  return backlog_->shrinks_copy() && (is_checkpointed() || state_.copy.disk_is_full());
+}
+
+std::string SpaceGuard::problem(TimePoint now) const {
+  const auto lasts = [&](const auto& pause) { return pause && now >= pause->since + kLastingPause; };
+  if (!lasts(log_pause_) && !lasts(chunk_pause_)) return {};
+  const NodeInfo* node = state_.topology->find_node(state_.self.node);
+  if (node == nullptr) return {};
+  const std::string cause = state_.is_volatile() ? "the memory for volatile shards is full. Raise --memory"
+                                                 : "the disk is nearly full. Free some space";
+  return "catching up is paused: " + cause +
+         " there, or remove this replica with `distrikv shard remove-copy " + state_.shard().name + " " +
+         node->name + "`";
+}
+
+}  // namespace dkv

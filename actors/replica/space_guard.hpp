@@ -1,0 +1,56 @@
+// Keeps a replica that is catching up out of its disk's reserve, by pausing its log or its snapshot. See "Low
+// disk space" in README.md.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "actors/replica/backlog.hpp"
+#include "actors/replica/replica_log.hpp"
+
+namespace dkv {
+
+class SpaceGuard {
+ public:
+  SpaceGuard(ReplicaState& state, const ReplicaLog& log) : state_(state), log_(log) {}
+
+  /// Whether the log may take so many bytes of puts. `bytes` is 0 for deletes.
+  bool events_fit(std::size_t bytes) const;
+  /// True if there is no room for the reply. Drop it, and request it again after the pause.
+  bool pauses_for(const peer::PullReply& reply, TimePoint now);
+  bool pauses_for(const peer::SnapshotReply& reply, TimePoint now);
+  bool is_log_paused() const { return log_pause_.has_value(); }
+  bool is_snapshot_paused() const { return chunk_pause_.has_value(); }
+  void resume_log();
+  void resume_snapshot() { chunk_pause_.reset(); }
+
+  /// Ends the pauses that are no longer needed, and reads ahead during a log pause. `is_aligned`: the replica
+  /// follows the newest primary that it knows.
+  void tick(bool is_aligned, TimePoint now, Effects& out);
+  TimePoint wake_at() const { return backlog_ ? backlog_->due_at() : kNever; }
+  /// The reply answers its read-ahead, and not a pull.
+  bool awaits(const peer::PullReply& reply) const;
+  /// Takes a successful reply that it awaits. True if only a snapshot can end the pause.
+  bool read_ahead(const peer::PullReply& reply, TimePoint now);
+  /// Empty, or why catching up is paused.
+  std::string problem(TimePoint now) const;
+
+ private:
+  struct Pause {
+    std::size_t bytes;  // that did not fit
+    TimePoint since;
+  };
+
+  bool is_checkpointed() const { return log_.head() <= state_.copy.store_applied(); }
+  bool fits_free_pages(std::size_t bytes) const;
+  bool chunk_fits(std::size_t bytes) const;
+
+  ReplicaState& state_;
+  const ReplicaLog& log_;
+  std::optional<Pause> log_pause_;
+  std::optional<Pause> chunk_pause_;
+  std::optional<Backlog> backlog_;  // during a log pause
+};
+
+}  // namespace dkv
