@@ -1,48 +1,28 @@
 #include "messages/compact.hpp"
 
-#include "messages/codec/pack.hpp"
-#include "messages/codec/unpack.hpp"
+#include "messages/codec/fields.hpp"
 
 namespace dkv::compact {
 
+void list_fields(auto& io, Is<Query> auto& m) { io(m.run); }
+void list_fields(auto& io, Is<Answer> auto& m) {
+  io(m.is_done, m.bytes_before, m.bytes_after, m.bytes_written);
+}
+
 namespace {
-constexpr std::size_t kCompactAnswerFields = 4;
+constexpr std::size_t kMaxCompactTokens = 5;
 }  // namespace
 
-std::string encode(const Query& query) {
-  std::string bytes;
-  Packer(bytes).array(1).uint(query.run);
-  return bytes;
-}
-
-std::string encode(const Answer& answer) {
-  std::string bytes;
-  Packer out(bytes);
-  out.array(kCompactAnswerFields).boolean(answer.is_done);
-  out.uint(answer.bytes_before).uint(answer.bytes_after).uint(answer.bytes_written);
-  return bytes;
-}
+std::string encode(const Query& query) { return encode_fields(query); }
+std::string encode(const Answer& answer) { return encode_fields(answer); }
 
 Result<Query> decode_query(std::string_view bytes) {
-  Unpacker in;
-  in.parse(bytes, 2);
-  in.array(1);
-  const Query query{in.uint()};
-  if (!in.done()) return Error{Errc::bad_request, "the compact query is malformed"};
-  return query;
+  return decode_fields<Query>(bytes, kMaxCompactTokens,
+                              {Errc::bad_request, "the compact query is malformed"});
 }
 
 Result<Answer> decode_answer(std::string_view bytes) {
-  Unpacker in;
-  in.parse(bytes, 1 + kCompactAnswerFields);
-  in.array(kCompactAnswerFields);
-  Answer answer;
-  answer.is_done = in.boolean();
-  answer.bytes_before = in.uint();
-  answer.bytes_after = in.uint();
-  answer.bytes_written = in.uint();
-  if (!in.done()) return Error{Errc::internal, "the node's answer is malformed"};
-  return answer;
+  return decode_fields<Answer>(bytes, kMaxCompactTokens, {Errc::internal, "the node's answer is malformed"});
 }
 
 }  // namespace dkv::compact

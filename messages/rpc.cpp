@@ -2,17 +2,38 @@
 
 #include <algorithm>
 
-#include "messages/codec/pack.hpp"
-#include "messages/codec/pack_founders.hpp"
+#include "messages/codec/fields.hpp"
 #include "messages/codec/pack_operation.hpp"
-#include "messages/codec/pack_position.hpp"
 #include "messages/codec/pack_status.hpp"
-#include "messages/codec/pack_user.hpp"
-#include "messages/codec/unpack.hpp"
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
 
+namespace dkv {
+
+void list_fields(auto& io, Is<ShardPositions::value_type> auto& m) { io(m.first, m.second); }
+
+}  // namespace dkv
+
 namespace dkv::rpc {
+
+void list_fields(auto& io, Is<TopologyReply> auto& m) {
+  const std::size_t count = io.varying_array(m.founders ? 3 : 2);
+  io.require(count == 2 || count == 3);
+  io.elements(m.version, at_most(m.encoded, kMaxMessageBytes));
+  if (count == 3) io.elements(at_most(present(m.founders), kMaxFounders));
+}
+
+void list_fields(auto& io, Is<ControlReply> auto& m) { io(text_of_at_most(m.text, kMaxRequestBytes)); }
+void list_fields(auto& io, Is<MaintenanceReply> auto& m) { io(at_most(m.answer, kMaxMessageBytes)); }
+void list_fields(auto& io, Is<ReleaseReply> auto&) { io.array(0); }
+
+void list_fields(auto& io, Is<ScanItem> auto& m) {
+  const std::size_t count = io.varying_array(!m.content_type.empty() ? 6 : m.ttl_ms != 0 ? 5 : 4);
+  io.require(count >= 4 && count <= 6);
+  io.elements(at_most(m.key, kMaxKeyBytes), m.version, at_most(m.value, kMaxValueBytes));
+  if (count >= 5) io.elements(m.ttl_ms);
+  if (count == 6) io.elements(text_of_at_most(m.content_type, kMaxContentTypeBytes));
+}
 
 namespace {
 
@@ -54,44 +75,21 @@ void pack_body(Packer& out, const std::vector<OperationResult>& results) {
   for (const OperationResult& result : results) pack_result(out, result);
 }
 
-void pack_body(Packer& out, const TopologyReply& topology) {
-  out.array(topology.founders ? 3 : 2).uint(topology.version).bytes(topology.encoded);
-  if (topology.founders) pack_founders(out, *topology.founders);
-}
-
 void pack_body(Packer& out, const NodeStatus& status) { pack_status(out, status); }
 
-void pack_body(Packer& out, const ReleaseReply&) { out.array(0); }
-
-void pack_body(Packer& out, const ControlReply& reply) { out.array(1).text(reply.text); }
-
-void pack_body(Packer& out, const MaintenanceReply& reply) { out.array(1).bytes(reply.answer); }
+/// What follows the code.
+void list_page(auto& io, Is<ScanReply> auto& m) {
+  io.elements(m.ended, at_most(m.next, kMaxKeyBytes + 1), at_most(m.items, kMaxScanItems));
+  io.require(m.ended == m.next.empty());
+}
 
 void pack_body(Packer& out, const ScanReply& page) {
   if (page.moved) return pack_moved(out, page.moved);
-  out.array(4).uint(static_cast<std::uint64_t>(Errc::ok)).boolean(page.ended).bytes(page.next);
-  out.array(page.items.size());
-  for (const ScanItem& item : page.items) {
-    const bool has_type = !item.content_type.empty();
-    out.array(has_type ? 6 : item.ttl_ms != 0 ? 5 : 4).bytes(item.key);
-    pack_position(out, item.version);
-    out.bytes(item.value);
-    if (has_type || item.ttl_ms != 0) out.uint(item.ttl_ms);
-    if (has_type) out.text(item.content_type);
-  }
+  FieldWriter writer(out.array(4).uint(static_cast<std::uint64_t>(Errc::ok)));
+  list_page(writer, page);
 }
 
-ScanItem read_item(Unpacker& in) {
-  ScanItem item;
-  const std::size_t fields = in.array();
-  if (fields < 4 || fields > 6) in.fail();
-  item.key = std::string(in.bytes(kMaxKeyBytes));
-  item.version = read_position(in);
-  item.value = std::string(in.bytes(kMaxValueBytes));
-  if (fields >= 5) item.ttl_ms = in.uint();
-  if (fields == 6) item.content_type = std::string(in.bytes(kMaxContentTypeBytes));
-  return item;
-}
+void pack_body(Packer& out, const auto& body) { FieldWriter(out).elements(body); }
 
 ScanReply read_page(Unpacker& in) {
   ScanReply page;
@@ -103,11 +101,8 @@ ScanReply read_page(Unpacker& in) {
     return page;
   }
   if (code != Errc::ok || fields != 4) in.fail();
-  page.ended = in.boolean();
-  page.next = std::string(in.bytes(kMaxKeyBytes + 1));
-  const std::size_t count = in.array();
-  if (count > kMaxScanItems || page.ended != page.next.empty()) in.fail();
-  for (std::size_t i = 0; i < count && in.ok(); ++i) page.items.push_back(read_item(in));
+  FieldReader reader(in);
+  list_page(reader, page);
   return page;
 }
 
@@ -153,27 +148,18 @@ bool may_have_session(Type type) { return type == Type::operations || type == Ty
 
 std::shared_ptr<const Session> read_session(Unpacker& in, Type type) {
   auto session = std::make_shared<Session>();
-  if (!may_have_session(type)) in.fail();
-  in.array(2);
-  session->topology_version = in.uint();
-  const std::size_t shards = in.array();
-  if (shards > kMaxSessionShards) in.fail();
-  for (std::size_t i = 0; i < shards && in.ok(); ++i) {
-    in.array(3);
-    const ShardId shard{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-    // Ascending: each once.
-    if (i > 0 && shard <= session->seen.back().first) in.fail();
-    session->seen.emplace_back(shard, read_position(in));
-  }
+  FieldReader reader(in);
+  reader(session->topology_version, at_most(session->seen, kMaxSessionShards));
+  // Ascending: each once.
+  const auto is_misplaced = [](const auto& one, const auto& next) { return next.first <= one.first; };
+  reader.require(may_have_session(type) &&
+                 std::ranges::adjacent_find(session->seen, is_misplaced) == session->seen.end());
   return session;
 }
 
 void pack_session(Packer& out, const Session& session) {
-  out.array(2).uint(session.topology_version).array(session.seen.size());
-  for (const auto& [shard, position] : session.seen) {
-    out.array(3).uint(shard.value);
-    pack_position(out, position);
-  }
+  FieldWriter writer(out);
+  writer(session.topology_version, at_most(session.seen, kMaxSessionShards));
 }
 
 /// The least of the operations' numbers; 0 where they have none.
@@ -275,88 +261,32 @@ std::size_t control_fields(ControlAction action) {
   return concerns_users(action) ? 7 : concerns_layout(action) ? 6 : 3;
 }
 
-void read_control(Unpacker& in, Request& request) {
-  auto control = std::make_shared<Control>();
-  const std::size_t fields = in.array();
-  control->action = static_cast<ControlAction>(in.uint(static_cast<std::uint64_t>(kLastControlAction)));
-  control->shard = std::string(in.bytes(kMaxWireNameBytes));
-  control->node = std::string(in.bytes(kMaxWireNameBytes));
-  if (fields != control_fields(control->action)) in.fail();
-  if (in.ok() && fields >= 6) {
-    const std::size_t names = in.array();
-    if (names > kMaxControlNames) in.fail();
-    for (std::size_t i = 0; i < names && in.ok(); ++i)
-      control->names.emplace_back(in.bytes(kMaxAddressBytes));
-    control->amount = in.uint();
-    control->only_tells = in.boolean();
-  }
-  if (fields == 7) control->user = unpack_user(in);
-  if (!is_complete(*control)) in.fail();
-  request.control = std::move(control);
+void list_control(auto& io, Is<Control> auto& m) {
+  const std::size_t count = io.varying_array(control_fields(m.action));
+  io.elements(at_most(m.action, kLastControlAction), wire_name(m.shard), wire_name(m.node));
+  if (concerns_layout(m.action))
+    io.elements(texts_of_at_most(m.names, kMaxControlNames, kMaxAddressBytes), m.amount, m.only_tells);
+  if (concerns_users(m.action)) io.elements(m.user);
+  io.require(count == control_fields(m.action) && is_complete(m));
 }
 
-void read_scan(Unpacker& in, Request& request) {
-  auto scan = std::make_shared<Scan>();
-  const std::size_t fields = in.array();
-  scan->checks_coverage = fields == 10;
-  if (fields != 7 && fields != 9 && !scan->checks_coverage) in.fail();
-  request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
-  scan->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
+void list_scan(auto& io, Is<ReadMode> auto& read, Is<Scan> auto& m) {
+  const std::size_t count = io.varying_array(m.checks_coverage ? 10 : m.grouping.delimiter.empty() ? 7 : 9);
+  io.require(count == 7 || count == 9 || count == 10);
   // One byte more than a key: the next one of the longest.
-  scan->from = std::string(in.bytes(kMaxKeyBytes + 1));
-  scan->to = std::string(in.bytes(kMaxKeyBytes + 1));
-  scan->down = in.boolean();
-  scan->keys_only = in.boolean();
-  scan->limit = in.uint(kMaxScanItems);
-  if (scan->limit == 0) in.fail();
-  if (fields >= 9) {
-    scan->grouping.from = in.uint(kMaxKeyBytes);
-    scan->grouping.delimiter = std::string(in.bytes(kMaxKeyBytes));
-    if (scan->grouping.delimiter.empty() && !scan->checks_coverage) in.fail();
-  }
-  if (scan->checks_coverage) scan->with_types = in.boolean();
-  request.scan = std::move(scan);
+  io.elements(at_most(read, ReadMode::replica), m.shard, at_most(m.from, kMaxKeyBytes + 1),
+              at_most(m.to, kMaxKeyBytes + 1), m.down, m.keys_only, at_most(m.limit, kMaxScanItems));
+  if (count >= 9)
+    io.elements(at_most(m.grouping.from, kMaxKeyBytes), at_most(m.grouping.delimiter, kMaxKeyBytes));
+  if (count == 10) io.elements(m.with_types);
+  if constexpr (std::is_same_v<decltype(io), FieldReader&>) m.checks_coverage = count == 10;
+  io.require(m.limit != 0 && (count != 9 || !m.grouping.delimiter.empty()));
 }
 
-void pack_scan(Packer& out, const Request& request) {
-  DKV_ASSERT(request.scan != nullptr);
-  const Scan& scan = *request.scan;
-  const bool has_groups = !scan.grouping.delimiter.empty();
-  out.array(scan.checks_coverage ? 10 : has_groups ? 9 : 7);
-  out.uint(static_cast<std::uint64_t>(request.read)).uint(scan.shard.value);
-  out.bytes(scan.from).bytes(scan.to).boolean(scan.down).boolean(scan.keys_only).uint(scan.limit);
-  if (has_groups || scan.checks_coverage) out.uint(scan.grouping.from).bytes(scan.grouping.delimiter);
-  if (scan.checks_coverage) out.boolean(scan.with_types);
-}
-
-void pack_control(Packer& out, const Request& request) {
-  DKV_ASSERT(request.control != nullptr);
-  const Control& control = *request.control;
-  out.array(control_fields(control.action)).uint(static_cast<std::uint64_t>(control.action));
-  out.text(control.shard).text(control.node);
-  if (!concerns_layout(control.action)) return;
-  out.array(control.names.size());
-  for (const std::string& name : control.names) out.text(name);
-  out.uint(control.amount).boolean(control.only_tells);
-  if (concerns_users(control.action)) pack_user(out, control.user);
-}
-
-void read_maintenance(Unpacker& in, Request& request) {
-  auto maintenance = std::make_shared<Maintenance>();
-  in.array(4);
-  request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
-  maintenance->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  maintenance->service = static_cast<Service>(in.uint(static_cast<std::uint64_t>(kLastService)));
-  if (maintenance->service < Service::backup) in.fail();
-  maintenance->query = std::string(in.bytes(kMaxRequestBytes));
-  request.maintenance = std::move(maintenance);
-}
-
-void pack_maintenance(Packer& out, const Request& request) {
-  DKV_ASSERT(request.maintenance != nullptr);
-  const Maintenance& maintenance = *request.maintenance;
-  out.array(4).uint(static_cast<std::uint64_t>(request.read)).uint(maintenance.shard.value);
-  out.uint(static_cast<std::uint64_t>(maintenance.service)).bytes(maintenance.query);
+void list_maintenance(auto& io, Is<ReadMode> auto& read, Is<Maintenance> auto& m) {
+  io(at_most(read, ReadMode::replica), m.shard, at_most(m.service, kLastService),
+     at_most(m.query, kMaxRequestBytes));
+  io.require(m.service >= Service::backup);
 }
 
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
@@ -364,31 +294,55 @@ std::size_t detail_fields(bool whole, bool second, bool third, bool fourth) {
   return !whole ? 0 : third && fourth ? 4 : third ? 3 : second ? 2 : 1;
 }
 
-void pack_detail(Packer& out, bool whole, bool second, bool third, bool fourth = false) {
-  const std::size_t fields = detail_fields(whole, second, third, fourth);
-  out.array(fields);
-  for (std::size_t i = 0; i < fields; ++i) out.boolean(i != 1 || second);
+void list_detail(auto& io, Is<Request> auto& m) {
+  const bool is_status = m.type == Type::status;
+  auto& second = is_status ? m.with_usage : m.reads_extended_format;
+  auto& third = is_status ? m.with_disk : m.with_founders;
+  const std::size_t count =
+      io.varying_array(detail_fields(m.whole, second, third, is_status && m.with_trust));
+  if (count >= 1) io.elements(m.whole);
+  if (count >= 2) io.elements(second);
+  if (count >= 3) io.elements(third);
+  if (count >= 4 && is_status) io.elements(m.with_trust);
+  io.require(count == detail_fields(m.whole, second, third, m.with_trust));
 }
 
-void read_detail(Unpacker& in, Request& request) {
-  const bool is_status = request.type == Type::status;
-  const std::size_t fields = in.array();
-  request.whole = fields >= 1 && in.boolean();
-  bool& second = is_status ? request.with_usage : request.reads_extended_format;
-  second = fields >= 2 && in.boolean();
-  bool& third = is_status ? request.with_disk : request.with_founders;
-  third = fields >= 3 && in.boolean();
-  request.with_trust = is_status && fields >= 4 && in.boolean();
-  if (fields != detail_fields(request.whole, second, third, request.with_trust)) in.fail();
+/// The part of a request that its type requires. The reader creates it.
+template <class Part>
+const Part& required_part(const std::shared_ptr<const Part>& part) {
+  DKV_ASSERT(part != nullptr);
+  return *part;
+}
+template <class Part>
+Part& required_part(std::shared_ptr<const Part>& part) {
+  const auto created = std::make_shared<Part>();
+  part = created;
+  return *created;
 }
 
-void read_release(Unpacker& in, Request& request) {
-  auto range = std::make_shared<ReleaseRange>();
-  in.array(2);
-  range->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  range->end = in.uint();
-  if (request.client_id == 0 || request.number == 0 || request.number > range->end) in.fail();
-  request.release = std::move(range);
+/// Of every type but operations.
+void list_body(auto& io, Is<Request> auto& m) {
+  switch (m.type) {
+    case Type::topology:
+    case Type::status:
+      return list_detail(io, m);
+    case Type::control:
+      return list_control(io, required_part(m.control));
+    case Type::scan:
+      return list_scan(io, m.read, required_part(m.scan));
+    case Type::maintenance:
+      return list_maintenance(io, m.read, required_part(m.maintenance));
+    case Type::release: {
+      auto& range = required_part(m.release);
+      io(range.shard, range.end);
+      return io.require(m.client_id != 0 && m.number != 0 && m.number <= range.end);
+    }
+    case Type::operations:
+    case Type::error:
+      break;
+  }
+  io.array(0);
+  io.require(false);  // it is no request
 }
 
 }  // namespace
@@ -407,32 +361,8 @@ std::string encode(const Request& request) {
       .uint(static_cast<std::uint64_t>(request.type))
       .uint(request.request_id);
   out.uint(request.client_id).uint(first != 0 ? first : request.number);
-  switch (request.type) {
-    case Type::operations:
-      pack_operations(out, request, first);
-      break;
-    case Type::control:
-      pack_control(out, request);
-      break;
-    case Type::scan:
-      pack_scan(out, request);
-      break;
-    case Type::maintenance:
-      pack_maintenance(out, request);
-      break;
-    case Type::release:
-      DKV_ASSERT(request.release != nullptr);
-      out.array(2).uint(request.release->shard.value).uint(request.release->end);
-      break;
-    case Type::topology:
-      pack_detail(out, request.whole, request.reads_extended_format, request.with_founders);
-      break;
-    case Type::status:
-      pack_detail(out, request.whole, request.with_usage, request.with_disk, request.with_trust);
-      break;
-    default:
-      out.array(0);
-  }
+  FieldWriter writer(out);
+  request.type == Type::operations ? pack_operations(out, request, first) : list_body(writer, request);
   if (has_session) pack_session(out, *request.session);
   return bytes;
 }
@@ -448,30 +378,8 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
   request.request_id = request_id;
   request.client_id = in.uint();
   request.number = in.uint();
-  switch (request.type) {
-    case Type::operations:
-      read_operations(in, request);
-      break;
-    case Type::topology:
-    case Type::status:
-      read_detail(in, request);
-      break;
-    case Type::control:
-      read_control(in, request);
-      break;
-    case Type::scan:
-      read_scan(in, request);
-      break;
-    case Type::maintenance:
-      read_maintenance(in, request);
-      break;
-    case Type::release:
-      read_release(in, request);
-      break;
-    case Type::error:
-      in.fail();
-      break;
-  }
+  FieldReader reader(in);
+  request.type == Type::operations ? read_operations(in, request) : list_body(reader, request);
   if (has_session) request.session = read_session(in, request.type);
   if (!in.done())
     return Error{
@@ -553,33 +461,23 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       reply.body = std::move(results);
       break;
     }
-    case Type::topology: {
-      const std::size_t fields = in.array();
-      if (fields != 2 && fields != 3) in.fail();
-      TopologyReply topology;
-      topology.version = in.uint();
-      topology.encoded = std::string(in.bytes(kMaxMessageBytes));
-      if (fields == 3) topology.founders = read_founders(in);
-      reply.body = std::move(topology);
+    case Type::topology:
+      reply.body = read_fields<TopologyReply>(in);
       break;
-    }
     case Type::status:
       reply.body = read_status(in);
       break;
     case Type::control:
-      in.array(1);
-      reply.body = ControlReply{std::string(in.bytes(kMaxRequestBytes))};
+      reply.body = read_fields<ControlReply>(in);
       break;
     case Type::scan:
       reply.body = read_page(in);
       break;
     case Type::maintenance:
-      in.array(1);
-      reply.body = MaintenanceReply{std::string(in.bytes(kMaxMessageBytes))};
+      reply.body = read_fields<MaintenanceReply>(in);
       break;
     case Type::release:
-      in.array(0);
-      reply.body = ReleaseReply{};
+      reply.body = read_fields<ReleaseReply>(in);
       break;
   }
   if (has_session) reply.session = read_session(in, type);

@@ -1,11 +1,10 @@
 #include "topology/codec.hpp"
 
 #include <algorithm>
+#include <utility>
 #include <xxhash.h>
 
-#include "messages/codec/pack.hpp"
-#include "messages/codec/pack_user.hpp"
-#include "messages/codec/unpack.hpp"
+#include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
 #include "topology/extended_format.hpp"
@@ -23,173 +22,81 @@ constexpr std::uint64_t kUsersFormat = 4;
 constexpr std::uint64_t kExtendedFormat = 5;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
+constexpr std::size_t kMaxUserTokens = 6 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 20 + kMaxNodes * 10 +
                                    kMaxShards * (12 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens;
-constexpr std::uint64_t kMaxId = UINT32_MAX;
 
-void pack_ids(Packer& out, const std::vector<NodeId>& ids) {
-  out.array(ids.size());
-  for (const NodeId id : ids) out.uint(id.value);
+/// The fields that a shard's encoding and the cluster's id share.
+void list_members(auto& io, Is<ShardInfo> auto& m) {
+  io.elements(m.id, text_of_at_most(m.name, kMaxNameBytes), at_most(m.weight, UINT32_MAX), m.primary,
+              at_most(m.replicas, kMaxReplicas), at_most(m.in_sync, kMaxReplicas));
 }
 
-void pack_node(Packer& out, const NodeInfo& node) {
-  out.array(7).uint(node.id.value).text(node.name);
-  out.text(node.http).text(node.rpc).text(node.events).text(node.peer).text(node.watch);
-}
-
-void pack_members(Packer& out, const ShardInfo& shard) {
-  out.uint(shard.id.value).text(shard.name).uint(shard.weight).uint(shard.primary.value);
-  pack_ids(out, shard.replicas);
-  pack_ids(out, shard.in_sync);
-}
-
-void pack_shard(Packer& out, const ShardInfo& shard) {
-  out.array(10);
-  pack_members(out, shard);
-  out.uint(static_cast<std::uint64_t>(shard.store)).uint(shard.epoch.value).uint(shard.change);
-  out.array(shard.folders.size());
-  for (const MemberFolder& folder : shard.folders)
-    out.array(2).uint(folder.node.value).uint(folder.incarnation);
-}
-
-void pack_shard_identity(Packer& out, const ShardInfo& shard) {
+void pack_shard_identity(FieldWriter& io, const ShardInfo& shard) {
   const bool names_store = shard.store != StoreKind::lmdb;
-  out.array(names_store ? 7 : 6);
-  pack_members(out, shard);
-  if (names_store) out.uint(static_cast<std::uint64_t>(shard.store));
+  io.array(names_store ? 7 : 6);
+  list_members(io, shard);
+  if (names_store) io.elements(at_most(shard.store, StoreKind::memory));
 }
 
 /// The last field, and only where it is not the usual one.
 bool names_failover(const Topology& topology) { return topology.failover != Failover::standard; }
 
-void pack_failover(Packer& out, const Topology& topology) {
-  if (names_failover(topology)) out.uint(static_cast<std::uint64_t>(topology.failover));
-}
-
-void pack_keeper(Packer& out, const Keeper& keeper) {
-  out.array(3).uint(keeper.node.value).uint(keeper.incarnation).uint(keeper.since);
-}
-
-void pack_slots(Packer& out, const SlotMap& slots) {
-  std::vector<std::size_t> firsts;
+void list_slots(FieldWriter& io, const SlotMap& slots) {
+  std::vector<std::uint64_t> firsts;
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
     if (slot == 0 || slots[slot] != slots[slot - 1]) firsts.push_back(slot);
   }
-  out.array(firsts.size());
+  io.array(firsts.size());
   for (std::size_t i = 0; i < firsts.size(); ++i) {
-    const std::size_t next = i + 1 < firsts.size() ? firsts[i + 1] : kSlotCount;
-    out.array(3).uint(firsts[i]).uint(next - 1).uint(slots[firsts[i]].value);
+    const std::uint64_t next = i + 1 < firsts.size() ? firsts[i + 1] : kSlotCount;
+    io(firsts[i], next - 1, slots[firsts[i]]);
   }
-}
-
-NodeId unpack_node_id(Unpacker& in) { return NodeId{static_cast<std::uint32_t>(in.uint(kMaxId))}; }
-ShardId unpack_shard_id(Unpacker& in) { return ShardId{static_cast<std::uint32_t>(in.uint(kMaxId))}; }
-
-/// The size of an array, or 0 and a failure above `max`.
-std::size_t unpack_count(Unpacker& in, std::size_t max) {
-  const std::size_t count = in.array();
-  if (count <= max) return count;
-  in.fail();
-  return 0;
-}
-
-std::vector<NodeId> unpack_ids(Unpacker& in, std::size_t max) {
-  std::vector<NodeId> ids(unpack_count(in, max));
-  for (NodeId& id : ids) id = unpack_node_id(in);
-  return ids;
-}
-
-NodeInfo unpack_node(Unpacker& in) {
-  NodeInfo node;
-  in.array(7);
-  node.id = unpack_node_id(in);
-  node.name = in.bytes(kMaxNameBytes);
-  for (std::string* endpoint : {&node.http, &node.rpc, &node.events, &node.peer, &node.watch}) {
-    *endpoint = in.bytes(kMaxEndpointBytes);
-  }
-  return node;
-}
-
-ShardInfo unpack_shard(Unpacker& in) {
-  ShardInfo shard;
-  in.array(10);
-  shard.id = unpack_shard_id(in);
-  shard.name = in.bytes(kMaxNameBytes);
-  shard.weight = static_cast<std::uint32_t>(in.uint(UINT32_MAX));
-  shard.primary = unpack_node_id(in);
-  shard.replicas = unpack_ids(in, kMaxReplicas);
-  shard.in_sync = unpack_ids(in, kMaxReplicas);
-  shard.store = static_cast<StoreKind>(in.uint(static_cast<std::uint64_t>(StoreKind::memory)));
-  shard.epoch = Epoch{in.uint()};
-  shard.change = in.uint();
-  shard.folders.resize(unpack_count(in, kMaxReplicas + 1));
-  for (MemberFolder& folder : shard.folders) {
-    in.array(2);
-    folder.node = unpack_node_id(in);
-    folder.incarnation = in.uint();
-  }
-  return shard;
-}
-
-Keeper unpack_keeper(Unpacker& in) {
-  Keeper keeper;
-  in.array(3);
-  keeper.node = unpack_node_id(in);
-  keeper.incarnation = in.uint();
-  keeper.since = in.uint();
-  return keeper;
 }
 
 /// The ranges follow one another without a gap, from slot 0 to the last, and none could be joined with
 /// the one before it: one map has one encoding.
-void unpack_slots(Unpacker& in, SlotMap& slots) {
-  const std::size_t ranges = unpack_count(in, kSlotCount);
+void list_slots(FieldReader& io, SlotMap& slots) {
   std::size_t slot = 0;
   ShardId before;
-  for (std::size_t i = 0; i < ranges && in.ok(); ++i) {
-    in.array(3);
-    const std::uint64_t first = in.uint();
-    const std::uint64_t last = in.uint(kSlotCount - 1);
-    const ShardId owner = unpack_shard_id(in);
-    if (first != slot || last < first || owner == before) return in.fail();
+  for (std::size_t ranges = io.varying_array(); ranges > 0; --ranges) {
+    std::uint64_t first = 0;
+    std::uint64_t last = 0;
+    ShardId owner;
+    io(first, at_most(last, kSlotCount - 1), owner);
+    if (first != slot || last < first || owner == before) return io.require(false);
     for (; slot <= last; ++slot) slots[slot] = owner;
     before = owner;
   }
-  if (slot != kSlotCount) in.fail();
+  io.require(slot == kSlotCount);
 }
 
-void pack_placement(Packer& out, const Topology& topology) {
-  if (topology.placement == 0) {
-    out.array(0);
-    return;
-  }
-  out.array(5).uint(topology.placement).uint(topology.last_shard.value).uint(topology.move_rate);
-  pack_slots(out, topology.goal);
-  out.array(topology.shards.size());
-  for (const ShardInfo& shard : topology.shards) {
-    out.array(5).uint(shard.since).uint(shard.gained.value).uint(shard.gained_from.value);
-    out.uint(shard.gained_upto.epoch.value).uint(shard.gained_upto.seq.value);
-  }
+void list_placement(auto& io, Is<Topology> auto& m) {
+  const std::size_t count = io.varying_array(m.placement == 0 ? 0 : 5);
+  if (count == 0) return;
+  io.elements(m.placement, m.last_shard, at_most(m.move_rate, kAnyMoveRate));
+  list_slots(io, m.goal);
+  io.array(m.shards.size());
+  for (auto& shard : m.shards) io(shard.since, shard.gained, shard.gained_from, shard.gained_upto);
+  io.require(count == 5 && m.placement != 0);
 }
 
-void unpack_placement(Unpacker& in, Topology& topology) {
-  const std::size_t fields = in.array();
-  if (fields == 0) return;
-  if (fields != 5) return in.fail();
-  topology.placement = in.uint();
-  topology.last_shard = unpack_shard_id(in);
-  topology.move_rate = in.uint(kAnyMoveRate);
-  unpack_slots(in, topology.goal);
-  if (in.array() != topology.shards.size() || topology.placement == 0) return in.fail();
-  for (ShardInfo& shard : topology.shards) {
-    in.array(5);
-    shard.since = in.uint();
-    shard.gained = Epoch{in.uint()};
-    shard.gained_from = unpack_shard_id(in);
-    shard.gained_upto = {Epoch{in.uint()}, Seq{in.uint()}};
-  }
+/// What follows the format's number.
+void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool has_failover) {
+  io.elements(m.version, m.change, m.id, text_of_at_most(m.name, kMaxNameBytes), at_most(m.nodes, kMaxNodes),
+              at_most(m.shards, kMaxShards), at_most(m.keepers, kMaxKeepers));
+  list_slots(io, m.slots);
+  if (has_failover) io.elements(at_most(m.failover, Failover::fast));
+  if (format < kChangedFormat) return io.require(has_failover == names_failover(m));
+  io.elements(m.layout, at_most(m.leaving, kMaxNodes));
+  list_placement(io, m);
+  if (format >= kUsersFormat) io.elements(at_most(m.users, kMaxUsers));
+  if (format < kExtendedFormat) return;
+  io.elements(at_most(m.min_in_sync, UINT32_MAX));
+  io.array(m.nodes.size());
+  for (auto& node : m.nodes) io.elements(text_of_at_most(node.zone, kMaxNameBytes));
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -203,46 +110,34 @@ std::size_t fields_of(std::uint64_t format) {
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
 }
 
-void pack_extensions(Packer& out, const Topology& topology) {
-  out.uint(topology.min_in_sync).array(topology.nodes.size());
-  for (const NodeInfo& node : topology.nodes) out.text(node.zone);
-}
-
-void unpack_extensions(Unpacker& in, Topology& topology) {
-  topology.min_in_sync = static_cast<std::uint32_t>(in.uint(UINT32_MAX));
-  in.array(topology.nodes.size());
-  for (NodeInfo& node : topology.nodes) node.zone = in.bytes(kMaxNameBytes);
-}
-
 Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"}; }
 
 }  // namespace
+
+void list_fields(auto& io, Is<NodeInfo> auto& m) {
+  const auto endpoint = [](auto& field) { return text_of_at_most(field, kMaxEndpointBytes); };
+  io(m.id, text_of_at_most(m.name, kMaxNameBytes), endpoint(m.http), endpoint(m.rpc), endpoint(m.events),
+     endpoint(m.peer), endpoint(m.watch));
+}
+
+void list_fields(auto& io, Is<MemberFolder> auto& m) { io(m.node, m.incarnation); }
+
+void list_fields(auto& io, Is<ShardInfo> auto& m) {
+  io.array(10);
+  list_members(io, m);
+  io.elements(at_most(m.store, StoreKind::memory), m.epoch, m.change, at_most(m.folders, kMaxReplicas + 1));
+}
+
+void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }
 
 std::string encode(const Topology& topology) {
   std::string bytes;
   Packer out(bytes);
   const std::uint64_t format = format_of(topology);
   const bool has_failover = format != kFormatVersion || names_failover(topology);
-  out.array(format == kFormatVersion && has_failover ? 10 : fields_of(format))
-      .uint(format)
-      .uint(topology.version)
-      .uint(topology.change);
-  out.uint(topology.id).text(topology.name).array(topology.nodes.size());
-  for (const NodeInfo& node : topology.nodes) pack_node(out, node);
-  out.array(topology.shards.size());
-  for (const ShardInfo& shard : topology.shards) pack_shard(out, shard);
-  out.array(topology.keepers.size());
-  for (const Keeper& keeper : topology.keepers) pack_keeper(out, keeper);
-  pack_slots(out, topology.slots);
-  if (has_failover) out.uint(static_cast<std::uint64_t>(topology.failover));
-  if (format >= kChangedFormat) {
-    out.uint(topology.layout);
-    pack_ids(out, topology.leaving);
-    pack_placement(out, topology);
-  }
-  if (format >= kUsersFormat) out.array(topology.users.size());
-  for (const User& user : topology.users) pack_user(out, user);
-  if (format >= kExtendedFormat) pack_extensions(out, topology);
+  out.array(format == kFormatVersion && has_failover ? 10 : fields_of(format)).uint(format);
+  FieldWriter writer(out);
+  list_topology(writer, topology, format, has_failover);
   return bytes;
 }
 
@@ -271,14 +166,14 @@ std::uint64_t cluster_id_of(Topology topology) {
       .uint(topology.version)
       .uint(0)
       .text(topology.name);
-  out.array(topology.nodes.size());
-  for (const NodeInfo& node : topology.nodes) pack_node(out, node);
+  FieldWriter writer(out);
+  writer.elements(at_most(std::as_const(topology.nodes), kMaxNodes));
   out.array(topology.shards.size());
-  for (const ShardInfo& shard : topology.shards) pack_shard_identity(out, shard);
+  for (const ShardInfo& shard : topology.shards) pack_shard_identity(writer, shard);
   out.array(topology.keepers.size());
   for (const Keeper& keeper : topology.keepers) out.uint(keeper.node.value);
-  pack_slots(out, topology.slots);
-  pack_failover(out, topology);
+  list_slots(writer, topology.slots);
+  if (names_failover(topology)) out.uint(static_cast<std::uint64_t>(topology.failover));
   if (names_minimum) out.array(1).uint(topology.min_in_sync);
   return XXH3_64bits(bytes.data(), bytes.size());
 }
@@ -296,31 +191,8 @@ Result<Topology> decode_topology(std::string_view bytes) {
   if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
   Topology topology;
-  topology.version = in.uint();
-  topology.change = in.uint();
-  topology.id = in.uint();
-  topology.name = in.bytes(kMaxNameBytes);
-  topology.nodes.resize(unpack_count(in, kMaxNodes));
-  for (NodeInfo& node : topology.nodes) node = unpack_node(in);
-  topology.shards.resize(unpack_count(in, kMaxShards));
-  for (ShardInfo& shard : topology.shards) shard = unpack_shard(in);
-  topology.keepers.resize(unpack_count(in, kMaxKeepers));
-  for (Keeper& keeper : topology.keepers) keeper = unpack_keeper(in);
-  unpack_slots(in, topology.slots);
-  if (fields >= 10) {
-    topology.failover = static_cast<Failover>(in.uint(static_cast<std::uint64_t>(Failover::fast)));
-    if (!names_failover(topology) && format == kFormatVersion) in.fail();
-  }
-  if (format >= kChangedFormat) {
-    topology.layout = in.uint();
-    topology.leaving = unpack_ids(in, kMaxNodes);
-    unpack_placement(in, topology);
-  }
-  if (format >= kUsersFormat) {
-    topology.users.resize(unpack_count(in, kMaxUsers));
-    for (User& user : topology.users) user = unpack_user(in);
-  }
-  if (format >= kExtendedFormat) unpack_extensions(in, topology);
+  FieldReader reader(in);
+  list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding
   if (const Result<void> valid = check(topology); !valid) return valid.error();
   return topology;

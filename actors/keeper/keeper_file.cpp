@@ -3,11 +3,9 @@
 #include <optional>
 #include <xxhash.h>
 
+#include "messages/codec/fields.hpp"
 #include "messages/codec/little_endian.hpp"
-#include "messages/codec/pack.hpp"
-#include "messages/codec/unpack.hpp"
 #include "messages/limits.hpp"
-#include "messages/peer/pack_ballot.hpp"
 
 namespace dkv {
 
@@ -29,6 +27,10 @@ std::optional<std::string_view> body_of(std::string_view bytes) {
   if (XXH3_64bits(body.data(), body.size()) != get_little_endian<std::uint64_t>(bytes, 8))
     return std::nullopt;
   return body;
+}
+
+void list_state(auto& io, Is<KeeperState> auto& m) {
+  io.elements(m.incarnation, m.since, m.promised, m.accepted, at_most(m.topology, kMaxTopologyBytes));
 }
 
 }  // namespace
@@ -59,14 +61,9 @@ Result<KeeperFile::Found> KeeperFile::read(const File& file) {
                  "keeper: its files have format " + std::to_string(version) +
                      ", but this release supports only format 1; run the release that wrote them"};
   }
-  found.generation = in.uint();
-  found.cluster = in.uint();
-  found.node = NodeId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  found.state.incarnation = in.uint();
-  found.state.since = in.uint();
-  found.state.promised = read_ballot(in);
-  found.state.accepted = read_ballot(in);
-  found.state.topology = std::string(in.bytes(kMaxTopologyBytes));
+  FieldReader reader(in);
+  reader.elements(found.generation, found.cluster, found.node);
+  list_state(reader, found.state);
   // Its checksum is right: whoever wrote this was not us.
   if (!in.done())
     return Error{Errc::corrupt, "keeper: a state file has a valid checksum but invalid contents"};
@@ -140,11 +137,9 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
 std::string KeeperFile::pack(const KeeperState& state) const {
   std::string body;
   Packer out(body);
-  out.array(9).uint(kFormatVersion).uint(generation_).uint(cluster_).uint(node_.value);
-  out.uint(state.incarnation).uint(state.since);
-  pack_ballot(out, state.promised);
-  pack_ballot(out, state.accepted);
-  out.bytes(state.topology);
+  FieldWriter writer(out.array(9));
+  writer.elements(kFormatVersion, generation_, cluster_, node_);
+  list_state(writer, state);
   std::string bytes(kMagic);
   append_little_endian(bytes, static_cast<std::uint32_t>(body.size()));
   append_little_endian(bytes, static_cast<std::uint64_t>(XXH3_64bits(body.data(), body.size())));

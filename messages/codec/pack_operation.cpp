@@ -1,6 +1,6 @@
 #include "messages/codec/pack_operation.hpp"
 
-#include "messages/codec/pack_position.hpp"
+#include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -77,6 +77,12 @@ void pack_put(Packer& out, const Operation& put) {
   if (fields > 5) pack_ttl(out, put.ttl);
 }
 
+/// What follows the code.
+void list_moved(auto& io, Is<Moved> auto& m) {
+  io.elements(m.shard, wire_name(m.shard_name), wire_name(m.node_name), wire_name(m.rpc_endpoint),
+              wire_name(m.http_endpoint), m.topology_version);
+}
+
 }  // namespace
 
 Operation read_operation(Unpacker& in) {
@@ -114,10 +120,8 @@ void pack_operation(Packer& out, const Operation& operation) {
 
 void pack_moved(Packer& out, const std::shared_ptr<const Moved>& to) {
   DKV_ASSERT(to != nullptr);
-  const Moved& moved = *to;
-  out.array(7).uint(static_cast<std::uint64_t>(Errc::moved)).uint(moved.shard.value);
-  out.text(moved.shard_name).text(moved.node_name);
-  out.text(moved.rpc_endpoint).text(moved.http_endpoint).uint(moved.topology_version);
+  FieldWriter writer(out.array(7).uint(static_cast<std::uint64_t>(Errc::moved)));
+  list_moved(writer, *to);
 }
 
 void pack_result(Packer& out, const OperationResult& result) {
@@ -140,12 +144,8 @@ void pack_result(Packer& out, const OperationResult& result) {
 
 std::shared_ptr<const Moved> read_moved(Unpacker& in) {
   auto moved = std::make_shared<Moved>();
-  moved->shard = ShardId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
-  moved->shard_name = std::string(in.bytes(kMaxWireNameBytes));
-  moved->node_name = std::string(in.bytes(kMaxWireNameBytes));
-  moved->rpc_endpoint = std::string(in.bytes(kMaxWireNameBytes));
-  moved->http_endpoint = std::string(in.bytes(kMaxWireNameBytes));
-  moved->topology_version = in.uint();
+  FieldReader reader(in);
+  list_moved(reader, *moved);
   return moved;
 }
 

@@ -10,9 +10,6 @@
 
 namespace dkv {
 
-/// The longest name of a node, a shard or an endpoint.
-inline constexpr std::size_t kMaxWireNameBytes = 1024;
-
 void pack_operation(Packer& out, const Operation& operation);
 /// Views into what is read. Its limits are checked by those who answer it.
 Operation read_operation(Unpacker& in);

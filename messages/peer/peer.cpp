@@ -1,18 +1,16 @@
 #include "messages/peer/peer.hpp"
 
-#include <array>
 #include <xxhash.h>
 
+#include "messages/codec/fields.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/compat.hpp"
 #include "messages/limits.hpp"
-#include "messages/peer/fields.hpp"
 
 namespace dkv::peer {
 
 // The wire format, in the order of Body. A released list never changes: readers refuse a field more or less.
 
-void list_fields(auto& io, Is<EpochRange> auto& m) { io(m.epoch, m.first, m.last); }
 void list_fields(auto& io, Is<KeeperIdentity> auto& m) { io(m.incarnation, m.since); }
 
 void list_fields(auto& io, Is<ReplicaAck> auto& m) {
@@ -116,21 +114,6 @@ struct FeatureFinder {
   Feature found;
 };
 
-template <class Kind>
-Body read_kind(Unpacker& in) {
-  Kind body;
-  FieldReader reader(in);
-  list_fields(reader, body);
-  return body;
-}
-
-template <class... Kinds>
-void read_body(std::uint64_t type, Unpacker& in, std::variant<Kinds...>& body) {
-  static constexpr std::array kReaders{&read_kind<Kinds>...};
-  if (type == 0 || type > kReaders.size()) return in.fail();
-  body = kReaders[type - 1](in);
-}
-
 }  // namespace
 
 std::uint64_t feature_of(const Body& body) {
@@ -171,7 +154,7 @@ Result<Message> decode(std::string_view bytes) {
   Message message;
   message.from = NodeId{static_cast<std::uint32_t>(in.uint(UINT32_MAX))};
   message.topology_id = in.uint();
-  read_body(type, in, message.body);
+  read_alternative(in, type, message.body);
   if (!in.done()) return Error{Errc::bad_request, "the peer message is malformed"};
   return message;
 }
