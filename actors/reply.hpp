@@ -24,6 +24,13 @@ inline void send_reply(NodeId node, Asker&& asker, rpc::Reply&& reply, Effects& 
   }
 }
 
+inline OperationResult moved_result(std::shared_ptr<const Moved> moved) {
+  OperationResult result;
+  result.code = Errc::moved;
+  result.moved = std::move(moved);
+  return result;
+}
+
 /// Of a page, or of operations that all are: another node's.
 inline rpc::Reply moved_reply(const rpc::Request& request, std::shared_ptr<const Moved> moved) {
   if (request.type == rpc::Type::scan) {
@@ -31,29 +38,30 @@ inline rpc::Reply moved_reply(const rpc::Request& request, std::shared_ptr<const
     page.moved = std::move(moved);
     return {request.request_id, std::move(page)};
   }
-  OperationResult result;
-  result.code = Errc::moved;
-  result.moved = std::move(moved);
+  const OperationResult result = moved_result(std::move(moved));
   return {request.request_id, std::vector<OperationResult>(request.operations.size(), result)};
 }
 
 /// Of a key whose slot is another shard's.
 inline OperationResult moved_result(const Topology& topology, std::string_view key) {
-  OperationResult result;
-  result.code = Errc::moved;
-  result.moved =
-      std::make_shared<const Moved>(to_primary(topology, *topology.find_shard(topology.owner_of(key))));
-  return result;
+  const ShardInfo& owner = *topology.find_shard(topology.owner_of(key));
+  return moved_result(std::make_shared<const Moved>(to_primary(topology, owner)));
 }
 
-/// To a watcher, about one question.
-inline peer::ChangesReply changes_reply(const peer::ChangesRequest& request, peer::PullOutcome outcome) {
-  peer::ChangesReply reply;
+/// The answer to a peer's request, so far without content.
+template <class Reply, class Request>
+Reply peer_reply(const Request& request, decltype(Reply::outcome) outcome) {
+  Reply reply;
   reply.shard = request.shard;
   reply.process = request.process;
   reply.request = request.request;
   reply.outcome = outcome;
   return reply;
+}
+
+/// To a watcher, about one question.
+inline peer::ChangesReply changes_reply(const peer::ChangesRequest& request, peer::PullOutcome outcome) {
+  return peer_reply<peer::ChangesReply>(request, outcome);
 }
 
 }  // namespace dkv

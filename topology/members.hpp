@@ -1,4 +1,4 @@
-// What is asked about the members of a shard, of a state of it that is known.
+// What is asked about the members of a shard and about the keepers, of a state that is known.
 #pragma once
 
 #include <algorithm>
@@ -14,6 +14,17 @@ namespace dkv {
 
 inline bool contains(const std::vector<NodeId>& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+}
+
+/// nullptr when `node` is no keeper's.
+inline const Keeper* find_keeper(const Topology& topology, NodeId node) {
+  const auto at = std::find_if(topology.keepers.begin(), topology.keepers.end(),
+                               [&](const Keeper& keeper) { return keeper.node == node; });
+  return at == topology.keepers.end() ? nullptr : &*at;
+}
+
+inline bool is_keeper(const Topology& topology, NodeId node) {
+  return find_keeper(topology, node) != nullptr;
 }
 
 /// The node's folder as the register knows it; nullptr when it knows none.

@@ -186,11 +186,6 @@ std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology,
   return best;
 }
 
-bool is_keeper(const Topology& topology, NodeId node) {
-  return std::any_of(topology.keepers.begin(), topology.keepers.end(),
-                     [&](const Keeper& keeper) { return keeper.node == node; });
-}
-
 /// A keeper whose folder was lost cannot vote.
 bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
   const auto folder = folders.find(keeper.node);

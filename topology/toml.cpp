@@ -120,6 +120,11 @@ std::string_view kind_of(const toml::node& node) {
   }
 }
 
+Error mistake_at(const std::string& file_name, Place place, const std::string& text) {
+  return {Errc::bad_request,
+          file_name + ":" + std::to_string(place.line) + ":" + std::to_string(place.column) + ": " + text};
+}
+
 /// The earliest mistake in the file: later ones are often its consequences.
 class Mistakes {
  public:
@@ -129,10 +134,7 @@ class Mistakes {
   /// What is missing is often there, misspelt: reported only when there is no other mistake.
   void add_missing(Place place, const std::string& text) { add(true, place, text); }
   bool any() const { return any_; }
-  Error error() const {
-    return Error{Errc::bad_request, file_name_ + ":" + std::to_string(place_.line) + ":" +
-                                        std::to_string(place_.column) + ": " + text_};
-  }
+  Error error() const { return mistake_at(file_name_, place_, text_); }
 
  private:
   void add(bool missing, Place place, const std::string& text) {
@@ -532,22 +534,17 @@ Result<Topology> understand(const toml::table& root, const std::string& file_nam
 Result<Topology> parse_topology(std::string_view text, const std::string& file_name) {
   if (text.size() > kMaxTopologyFileBytes) return too_large(file_name);
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    Mistakes mistakes(file_name);
-    mistakes.add({1, 1}, "the file is UTF-16; save it as UTF-8");
-    return mistakes.error();
+    return mistake_at(file_name, {1, 1}, "the file is UTF-16; save it as UTF-8");
   }
   if (std::count(text.begin(), text.end(), '.') > kMaxDots) {
-    Mistakes mistakes(file_name);
-    mistakes.add({1, 1}, "the file has more than " + std::to_string(kMaxDots) +
-                             " dots, so its keys may nest too deeply");
-    return mistakes.error();
+    return mistake_at(
+        file_name, {1, 1},
+        "the file has more than " + std::to_string(kMaxDots) + " dots, so its keys may nest too deeply");
   }
   try {
     return understand(toml::parse(text, file_name), file_name);
   } catch (const toml::parse_error& error) {
-    Mistakes mistakes(file_name);
-    mistakes.add(error.source().begin, std::string(error.description()));
-    return mistakes.error();
+    return mistake_at(file_name, error.source().begin, std::string(error.description()));
   }
 }
 

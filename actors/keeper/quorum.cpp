@@ -1,14 +1,6 @@
 #include "actors/keeper/quorum.hpp"
 
-#include <algorithm>
-
 namespace dkv {
-
-const Keeper* find_keeper(const Topology& topology, NodeId node) {
-  const auto at = std::find_if(topology.keepers.begin(), topology.keepers.end(),
-                               [&](const Keeper& keeper) { return keeper.node == node; });
-  return at == topology.keepers.end() ? nullptr : &*at;
-}
 
 bool counts(const Topology& topology, NodeId node, const peer::KeeperIdentity& keeper,
             const RegisterRules& rules) {

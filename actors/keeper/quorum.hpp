@@ -7,12 +7,9 @@
 
 #include "actors/keeper/rules.hpp"
 #include "messages/peer/peer.hpp"
-#include "topology/topology.hpp"
+#include "topology/members.hpp"
 
 namespace dkv {
-
-/// nullptr when `node` is no keeper's.
-const Keeper* find_keeper(const Topology& topology, NodeId node);
 
 /// Whether the answer of the keeper at `node` counts under `topology`.
 bool counts(const Topology& topology, NodeId node, const peer::KeeperIdentity& keeper,

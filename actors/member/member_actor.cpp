@@ -474,16 +474,15 @@ bool MemberActor::handle(ClientRequest& message, const Address&, TimePoint now, 
   }
   auto refusal = refusal_of(message.request, now);
   if (!refusal) return false;
-  out.send({view_.self.node, Role::client, {}},
-           ClientReply{std::move(message.origin), {message.request.request_id, std::move(*refusal)}});
+  send_reply(view_.self.node, std::move(message.origin), {message.request.request_id, std::move(*refusal)},
+             out);
   return true;
 }
 
 bool MemberActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
   auto refusal = refusal_of(message.request, now);
   if (!refusal) return false;
-  out.send({view_.self.node, Role::router, {}},
-           PartReply{message.token, {message.request.request_id, std::move(*refusal)}});
+  send_reply(view_.self.node, message.token, {message.request.request_id, std::move(*refusal)}, out);
   return true;
 }
 

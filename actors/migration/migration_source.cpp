@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/migration/moving_slots.hpp"
+#include "actors/reply.hpp"
 #include "messages/limits.hpp"
 #include "messages/no_reply.hpp"
 
@@ -24,11 +25,8 @@ constexpr Duration kChunkPauseAfterError = 1s;
 constexpr Position kForwardedDelete{Epoch{1}, {}};
 
 peer::SlotsReply slots_reply(const peer::SlotsRequest& request, peer::PullOutcome outcome) {
-  peer::SlotsReply reply;
+  auto reply = peer_reply<peer::SlotsReply>(request, outcome);
   reply.shard = request.taker;
-  reply.process = request.process;
-  reply.request = request.request;
-  reply.outcome = outcome;
   return reply;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/reply.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -59,11 +60,8 @@ void PullServer::refuse_all(Effects& out) {
 }
 
 peer::PullReply PullServer::reply_to(const peer::PullRequest& request, peer::PullOutcome outcome) const {
-  peer::PullReply reply;
+  auto reply = peer_reply<peer::PullReply>(request, outcome);
   reply.shard = state_.self.shard;
-  reply.process = request.process;
-  reply.request = request.request;
-  reply.outcome = outcome;
   reply.epoch = state_.epoch;
   reply.commit = commits_.commit();
   return reply;

@@ -17,14 +17,12 @@ struct Pulled {
 
 Pulled summary_of(const peer::PullReply& reply) {
   Pulled pulled;
-  for (std::string_view rest = reply.frames; !rest.empty();) {
-    const std::string_view bytes = rest.substr(0, peek_frame_size(rest, reply.shard));
-    const auto frame = decode_frame(bytes);
-    if (!frame) break;
-    rest.remove_prefix(bytes.size());
-    pulled.last = frame->last().seq;
-    for (const Event& event : frame->events) pulled.has_puts |= event.type == EventType::put;
-  }
+  // Whatever follows a damaged frame is pulled again.
+  static_cast<void>(for_each_frame(reply.frames, reply.shard, decode_frame, [&](const FrameView& frame) {
+    pulled.last = frame.last().seq;
+    for (const Event& event : frame.events) pulled.has_puts |= event.type == EventType::put;
+    return true;
+  }));
   return pulled;
 }
 }  // namespace

@@ -191,8 +191,7 @@ void RouterActor::split(ClientRequest message, Effects& out) {
     } else if (serves(place, operation, request.read)) {
       indexes_of[place.moved->shard].push_back(i);
     } else {
-      gathering.results[i].code = Errc::moved;
-      gathering.results[i].moved = place.moved;
+      gathering.results[i] = moved_result(place.moved);
     }
   }
   if (indexes_of.empty()) {

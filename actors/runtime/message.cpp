@@ -9,33 +9,10 @@ namespace dkv {
 namespace {
 
 const char* name_of(Role role) {
-  switch (role) {
-    case Role::router:
-      return "router";
-    case Role::member:
-      return "member";
-    case Role::log:
-      return "log";
-    case Role::checkpoint:
-      return "checkpoint";
-    case Role::keeper:
-      return "keeper";
-    case Role::registrar:
-      return "registrar";
-    case Role::watcher:
-      return "watcher";
-    case Role::clock:
-      return "clock";
-    case Role::steward:
-      return "steward";
-    case Role::client:
-      return "client";
-    case Role::world:
-      return "world";
-    case Role::reader:
-      return "reader";
-  }
-  return "unknown";
+  static constexpr std::array kRoleNames{"router",  "member", "log",     "checkpoint", "keeper", "registrar",
+                                         "watcher", "clock",  "steward", "client",     "world",  "reader"};
+  static_assert(kRoleNames.size() == static_cast<std::size_t>(Role::reader) + 1, "in the order of Role");
+  return kRoleNames.at(static_cast<std::size_t>(role));
 }
 
 /// The name of the type without its namespaces. GCC and Clang end the signature with "Kind = dkv::Name]".

@@ -11,6 +11,8 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "actors/runtime/descriptor.hpp"
+
 namespace dkv {
 
 namespace {
@@ -22,11 +24,8 @@ Error not_synced(int code, const std::string& path) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(int descriptor, std::string path, std::uint64_t size)
-      : descriptor_(descriptor), path_(std::move(path)), size_(size) {}
-  ~PosixFile() override { ::close(descriptor_); }
-  PosixFile(const PosixFile&) = delete;
-  PosixFile& operator=(const PosixFile&) = delete;
+  PosixFile(Descriptor descriptor, std::string path, std::uint64_t size)
+      : descriptor_(std::move(descriptor)), path_(std::move(path)), size_(size) {}
 
   std::uint64_t size() const override { return size_; }
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
@@ -36,7 +35,7 @@ class PosixFile final : public File {
  private:
   Result<void> write_all(std::uint64_t offset, std::vector<iovec>& rest);
 
-  int descriptor_;
+  Descriptor descriptor_;
   std::string path_;
   std::uint64_t size_;
   std::vector<iovec> vectors_;  // kept for its memory
@@ -56,8 +55,8 @@ Result<void> PosixFile::write_all(std::uint64_t offset, std::vector<iovec>& rest
   std::size_t first = 0;
   while (first < rest.size()) {
     const std::size_t count = std::min<std::size_t>(rest.size() - first, IOV_MAX);
-    const ssize_t done =
-        ::pwritev(descriptor_, rest.data() + first, static_cast<int>(count), static_cast<off_t>(offset));
+    const ssize_t done = ::pwritev(descriptor_.get(), rest.data() + first, static_cast<int>(count),
+                                   static_cast<off_t>(offset));
     if (done < 0 && errno == EINTR) continue;
     if (done < 0) return system_error(errno, "cannot write to", path_);
     offset += static_cast<std::uint64_t>(done);
@@ -74,7 +73,7 @@ Result<void> PosixFile::write_all(std::uint64_t offset, std::vector<iovec>& rest
 
 Result<void> PosixFile::sync() {
   // Not repeated after EINTR or anything else: after a failure nothing may be assumed.
-  if (::fdatasync(descriptor_) != 0) return not_synced(errno, path_);
+  if (::fdatasync(descriptor_.get()) != 0) return not_synced(errno, path_);
   return {};
 }
 
@@ -83,7 +82,7 @@ Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t count) con
   std::string bytes(static_cast<std::size_t>(std::min<std::uint64_t>(count, size_ - offset)), '\0');
   std::size_t filled = 0;
   while (filled < bytes.size()) {
-    const ssize_t done = ::pread(descriptor_, bytes.data() + filled, bytes.size() - filled,
+    const ssize_t done = ::pread(descriptor_.get(), bytes.data() + filled, bytes.size() - filled,
                                  static_cast<off_t>(offset + filled));
     if (done < 0 && errno == EINTR) continue;
     if (done < 0) return system_error(errno, "cannot read", path_);
@@ -104,11 +103,9 @@ Error system_error(int code, const std::string& what, const std::string& path) {
 }
 
 Result<void> sync_folder(const std::string& folder) {
-  const int descriptor = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (descriptor < 0) return system_error(errno, "cannot open folder", folder);
-  const int failed = ::fsync(descriptor) == 0 ? 0 : errno;
-  ::close(descriptor);
-  if (failed != 0) return not_synced(failed, folder);
+  const Descriptor descriptor(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (descriptor.get() < 0) return system_error(errno, "cannot open folder", folder);
+  if (::fsync(descriptor.get()) != 0) return not_synced(errno, folder);
   return {};
 }
 
@@ -145,16 +142,12 @@ Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, bool crea
   const std::string path = folder_ + "/" + name;
   if (auto writable = check_writable(path); create && !writable) return writable.error();
   const int flags = (access_ == Access::read_write ? O_RDWR : O_RDONLY) | O_CLOEXEC | (create ? O_CREAT : 0);
-  const int descriptor = ::open(path.c_str(), flags, 0640);
-  if (descriptor < 0) return system_error(errno, create ? "cannot create" : "cannot open", path);
+  Descriptor descriptor(::open(path.c_str(), flags, 0640));
+  if (descriptor.get() < 0) return system_error(errno, create ? "cannot create" : "cannot open", path);
   struct stat about {};
-  if (::fstat(descriptor, &about) != 0) {
-    const int code = errno;
-    ::close(descriptor);
-    return system_error(code, "cannot examine", path);
-  }
+  if (::fstat(descriptor.get(), &about) != 0) return system_error(errno, "cannot examine", path);
   std::unique_ptr<File> file =
-      std::make_unique<PosixFile>(descriptor, path, static_cast<std::uint64_t>(about.st_size));
+      std::make_unique<PosixFile>(std::move(descriptor), path, static_cast<std::uint64_t>(about.st_size));
   if (create) {
     if (auto synced = sync_folder(folder_); !synced) return synced.error();
   }

@@ -280,18 +280,6 @@ void ZmqWorld::submit(std::vector<rpc::Request> requests) { impl_->door_.submit(
 
 void ZmqWorld::tell_watcher(Message message) { impl_->watch_door_.post(std::move(message)); }
 
-WorldCounters ZmqWorld::counters() const {
-  const runtime::Counters& from = impl_->shared_.counters;
-  WorldCounters counters;
-  counters.requests_refused = from.requests_refused;
-  counters.replies_dropped = from.replies_dropped;
-  counters.late_replies = from.late_replies;
-  counters.peer_refused = from.peer_refused;
-  counters.peer_unsent = from.peer_unsent;
-  counters.frames_refused = from.frames_refused;
-  counters.frames_unsent = from.frames_unsent;
-  counters.undeliverable = from.undeliverable;
-  return counters;
-}
+const WorldCounters& ZmqWorld::counters() const { return impl_->shared_.counters; }
 
 }  // namespace dkv

@@ -11,6 +11,7 @@
 // once. An exception that leaves an actor ends the process: half-alive actors acknowledge nothing good.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -83,14 +84,15 @@ struct ZmqWorldOptions {
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.
 struct WorldCounters {
-  std::uint64_t requests_refused = 0;  // rpc: malformed, wrong version
-  std::uint64_t replies_dropped = 0;   // the client vanished, or does not read
-  std::uint64_t late_replies = 0;      // to call()s that had timed out
-  std::uint64_t peer_refused = 0;      // peer: malformed, another cluster, unknown sender
-  std::uint64_t peer_unsent = 0;       // the other node is away, or does not read
-  std::uint64_t frames_refused = 0;    // events: not one part, or from a stranger
-  std::uint64_t frames_unsent = 0;     // events: not published, since subscribers leave too many bytes unread
-  std::uint64_t undeliverable = 0;     // to an actor that is not here, or a node that is not in the topology
+  using Counter = std::atomic<std::uint64_t>;  // written by the thread that owns the port, read by any
+  Counter requests_refused{0};                 // rpc: malformed, wrong version
+  Counter replies_dropped{0};                  // the client vanished, or does not read
+  Counter late_replies{0};                     // to call()s that had timed out
+  Counter peer_refused{0};                     // peer: malformed, another cluster, unknown sender
+  Counter peer_unsent{0};                      // the other node is away, or does not read
+  Counter frames_refused{0};                   // events: not one part, or from a stranger
+  Counter frames_unsent{0};  // events: not published, since subscribers leave too many bytes unread
+  Counter undeliverable{0};  // to an actor that is not here, or a node that is not in the topology
 };
 
 class ZmqWorld {
@@ -137,7 +139,7 @@ class ZmqWorld {
   /// start() and once stop() has begun nobody hears it.
   void tell_watcher(Message message);
 
-  WorldCounters counters() const;
+  const WorldCounters& counters() const;
 
  private:
   class Impl;

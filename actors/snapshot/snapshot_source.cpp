@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "actors/reply.hpp"
 #include "actors/snapshot/chunk.hpp"
 
 namespace dkv {
@@ -10,15 +11,6 @@ namespace {
 // Chunks that are requested or unsent. Each destination needs one, which may be as large as the largest
 // value.
 constexpr std::size_t kMaxChunks = 4;
-
-peer::SnapshotReply snapshot_reply(const peer::SnapshotRequest& request, peer::SnapshotOutcome outcome) {
-  peer::SnapshotReply reply;
-  reply.shard = request.shard;
-  reply.process = request.process;
-  reply.request = request.request;
-  reply.outcome = outcome;
-  return reply;
-}
 }  // namespace
 
 void SnapshotSource::on_request(const Address& from, peer::SnapshotRequest request, Effects& out) {
@@ -52,7 +44,7 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
     }
     return refuse(oldest.from, oldest.request, out);
   }
-  peer::SnapshotReply reply = snapshot_reply(oldest.request, peer::SnapshotOutcome::ok);
+  auto reply = peer_reply<peer::SnapshotReply>(oldest.request, peer::SnapshotOutcome::ok);
   reply.epoch = epoch;
   reply.at = head;
   reply.next_key = std::move(scanned->next_key);
@@ -69,7 +61,7 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
 }
 
 void SnapshotSource::refuse(const Address& from, const peer::SnapshotRequest& request, Effects& out) {
-  out.send(from, snapshot_reply(request, peer::SnapshotOutcome::refused));
+  out.send(from, peer_reply<peer::SnapshotReply>(request, peer::SnapshotOutcome::refused));
 }
 
 void SnapshotSource::refuse_all(Effects& out) {

@@ -11,6 +11,7 @@
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/members.hpp"
 
 namespace dkv::runtime {
 
@@ -45,30 +46,18 @@ TopologyPtr topology_in(const peer::Body& body) {
       body);
 }
 
-/// The body that crosses the network, if this is such a message.
-std::optional<peer::Body> to_body(Message message) {
+/// Moves the content of a Message into a peer::Body, or the reverse. Nothing if `To` has no such alternative.
+template <class To, class From>
+std::optional<To> move_alternative(From& from) {
   return std::visit(
-      [](auto& body) -> std::optional<peer::Body> {
-        if constexpr (std::is_constructible_v<peer::Body, decltype(std::move(body))>) {
-          return std::move(body);
-        } else {
-          return std::nullopt;
-        }
-      },
-      message);
-}
-
-/// The message for an actor, if it is one.
-std::optional<Message> to_message(peer::Body body) {
-  return std::visit(
-      [](auto& one) -> std::optional<Message> {
-        if constexpr (std::is_constructible_v<Message, decltype(std::move(one))>) {
+      [](auto& one) -> std::optional<To> {
+        if constexpr (std::is_constructible_v<To, decltype(std::move(one))>) {
           return std::move(one);
         } else {
           return std::nullopt;
         }
       },
-      body);
+      from);
 }
 
 /// By which an answer to a question that was repeated is known.
@@ -163,13 +152,10 @@ void PeerPort::use_nodes_of(const Topology& topology) {
   link_to(topology.nodes);
   const TopologyPtr& accepted = shared_.options.accepted;
   if (accepted && accepted->version > topology.version) link_to(accepted->nodes);
-  const auto is_keeper = [&](NodeId node) {
-    return std::any_of(topology.keepers.begin(), topology.keepers.end(),
-                       [&](const Keeper& one) { return one.node == node; });
-  };
   always_called_.clear();
   for (const auto& [node, link] : outgoing_) {
-    if (layout_ != 0 && (is_keeper(shared_.options.self) || is_keeper(node))) always_called_.push_back(node);
+    if (layout_ != 0 && (is_keeper(topology, shared_.options.self) || is_keeper(topology, node)))
+      always_called_.push_back(node);
   }
 }
 
@@ -379,7 +365,7 @@ std::optional<peer::Message> PeerPort::open(std::string_view bytes) {
 
 void PeerPort::deliver(peer::Message message, std::vector<Envelope>& arrived) {
   const Route route = std::visit([](const auto& one) { return route_of(one); }, message.body);
-  auto body = to_message(std::move(message.body));
+  auto body = move_alternative<Message>(message.body);
   if (!body) return refuse("unexpected type in a reassembled message");
   arrived.push_back({address(message.from, route.from, route.shard),
                      address(shared_.options.self, route.to, route.shard), std::move(*body)});
@@ -392,7 +378,7 @@ void PeerPort::refuse(const std::string& why) {
 
 void PeerPort::send(const Address& to, Message message) {
   const char* name = name_of(message);
-  auto body = to_body(std::move(message));
+  auto body = move_alternative<peer::Body>(message);
   if (!body) {
     ++shared_.counters.undeliverable;
     shared_.log(LogLevel::error, std::string("cannot send ") + name + " to " + to_string(to));

@@ -18,25 +18,11 @@ inline TimePoint boot_now() {
   return TimePoint(std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec));
 }
 
-/// Written by the thread that owns the door, read by any.
-using Counter = std::atomic<std::uint64_t>;
-
-struct Counters {
-  Counter requests_refused{0};
-  Counter replies_dropped{0};
-  Counter late_replies{0};
-  Counter peer_refused{0};
-  Counter peer_unsent{0};
-  Counter frames_refused{0};
-  Counter frames_unsent{0};
-  Counter undeliverable{0};
-};
-
 class Authenticator;
 
 struct Shared {
   ZmqWorldOptions options;
-  Counters counters;
+  WorldCounters counters;
   Authenticator* authenticator = nullptr;  // null if the ports are open
   std::set<std::string> unresolved{};      // host names that were reported as such; main thread only
 

@@ -95,11 +95,11 @@ TEST(ChangingWorld, ForgetsANodeThatIsNoLongerInTheTopology) {
   ASSERT_EQ(one.world.counters().undeliverable, 0U);
   tell(one, with_nodes(both, 1));
   const int acks = heard->acks;
-  const auto before = one.world.counters();
-  EXPECT_TRUE(eventually([&] {
-    const auto now = one.world.counters();
-    return now.peer_refused > before.peer_refused + 3 && now.undeliverable > before.undeliverable + 3;
-  }));
+  const WorldCounters& counters = one.world.counters();
+  const std::uint64_t refused = counters.peer_refused;
+  const std::uint64_t undeliverable = counters.undeliverable;
+  EXPECT_TRUE(eventually(
+      [&] { return counters.peer_refused > refused + 3 && counters.undeliverable > undeliverable + 3; }));
   EXPECT_EQ(heard->acks, acks);
   EXPECT_EQ(one.lines->now().size(), 1U);  // of what was refused; nothing of what was not sent
 }
