@@ -1,6 +1,7 @@
 #include "gateway/client/batch.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace dkv::client {
 
@@ -19,10 +20,14 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
   finished[place] = true;
   const bool is_write = writes(operations[place]);
   if (!is_write) {
+    // Exchanged, because a string that is assigned an empty one keeps its memory.
     if (result.value.size() > value_room) {
-      result = too_large_for_one_reply();
+      std::exchange(result, too_large_for_one_reply());
       value_room = 0;  // no other round brings more
     }
+    if (reserve_value && !result.value.empty() && !reserve_value(ticket, result.value.size()))
+      std::exchange(result,
+                    OperationResult::failed(Errc::overloaded, "no memory for the value; retry later"));
     value_room -= result.value.size();
   }
   OperationResult& kept = results[place];

@@ -43,6 +43,7 @@ struct Batch {
   OnceId once;                   // its writes may be sent again; an atomic batch's name
   std::vector<bool> unanswered;  // of those: was sent without an answer, and may have been done
   std::shared_ptr<Session> session;
+  std::function<bool(Ticket, std::size_t)> reserve_value;  // see CallOptions
   std::vector<std::uint32_t> order;  // places of operations, share by share; each try adds its own
   std::uint32_t setbacks = 0;        // so far: the pause grows with them
   std::uint32_t moves = 0;

@@ -34,6 +34,7 @@ void BatchTable::end(Batch& batch) {
   const std::size_t slot = slot_of(batch.ticket);
   batch.ticket = {};
   batch.session.reset();
+  batch.reserve_value = nullptr;
   const bool is_large =
       batch.order.capacity() > kMaxSpareOperations || batch.storage.capacity() > kMaxSpareBytes;
   if (is_large) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/client/dispatcher.hpp"
+#include "gateway/client/request_options.hpp"
 #include "gateway/client/scan_round.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/limits.hpp"
@@ -127,21 +128,11 @@ std::vector<OperationResult> Client::execute_atomically(std::span<const Operatio
 std::vector<OperationResult> Client::execute_request(const rpc::Request& request,
                                                      std::shared_ptr<Session> session,
                                                      std::size_t most_value_bytes) {
-  CallOptions options(request.read);
+  CallOptions options = client::call_options_of(request);
   options.most_value_bytes = most_value_bytes;
-  options.ack = request.ack;
   options.session = std::move(session);
-  if (request.client_id != 0 && !request.operations.empty())
-    options.once = {request.client_id, request.atomic ? request.number : request.operations.front().number};
-  if (!request.atomic) return execute(request.operations, std::move(options));
-  auto results = execute_atomically(request.operations, options);
-  const auto is_refused = [](const OperationResult& result) {
-    return result.code == Errc::aborted || result.code == Errc::bad_request || result.code == Errc::too_large;
-  };
-  if (!std::ranges::all_of(results, is_refused) ||
-      std::ranges::none_of(request.operations, &Operation::tells_type))
-    return results;
-  // Nothing was written. Asking for types may have exceeded a limit, or the primary's release knows none.
+  auto results = dispatcher_->execute(request.operations, options, request.atomic);
+  if (!client::needs_retry_without_types(request, results)) return results;
   std::vector<Operation> plain = request.operations;
   for (Operation& operation : plain) operation.tells_type = false;
   return execute_atomically(plain, std::move(options));
@@ -181,6 +172,19 @@ Result<Completion> Client::wait(Ticket ticket) {
   if (auto completion = dispatcher_->wait(ticket)) return std::move(*completion);
   return Error{Errc::bad_request, "the ticket is unknown, or its result was already taken"};
 }
+
+std::vector<Completion> Client::poll(std::chrono::steady_clock::time_point until) {
+  std::vector<Completion> finished;
+  const auto take_all = [&] {
+    for (Completion next; dispatcher_->take_any(next);) finished.push_back(std::exchange(next, {}));
+  };
+  take_all();
+  if (finished.empty()) dispatcher_->turn(until);
+  take_all();
+  return finished;
+}
+
+void Client::cancel(Ticket ticket) { dispatcher_->cancel(ticket); }
 
 Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
                                std::shared_ptr<const rpc::Control> control) {

@@ -147,6 +147,10 @@ class Client {
   Result<void> wait_any(std::chrono::milliseconds timeout, Completion& completion);
   /// Errors: bad_request for a ticket that was waited for already.
   Result<Completion> wait(Ticket ticket);
+  /// Returns all finished batches. If there is none, it first waits for any event, at most until `until`.
+  std::vector<Completion> poll(std::chrono::steady_clock::time_point until);
+  /// Finishes a batch now, with the results that its deadline would give. Ignores one that has finished.
+  void cancel(Ticket ticket);
 
   /// The topology that this client goes by; fetched when it has none yet. Errors: unavailable.
   Result<TopologyPtr> topology();

@@ -17,7 +17,7 @@ Membership required_for(rpc::Type type) {
 Cluster::Cluster(const ClientOptions& options, std::uint64_t random)
     : options_(options),
       transport_(static_cast<int>(options.max_in_flight) + 1024,
-                 CredentialsSource(options.credentials, options.allow_open)),
+                 CredentialsSource(options.credentials, options.allow_open), options.local_node),
       topology_(options.seeds, transport_, random % 997) {}
 
 bool Cluster::send(Peer peer, const rpc::Request& request) {

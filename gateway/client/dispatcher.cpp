@@ -41,6 +41,10 @@ Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how,
 
 void Dispatcher::flush() { sender_.flush(); }
 
+void Dispatcher::cancel(Ticket ticket) {
+  if (Batch* const batch = batches_.find(ticket)) recovery_.expire(*batch);
+}
+
 std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   flush();
   while (batches_.find(ticket) != nullptr) turn(Time::max());

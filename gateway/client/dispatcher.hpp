@@ -29,6 +29,8 @@ class Dispatcher {
   void flush();
   /// Does what is due, then waits for something to happen, at most until `until`.
   void turn(Time until);
+  /// Ends the batch as its deadline would.
+  void cancel(Ticket ticket);
   bool has_pending() const { return batches_.oldest() != nullptr; }
   /// Waits until the batch is finished. Returns nothing for an unknown ticket.
   std::optional<Completion> wait(Ticket ticket);

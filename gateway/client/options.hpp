@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,6 +14,10 @@
 #include "messages/session.hpp"
 
 namespace dkv {
+
+namespace client {
+class LocalNode;
+}
 
 struct ClientOptions {
   /// rpc endpoints, "host:port", of nodes to ask first. One that lives is enough.
@@ -35,6 +40,14 @@ struct ClientOptions {
   std::optional<std::string> credentials{};
   /// With credentials, also use nodes whose ports are not secured yet. The file can say so too.
   bool allow_open = false;
+  /// Only for a node's own clients. It must outlive the client.
+  client::LocalNode* local_node = nullptr;
+};
+
+/// Names a batch that submit() started.
+struct Ticket {
+  std::uint64_t value = 0;
+  auto operator<=>(const Ticket&) const = default;
 };
 
 /// How one batch is to be carried out.
@@ -51,12 +64,9 @@ struct CallOptions {
   OnceId once{};
   /// What replicas must have come to before they answer; goes up to what this batch's answers have shown.
   std::shared_ptr<Session> session{};
-};
-
-/// Names a batch that submit() started.
-struct Ticket {
-  std::uint64_t value = 0;
-  auto operator<=>(const Ticket&) const = default;
+  /// If set, it is told the size of each value that a get finds. If it returns false, the value is dropped
+  /// and the get fails as overloaded. It must not call the client.
+  std::function<bool(Ticket, std::size_t)> reserve_value{};
 };
 
 struct Completion {

@@ -56,6 +56,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.value_room = atomic ? SIZE_MAX : how.most_value_bytes;
   batch.operations.assign(operations.begin(), operations.end());
   batch.session = std::move(how.session);
+  batch.reserve_value = std::move(how.reserve_value);
   number_writes(batch, how.once);
   if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
     for (std::uint32_t place = 0; place < operations.size(); ++place)

@@ -33,6 +33,8 @@ constexpr auto kLongestWait = 1h;
 // More than small talk: what a slow link carries in some ten milliseconds.
 constexpr std::uint64_t kNotableBytes = std::uint64_t{16} << 10;
 constexpr auto kStillMoves = 1s;
+// bytes_moved() visits every descriptor of the process, and each late request asks for it.
+constexpr auto kMovementCheckPause = 50ms;
 // After a failed attempt to connect to a node or to confirm it.
 constexpr auto kReconnectPause = 100ms;
 // For the answer that identifies a node, and for the last answers on a connection that is being replaced.
@@ -121,6 +123,7 @@ struct Transport::Connection {
   };
 
   std::string endpoint;
+  bool is_local = false;  // State::local takes its messages
   Destination destination;
   Time connected_at{};
   Time check_name_at{};
@@ -135,6 +138,7 @@ struct Transport::Connection {
   std::uint64_t bytes_seen = 0;
   Time seen_at{};
   Time moved_at{};
+  Time next_movement_check{};
   std::optional<Time> unreachable_at;
   std::deque<Unsent> unsent;
   std::uint64_t last_id = 0;
@@ -142,6 +146,7 @@ struct Transport::Connection {
   std::vector<std::uint64_t> carried_over;  // ids that were unsent then, in ascending order
 
   bool is_connected() const {
+    if (is_local) return true;
     return socket ? (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0 : dialer && dialer->is_connected();
   }
   bool permits(Membership required) const {
@@ -241,7 +246,9 @@ struct Transport::Connection {
 
   /// Two looks tell.
   bool is_moving(Time now) {
+    if (is_local || now < next_movement_check) return now - moved_at <= kStillMoves;
     const std::uint64_t bytes = bytes_moved(endpoint);
+    next_movement_check = Clock::now() + kMovementCheckPause;
     const bool is_first = now - seen_at > kStillMoves;
     const bool has_moved = bytes >= bytes_seen + kNotableBytes;
     if (has_moved && !is_first) moved_at = now;
@@ -269,6 +276,7 @@ struct Transport::State {
   std::shared_ptr<zmq::context_t> context = shared_context();
   int max_replies = 0;
   CredentialsSource credentials;
+  LocalNode* local = nullptr;          // it is Peer 0
   std::deque<Connection> connections;  // by Peer; a deque, whose elements stay put while a handler adds some
   std::map<std::string, Peer, std::less<>> numbers;
   std::vector<zmq::pollitem_t> items;
@@ -315,7 +323,8 @@ struct Transport::State {
 
   /// Whether nothing but a message from this peer needs attention.
   bool can_block_on(Peer peer) const {
-    return connections[peer.value].permits(Membership::confirmed) && unreachable.empty() &&
+    return local == nullptr && connections[peer.value].permits(Membership::confirmed) &&
+           unreachable.empty() &&
            std::all_of(connections.begin(), connections.end(),
                        [](const Connection& one) { return one.unsent.empty(); });
   }
@@ -334,13 +343,17 @@ struct Transport::State {
       }
       polled.resize(items.size(), i);
     }
+    if (local != nullptr) items.push_back({nullptr, local->descriptor(), ZMQ_POLLIN, 0});
     return unreachable.empty() ? until : now;
   }
 };
 
-Transport::Transport(int max_replies, CredentialsSource credentials) : state_(std::make_unique<State>()) {
-  state_->max_replies = max_replies;
+Transport::Transport(int max_replies, CredentialsSource credentials, LocalNode* local)
+    : state_(std::make_unique<State>()) {
+  state_->max_replies = local != nullptr ? local->max_queued_replies() : max_replies;
   state_->credentials = std::move(credentials);
+  state_->local = local;
+  if (local != nullptr) state_->connections[peer(local->endpoint())->value].is_local = true;
 }
 Transport::~Transport() = default;
 
@@ -363,6 +376,10 @@ const std::string& Transport::endpoint(Peer peer) const { return state_->connect
 
 Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Membership required) {
   Connection& connection = state_->connections[peer.value];
+  if (connection.is_local) {
+    state_->local->send(std::move(bytes));
+    return {};
+  }
   if (connection.is_closed() && Clock::now() >= connection.next_step) {
     auto opened = connection.open(*state_->context, state_->max_replies, state_->credentials);
     if (!opened) return opened;
@@ -458,8 +475,14 @@ void Transport::receive(Time until, const std::function<void(Peer, std::string_v
       return;
     }
     const auto wait = wait_time(now, state_->prepare_items(now, until));
+    if (state_->local != nullptr) state_->local->flush();
     zmq::poll(state_->items, wait);
-    for (std::size_t i = 0; i < state_->items.size(); ++i) {
+    for (int taken = 0; state_->local != nullptr && taken < kBurst; ++taken) {
+      const std::string reply = state_->local->receive();
+      if (reply.empty()) break;
+      handler(Peer{0}, reply);
+    }
+    for (std::size_t i = 0; i < state_->polled.size(); ++i) {
       Connection& connection = state_->connections[state_->polled[i]];
       if ((state_->items[i].revents & ZMQ_POLLIN) == 0 || !connection.socket) continue;
       for (int taken = 0; taken < kBurst && connection.next(message); ++taken) {

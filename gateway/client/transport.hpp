@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "gateway/client/credentials_source.hpp"
+#include "gateway/client/local_node.hpp"
 #include "messages/result.hpp"
 #include "topology/lineage.hpp"
 
@@ -50,7 +51,8 @@ class Transport {
   static constexpr std::uint64_t kIdentifyRequest = UINT64_MAX;
 
   /// `max_replies`: how many messages may wait to be received from one node; the requests in flight.
-  explicit Transport(int max_replies, CredentialsSource credentials = {});
+  /// `local` is optional, and must outlive the transport.
+  explicit Transport(int max_replies, CredentialsSource credentials = {}, LocalNode* local = nullptr);
   /// Closes every connection; what was not sent is dropped.
   ~Transport();
   Transport(const Transport&) = delete;
