@@ -15,6 +15,10 @@
 #include "messages/status.hpp"
 #include "messages/user.hpp"
 
+namespace dkv {
+class ReadCharge;
+}
+
 namespace dkv::rpc {
 
 inline constexpr std::uint64_t kVersion = 1;
@@ -179,6 +183,8 @@ struct Request {
   std::shared_ptr<const void> owner;
   /// Not on the wire: the port that authenticated the sender sets it, and the router authorizes it.
   Caller caller{};
+  /// Not on the wire, and optional: limits the memory of the values that the shard reads (read_charge.hpp).
+  std::shared_ptr<ReadCharge> read_charge{};
 };
 
 struct TopologyReply {

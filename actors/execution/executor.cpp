@@ -10,6 +10,7 @@
 #include "actors/store/scan_page.hpp"
 #include "messages/limits.hpp"
 #include "messages/no_reply.hpp"
+#include "messages/read_charge.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -70,6 +71,8 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
 }
 
 Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
+  if (request.read_charge && request.read_charge->is_exhausted())
+    return {.reply = {request.request_id, ReadCharge::refusal()}};
   const Seq head_before = state_.head.seq;
   records_.begin(now);
   state_.copy.highest_numbers().advance(now,
@@ -81,6 +84,7 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
   } else {
     run_each(request, now, executed, out);
   }
+  if (request.read_charge) request.read_charge->add(executed);
   Response response{.reply = {request.request_id, std::move(executed)},
                     .depends_on = records_.depends_on(),
                     .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actors/store/scan_page.hpp"
+#include "messages/read_charge.hpp"
 
 namespace dkv {
 
@@ -101,6 +102,8 @@ rpc::Reply ReplicaReader::answer(const rpc::Request& request, DiskWait& disk, Ti
     page ? reply.body = std::move(*page) : reply.body = page.error();
     return reply;
   }
+  if (request.read_charge && request.read_charge->is_exhausted())
+    return {request.request_id, ReadCharge::refusal()};
   std::vector<OperationResult> results;
   results.reserve(request.operations.size());
   std::size_t room = kMaxReplyValueBytes;
@@ -111,6 +114,7 @@ rpc::Reply ReplicaReader::answer(const rpc::Request& request, DiskWait& disk, Ti
                               : moved_result(*state_.topology, operation.key));
     if (results.back().code == Errc::corrupt) results.back() = moved_result(*state_.topology, operation.key);
   }
+  if (request.read_charge) request.read_charge->add(results);
   reply.body = std::move(results);
   return reply;
 }

@@ -278,6 +278,10 @@ rpc::Reply ZmqWorld::call(rpc::Request request, std::chrono::milliseconds timeou
 
 void ZmqWorld::submit(std::vector<rpc::Request> requests) { impl_->door_.submit(std::move(requests)); }
 
+void ZmqWorld::submit_in_order(std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply) {
+  impl_->door_.submit_in_order(std::move(requests), std::move(on_reply));
+}
+
 void ZmqWorld::tell_watcher(Message message) { impl_->watch_door_.post(std::move(message)); }
 
 const WorldCounters& ZmqWorld::counters() const { return impl_->shared_.counters; }

@@ -134,6 +134,9 @@ class ZmqWorld {
   /// The same without waiting: each reply comes to ZmqWorldOptions::on_replies, with the request's id. Who
   /// wants a deadline keeps it: a reply may be lost, as when its actor has left. None comes after stop().
   void submit(std::vector<rpc::Request> requests);
+  /// Like submit(), but each shard runs the requests in their order, and the replies go to `on_reply`, which
+  /// must not wait or call the world. Requires at least one request.
+  void submit_in_order(std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply);
 
   /// For the node's watcher (OpenWatch, CloseWatch, WatchTaken), from any thread, in order for each. Before
   /// start() and once stop() has begun nobody hears it.

@@ -1,6 +1,7 @@
 #include "actors/runtime/zmq/local_door.hpp"
 
 #include <cstring>
+#include <future>
 
 #include "messages/no_reply.hpp"
 
@@ -25,24 +26,6 @@ Error not_running() { return {Errc::unavailable, "this node is not running; retr
 
 }  // namespace
 
-void LocalDoor::Slot::fill(rpc::Reply value) {
-  // Notified under the lock: the waiter may let go of the slot as soon as it sees the reply.
-  const std::lock_guard lock(mutex);
-  reply = std::move(value);
-  filled.notify_one();
-}
-
-void LocalDoor::Slot::close() {
-  const std::lock_guard lock(mutex);
-  closed = true;
-  filled.notify_one();
-}
-
-bool LocalDoor::Slot::wait(std::chrono::milliseconds timeout) {
-  std::unique_lock lock(mutex);
-  return filled.wait_for(lock, timeout, [this] { return closed || reply.has_value(); });
-}
-
 void LocalDoor::open(Inbox& main_inbox) {
   const std::lock_guard lock(mutex_);
   inbox_ = &main_inbox;
@@ -54,14 +37,10 @@ void LocalDoor::refuse() {
 }
 
 void LocalDoor::close() {
-  std::unordered_map<std::uint64_t, std::shared_ptr<Slot>> left;
-  {
-    const std::lock_guard lock(mutex_);
-    refusing_ = true;
-    inbox_ = nullptr;
-    left.swap(waiting_);
-  }
-  for (auto& [number, slot] : left) slot->close();
+  const std::lock_guard lock(mutex_);
+  refusing_ = true;
+  inbox_ = nullptr;
+  waiting_.clear();
 }
 
 Envelope LocalDoor::envelope_of(std::string connection, rpc::Request request) const {
@@ -74,26 +53,36 @@ Envelope LocalDoor::envelope_of(std::string connection, rpc::Request request) co
 rpc::Reply LocalDoor::call(rpc::Request request, std::chrono::milliseconds timeout) {
   const std::uint64_t request_id = request.request_id;
   const bool wrote = rpc::has_writes(request);
-  const auto slot = std::make_shared<Slot>();
-  std::uint64_t number = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    if (inbox_ == nullptr || refusing_) {
-      return {request_id, not_running()};
-    }
-    number = ++last_number_;
-    waiting_.emplace(number, slot);
-    inbox_->post(envelope_of(to_connection(number), std::move(request)));
-  }
-  if (!slot->wait(timeout)) {
+  auto promise = std::make_shared<std::promise<rpc::Reply>>();
+  std::future<rpc::Reply> future = promise->get_future();
+  std::vector<rpc::Request> requests;
+  requests.push_back(std::move(request));
+  const std::uint64_t number =
+      submit_in_order(std::move(requests),
+                      [kept = std::move(promise)](rpc::Reply reply) { kept->set_value(std::move(reply)); });
+  if (future.wait_for(timeout) != std::future_status::ready) {
     const std::lock_guard lock(mutex_);
     waiting_.erase(number);
   }
-  // The reply may have come between giving up and leaving the list.
-  const std::lock_guard lock(slot->mutex);
-  if (!slot->reply) return {request_id, rpc::no_reply(wrote)};
-  slot->reply->request_id = request_id;
-  return std::move(*slot->reply);
+  try {
+    rpc::Reply reply = future.get();
+    reply.request_id = request_id;
+    return reply;
+  } catch (const std::future_error&) {  // the timeout or close() has destroyed the promise
+    return {request_id, rpc::no_reply(wrote)};
+  }
+}
+
+std::uint64_t LocalDoor::submit_in_order(std::vector<rpc::Request> requests, OnReply on_reply) {
+  const std::lock_guard lock(mutex_);
+  if (inbox_ == nullptr || refusing_) {
+    for (const rpc::Request& request : requests) on_reply({request.request_id, not_running()});
+    return 0;
+  }
+  waiting_.emplace(++last_number_, Group{std::move(on_reply), requests.size()});
+  for (rpc::Request& request : requests)
+    inbox_->post(envelope_of(to_connection(last_number_), std::move(request)));
+  return last_number_;
 }
 
 void LocalDoor::submit(std::vector<rpc::Request> requests) {
@@ -117,18 +106,14 @@ void LocalDoor::reply(ClientReply reply) {
     replies_.push_back(std::move(reply.reply));
     return;
   }
-  std::shared_ptr<Slot> slot;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto found = waiting_.find(to_number(reply.origin.connection));
-    if (found == waiting_.end()) {
-      ++shared_.counters.late_replies;
-      return;
-    }
-    slot = std::move(found->second);
-    waiting_.erase(found);
+  const std::lock_guard lock(mutex_);
+  const auto found = waiting_.find(to_number(reply.origin.connection));
+  if (found == waiting_.end()) {
+    ++shared_.counters.late_replies;
+    return;
   }
-  slot->fill(std::move(reply.reply));
+  found->second.on_reply(std::move(reply.reply));
+  if (--found->second.unanswered == 0) waiting_.erase(found);
 }
 
 void LocalDoor::end_turn() {

@@ -1,17 +1,15 @@
 // The local door: how threads that are no actors (the HTTP server's) ask this node's router, and wait or not.
 //
-// A request goes into the main thread's inbox like any message. Its reply is put into the asker's slot,
-// found by a number of this door's own; when the asker has given up the slot is gone, and a late reply
-// finds nobody, whatever request ids the callers chose.
+// A request goes into the main thread's inbox like any message. Its reply finds the asker by a number of this
+// door's own; when the asker has given up, a late reply finds nobody, whatever request ids the callers chose.
 //
 // Who does not wait gives requests by the batch, and gets the replies of a turn together.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -24,6 +22,8 @@ inline constexpr std::uint8_t kLocalDoor = 2;
 
 class LocalDoor {
  public:
+  using OnReply = std::function<void(rpc::Reply)>;
+
   explicit LocalDoor(Shared& shared) : shared_(shared) {}
 
   /// From now on calls go to this inbox; before, and after close(), they are answered `unavailable`.
@@ -35,6 +35,8 @@ class LocalDoor {
 
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
   void submit(std::vector<rpc::Request> requests);
+  /// Returns the number under which the requests wait.
+  std::uint64_t submit_in_order(std::vector<rpc::Request> requests, OnReply on_reply);
   // From the main thread:
   void reply(ClientReply reply);
   /// Hands out the replies to what was submitted.
@@ -42,16 +44,10 @@ class LocalDoor {
   std::uint64_t owed();
 
  private:
-  /// Where one caller waits.
-  struct Slot {
-    std::mutex mutex;
-    std::condition_variable filled;
-    std::optional<rpc::Reply> reply;
-    bool closed = false;  // the world stops: there will be none
-
-    void fill(rpc::Reply value);
-    void close();
-    bool wait(std::chrono::milliseconds timeout);
+  /// Requests that the shards treat as those of one connection.
+  struct Group {
+    OnReply on_reply;  // runs under the mutex
+    std::size_t unanswered = 0;
   };
 
   Envelope envelope_of(std::string connection, rpc::Request request) const;
@@ -62,7 +58,7 @@ class LocalDoor {
   Inbox* inbox_ = nullptr;  // set while open
   bool refusing_ = false;
   std::uint64_t last_number_ = 0;
-  std::unordered_map<std::uint64_t, std::shared_ptr<Slot>> waiting_;
+  std::unordered_map<std::uint64_t, Group> waiting_;
   std::uint64_t submitted_ = 0;  // and not replied to
 };
 
