@@ -1,6 +1,6 @@
 #include "gateway/coordinator/authorized_backend.hpp"
 
-#include "gateway/coordinator/multi_key.hpp"
+#include "gateway/remove_all.hpp"
 #include "messages/authorizer.hpp"
 
 namespace dkv {
@@ -27,6 +27,11 @@ Result<void> AuthorizedBackend::admit(const Operation& operation, OnceId& once) 
   return audited(authorize(caller_, operation));
 }
 
+Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
+  batch.client_id = scoped_client_id(caller_, batch.client_id);
+  return audited(authorize(caller_, batch));
+}
+
 Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
   return audited(authorize_watch(caller_, prefix));
 }
@@ -37,17 +42,10 @@ rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::millisecon
   if (const auto allowed = audited(authorize(caller_, request)); !allowed)
     return {request.request_id, allowed.error()};
   if (access_ != nullptr && request.control) access_->log_command(caller_, address_, *request.control);
-  rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout, scope);
+  rpc::Reply reply = backend_.call(std::move(request), timeout, scope);
   if (auto* status = std::get_if<NodeStatus>(&reply.body))
     status->security = access_ != nullptr ? access_->status() : open_node_status();
   return reply;
-}
-
-Result<std::vector<OperationResult>> AuthorizedBackend::execute_batch(
-    rpc::Request batch, const std::shared_ptr<Session>& session, std::chrono::milliseconds timeout) const {
-  if (const auto allowed = audited(authorize(caller_, batch)); !allowed) return allowed.error();
-  batch.client_id = scoped_client_id(caller_, batch.client_id);
-  return dkv::execute_batch(backend_, std::move(batch), session, timeout);
 }
 
 Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, AckMode ack,
@@ -56,7 +54,18 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
   if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
     return allowed.error();
   if (access_ != nullptr) access_->log_range_delete(caller_, address_, whole_range(range));
-  return dkv::delete_range(backend_, range, ack, session, timeout);
+  return remove_all(
+      range, std::chrono::steady_clock::now() + timeout / 2,
+      [&](const ScanOptions& page) { return backend_.scan(page); },
+      [&](const std::vector<Operation>& deletes) {
+        rpc::Request batch;
+        batch.ack = ack;
+        batch.operations = deletes;
+        batch.session = session;
+        rpc::Reply reply = backend_.call(std::move(batch), timeout, Scope::cluster);
+        if (session && reply.session) session->take(*reply.session);
+        return results_of(std::move(reply.body), deletes.size());
+      });
 }
 
 Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
@@ -85,7 +94,7 @@ Result<std::vector<User>> AuthorizedBackend::users() const {
 bool AuthorizedBackend::is_ready(std::chrono::milliseconds timeout) const {
   rpc::Request request;
   request.type = rpc::Type::status;
-  const rpc::Reply reply = send_and_wait(backend_, std::move(request), timeout);
+  const rpc::Reply reply = backend_.call(std::move(request), timeout, Scope::node);
   const auto* status = std::get_if<NodeStatus>(&reply.body);
   return status != nullptr && status->ready;
 }

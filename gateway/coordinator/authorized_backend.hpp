@@ -26,15 +26,15 @@ class AuthorizedBackend {
   Result<void> admit(UserRole role) const;
   /// For an operation that the event loop will send itself. Scopes `once` to the caller.
   Result<void> admit(const Operation& operation, OnceId& once) const;
+  /// The same for a batch. One forbidden operation refuses all of it.
+  Result<void> admit(rpc::Request& batch) const;
   /// For a watch that the server will open. It must be admitted again when the users change.
   Result<void> admit_watch(std::string_view prefix) const;
 
   /// Sends a status, topology or control request, and waits.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope = Scope::node) const;
-  /// See multi_key.hpp. One forbidden operation refuses the whole batch.
-  Result<std::vector<OperationResult>> execute_batch(rpc::Request batch,
-                                                     const std::shared_ptr<Session>& session,
-                                                     std::chrono::milliseconds timeout) const;
+  /// Deletes page by page, and advances `session` unless it is null. Starts no page after half of `timeout`,
+  /// and returns a cursor if keys remain. Errors: also those of remove_all().
   Result<RemovedKeys> delete_range(const RemoveOptions& range, AckMode ack,
                                    const std::shared_ptr<Session>& session,
                                    std::chrono::milliseconds timeout) const;

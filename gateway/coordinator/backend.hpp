@@ -2,7 +2,7 @@
 #pragma once
 
 #include <chrono>
-#include <optional>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,13 +16,19 @@ namespace dkv {
 /// Who may execute a request.
 enum class Scope {
   node,     ///< This node. A key that it does not serve gets Errc::moved.
-  cluster,  ///< The owner of each key, on any node. For operations, and for a handover with `wait`.
+  cluster,  ///< The owner of each key, on any node. For operations and handovers.
 };
 
-struct Delivery {
-  Scope scope = Scope::node;
-  /// Set: block for the replies. Scope::cluster blocks until the deadline of the node's clients instead.
-  std::optional<std::chrono::milliseconds> wait{};
+/// Operations for the owners of their keys, on any nodes.
+struct ClusterRequest {
+  rpc::Request request;
+  /// Until then, the request is retried through failovers and migrations.
+  std::chrono::steady_clock::time_point deadline{};
+  /// Optional, and only without writes. It is told the size of each value as it arrives. If it returns false,
+  /// the request ends at once. Runs on any thread, and must not wait.
+  std::function<bool(std::size_t)> reserve_value{};
+  /// Optional: takes the reply in place of HttpServer::take(). Runs on any thread, and must not wait.
+  std::function<void(rpc::Reply)> on_reply{};
 };
 
 /// All functions are thread-safe.
@@ -30,17 +36,17 @@ class Backend {
  public:
   virtual ~Backend() = default;
 
-  /// Sends requests with the node's own rights. Those of HTTP callers pass AuthorizedBackend first.
-  ///
-  /// With `delivery.wait`, returns one reply per request. A timeout is unknown_outcome for a write and
-  /// unavailable otherwise. A reply from Scope::cluster to operations always holds one result for each.
-  ///
-  /// Without it, returns nothing at once. Replies go to HttpServer::take() and may be lost, so the caller
-  /// keeps a deadline. The reply to a topology request precedes the replies to later requests.
-  ///
-  /// REQUIRES: `owner` keeps the bytes of a request alive (a blocking send to the cluster copies them).
-  /// Without `wait`, a request holds at most one operation.
-  virtual std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) = 0;
+  // Requests run with the node's own rights, so those of HTTP callers pass AuthorizedBackend first.
+  // A request's `owner` must keep its bytes alive until the reply.
+
+  /// Blocks for the reply. A timeout is unknown_outcome for a write and unavailable otherwise.
+  virtual rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) = 0;
+  /// Returns at once. Replies go to HttpServer::take() and may be lost, so the caller keeps a deadline.
+  /// The reply to a topology request precedes the replies to later requests.
+  virtual void submit_to_node(std::vector<rpc::Request> requests) = 0;
+  /// Returns at once. Each request gets one reply by its deadline: a result for each operation, or an error
+  /// for all of them. The error overloaded means that nothing ran.
+  virtual void submit_to_cluster(std::vector<ClusterRequest> requests) = 0;
 
   /// A page of the whole cluster's records. Errors: those of Client::scan(); overloaded.
   virtual Result<ScanResult> scan(const ScanOptions& options) = 0;
@@ -52,12 +58,11 @@ class Backend {
   virtual void tell_watcher(WatchCommand command) = 0;
 };
 
-/// Backend::send() for one request.
-inline rpc::Reply send_and_wait(Backend& backend, rpc::Request request, std::chrono::milliseconds timeout,
-                                Scope scope = Scope::node) {
-  std::vector<rpc::Request> requests;
-  requests.push_back(std::move(request));
-  return std::move(backend.send(std::move(requests), {scope, timeout}).at(0));
+/// One result for each of `count` operations. Requires the body of a reply from Scope::cluster.
+inline std::vector<OperationResult> results_of(decltype(rpc::Reply::body) body, std::size_t count) {
+  if (const auto* error = std::get_if<Error>(&body))
+    return {count, OperationResult::failed(error->code, error->message)};
+  return std::get<std::vector<OperationResult>>(std::move(body));
 }
 
 }  // namespace dkv

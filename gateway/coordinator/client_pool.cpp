@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gateway/coordinator/errors.hpp"
+
 namespace dkv {
 
 namespace {
@@ -9,10 +11,6 @@ namespace {
 constexpr std::size_t kMostWaiting = 16;
 // The others wait only while clients become free: without any for so long, a shard is down.
 constexpr std::chrono::milliseconds kStandstill{250};
-
-Error none_is_free() {
-  return {Errc::overloaded, "too many requests to other nodes are in progress; retry later"};
-}
 
 bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
   const auto status = client.status(endpoint);
@@ -23,9 +21,9 @@ bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
 }  // namespace
 
 template <class Call>
-auto ClientPool::with_client(const Call& call) -> std::optional<decltype(call(std::declval<Client&>()))> {
+auto ClientPool::with_client(const Call& call) -> decltype(call(std::declval<Client&>())) {
   auto client = take();
-  if (!client) return std::nullopt;
+  if (!client) return too_many_requests();
   try {
     auto answer = call(*client);
     give_back(std::move(client));
@@ -36,22 +34,12 @@ auto ClientPool::with_client(const Call& call) -> std::optional<decltype(call(st
   }
 }
 
-std::vector<OperationResult> ClientPool::execute(const rpc::Request& request,
-                                                 std::shared_ptr<Session> session) {
-  auto results = with_client(
-      [&](Client& client) { return client.execute_request(request, session, most_value_bytes_); });
-  if (results) return std::move(*results);
-  const Error error = none_is_free();
-  return {request.operations.size(), OperationResult::failed(error.code, error.message)};
-}
-
 Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
-  auto page = with_client([&](Client& client) { return client.scan(options); });
-  return page ? std::move(*page) : none_is_free();
+  return with_client([&](Client& client) { return client.scan(options); });
 }
 
 Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
-  auto done = with_client([&](Client& client) -> Result<std::string> {
+  return with_client([&](Client& client) -> Result<std::string> {
     const auto topology = client.topology_of(options_.seeds.front());
     if (!topology) return topology.error();
     const ShardInfo* shard = (*topology)->find_shard(command.shard);
@@ -64,7 +52,6 @@ Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
       return primary.name + " is already the primary of shard " + shard->name;
     return client.control(primary.rpc, command);
   });
-  return done ? std::move(*done) : none_is_free();
 }
 
 std::optional<Client> ClientPool::take() {

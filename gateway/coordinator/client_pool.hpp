@@ -1,4 +1,4 @@
-// Clients of the node's own cluster, for batches and scans, whose keys live on other nodes too. As many as
+// Clients of the node's own cluster, for scans and handovers, which block their callers. As many as
 // are used at the same time, up to a limit. Who finds none free waits, but only a few do for long: the
 // others' threads are wanted.
 #pragma once
@@ -14,13 +14,10 @@ namespace dkv {
 
 class ClientPool {
  public:
-  /// Gets of one request find `most_value_bytes` at most, together.
-  ClientPool(ClientOptions options, std::size_t most, std::size_t most_value_bytes)
-      : options_(std::move(options)), most_(most), most_value_bytes_(most_value_bytes) {}
+  ClientPool(ClientOptions options, std::size_t most) : options_(std::move(options)), most_(most) {}
 
-  /// One result for each operation; overloaded when no client becomes free within the deadline, or
-  /// soon where many wait for one already: nothing was done then. From any thread, many at once.
-  std::vector<OperationResult> execute(const rpc::Request& request, std::shared_ptr<Session> session);
+  /// Errors: also overloaded when no client becomes free within the deadline, or soon where many wait for one
+  /// already. From any thread, many at once.
   Result<ScanResult> scan(const ScanOptions& options);
   /// Sends a handover to the primary of its shard. Errors: those of Client::control(); overloaded.
   Result<std::string> hand_over(const rpc::Control& command);
@@ -30,15 +27,14 @@ class ClientPool {
  private:
   using Clock = std::chrono::steady_clock;
 
-  /// What `call` returns of a client, or nothing when none became free.
+  /// The Result that `call` returns for a client, or overloaded when none became free.
   template <class Call>
-  auto with_client(const Call& call) -> std::optional<decltype(call(std::declval<Client&>()))>;
+  auto with_client(const Call& call) -> decltype(call(std::declval<Client&>()));
   std::optional<Client> take();
   void give_back(std::optional<Client> client);
 
   const ClientOptions options_;
   const std::size_t most_;
-  const std::size_t most_value_bytes_;
   std::mutex mutex_;
   std::condition_variable freed_;
   std::vector<Client> free_;

@@ -1,19 +1,24 @@
 #include "gateway/coordinator/coordinator.hpp"
 
 #include <algorithm>
+#include <future>
 
 #include "actors/runtime/zmq_world.hpp"
-#include "messages/limits.hpp"
+#include "gateway/coordinator/errors.hpp"
+#include "messages/no_reply.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// Batches and scans that run at once. Each client has a connection to every node.
+/// Scans that run at once. Each client has a connection to every node.
 constexpr std::uint64_t kMaxClients = 16;
 constexpr std::uint64_t kMinClients = 2;
 /// A client may receive a largest value from each of several shards, before it knows that they are too many.
 constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
+/// libzmq counts the replies that it queues, and each may hold a largest value.
+constexpr std::uint64_t kBudgetPerQueuedReply = std::uint64_t{64} << 20;
+constexpr std::uint64_t kMaxQueuedReplies = 1024;
 
 /// The only seed is this node: another cluster may be running at the address of any other.
 ClientOptions client_options(const Coordinator::Options& node) {
@@ -25,47 +30,65 @@ ClientOptions client_options(const Coordinator::Options& node) {
   return options;
 }
 
-/// A node that refuses this node's key says nothing about the caller's token.
-void blame_node_key(Errc& code, std::string& message) {
-  if (code != Errc::unauthenticated) return;
-  code = Errc::unavailable;
-  message = "this node cannot log in to another node: " + message;
-}
-
-void blame_node_key(rpc::Reply& reply) {
-  if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
-    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
-  }
+RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& node) {
+  const auto submit = [&world](std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply) {
+    world.submit_in_order(std::move(requests), std::move(on_reply));
+  };
+  const auto queued =
+      std::clamp<std::uint64_t>(node.memory_budget / kBudgetPerQueuedReply, 1, kMaxQueuedReplies);
+  return {.client = client_options(node),
+          .router = {.endpoint = node.own_rpc_endpoint,
+                     .submit = submit,
+                     .max_read_bytes = std::max<std::uint64_t>(node.memory_budget / 16, kMaxReplyValueBytes),
+                     .max_queued_replies = static_cast<int>(queued)},
+          .max_pending_bytes = node.memory_budget / 8,
+          .on_replies = node.on_replies};
 }
 
 }  // namespace
 
-Coordinator::Coordinator(ZmqWorld& world, Options options)
+Coordinator::Coordinator(ZmqWorld& world, const Options& options)
+    : Coordinator(world, options, loop_options(world, options)) {}
+
+Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestLoop::Options& loop)
     : world_(world),
-      options_(std::move(options)),
-      clients_(client_options(options_),
-               std::clamp(options_.memory_budget / kBudgetPerClient, kMinClients, kMaxClients),
-               kMaxReplyValueBytes),
-      forwarder_(client_options(options_), [this](std::vector<rpc::Reply> replies) {
-        for (rpc::Reply& reply : replies) blame_node_key(reply);
-        options_.on_replies(std::move(replies));
-      }) {}
+      options_(options),
+      clients_(client_options(options),
+               std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
+      reads_(loop),
+      writes_(loop) {}
 
 ClientOptions Coordinator::node_client_options() const { return client_options(options_); }
 
-std::vector<rpc::Reply> Coordinator::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
-  const bool is_local = delivery.scope == Scope::node;
-  std::vector<rpc::Reply> replies;
-  if (delivery.wait) {
-    replies.reserve(requests.size());
-    for (rpc::Request& request : requests)
-      replies.push_back(is_local ? call_node(std::move(request), *delivery.wait) : call_cluster(request));
-  } else if (is_local) {
-    world_.submit(std::move(requests));
-  } else {
-    forwarder_.pass_on(std::move(requests));
+rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) {
+  if (scope == Scope::node) {
+    rpc::Reply reply = world_.call(std::move(request), timeout);
+    if (auto* status = std::get_if<NodeStatus>(&reply.body)) options_.amend_status(*status);
+    return reply;
   }
-  return replies;
+  if (request.type == rpc::Type::control) {
+    auto done = clients_.hand_over(*request.control);
+    if (!done) return {request.request_id, done.error()};
+    return {request.request_id, rpc::ControlReply{std::move(*done)}};
+  }
+  auto promise = std::make_shared<std::promise<rpc::Reply>>();
+  std::future<rpc::Reply> future = promise->get_future();
+  std::vector<ClusterRequest> requests;
+  requests.push_back({std::move(request), std::chrono::steady_clock::now() + timeout, nullptr,
+                      [kept = std::move(promise)](rpc::Reply reply) { kept->set_value(std::move(reply)); }});
+  submit_to_cluster(std::move(requests));
+  return future.get();
+}
+
+void Coordinator::submit_to_node(std::vector<rpc::Request> requests) { world_.submit(std::move(requests)); }
+
+void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
+  std::vector<ClusterRequest> reads;
+  std::vector<ClusterRequest> writes;
+  for (ClusterRequest& one : requests)
+    (rpc::has_writes(one.request) ? writes : reads).push_back(std::move(one));
+  reads_.submit(std::move(reads));
+  writes_.submit(std::move(writes));
 }
 
 Result<ScanResult> Coordinator::scan(const ScanOptions& options) {
@@ -80,22 +103,9 @@ void Coordinator::tell_watcher(WatchCommand command) {
   std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);
 }
 
-rpc::Reply Coordinator::call_node(rpc::Request request, std::chrono::milliseconds timeout) {
-  rpc::Reply reply = world_.call(std::move(request), timeout);
-  if (auto* status = std::get_if<NodeStatus>(&reply.body)) options_.amend_status(*status);
-  return reply;
-}
-
-rpc::Reply Coordinator::call_cluster(const rpc::Request& request) {
-  if (request.type == rpc::Type::control) {
-    auto done = clients_.hand_over(*request.control);
-    if (!done) return {request.request_id, done.error()};
-    return {request.request_id, rpc::ControlReply{std::move(*done)}};
-  }
-  const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
-  rpc::Reply reply{request.request_id, clients_.execute(request, session), session};
-  blame_node_key(reply);
-  return reply;
+void Coordinator::finish_stop() {
+  reads_.stop();
+  writes_.stop();
 }
 
 }  // namespace dkv

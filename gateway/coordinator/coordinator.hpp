@@ -7,7 +7,7 @@
 
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/coordinator/client_pool.hpp"
-#include "gateway/coordinator/forwarder.hpp"
+#include "gateway/coordinator/request_loop.hpp"
 
 namespace dkv {
 
@@ -21,7 +21,7 @@ class Coordinator final : public Backend {
     std::function<std::string()> metrics;
     std::function<Result<std::string>()> cluster_report;
     std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
-    Forwarder::TakeReplies on_replies;              // to forwarded requests
+    std::function<void(std::vector<rpc::Reply>)> on_replies;  // to submit_to_cluster()
     /// The node's credentials folder. Empty on an open node.
     std::string credentials{};
     bool allow_open = false;  // with credentials, also connect to nodes whose ports are open
@@ -29,9 +29,11 @@ class Coordinator final : public Backend {
   };
 
   /// `world` must outlive the coordinator.
-  Coordinator(ZmqWorld& world, Options options);
+  Coordinator(ZmqWorld& world, const Options& options);
 
-  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
+  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
+  void submit_to_node(std::vector<rpc::Request> requests) override;
+  void submit_to_cluster(std::vector<ClusterRequest> requests) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return options_.metrics(); }
   Result<std::string> cluster_report() override { return options_.cluster_report(); }
@@ -40,19 +42,21 @@ class Coordinator final : public Backend {
   /// For another client that reaches the cluster as this node does.
   ClientOptions node_client_options() const;
 
-  /// Refuses batches and scans that have not started. Call it before the HTTP server stops.
+  /// Refuses scans that have not started. Call it before the HTTP server stops.
   void begin_stop() { clients_.stop(); }
-  /// Ends forwarding. Call it after the HTTP server has stopped.
-  void finish_stop() { forwarder_.stop(); }
+  /// Ends the requests to the cluster. Call it after the HTTP server has stopped, and before it is destroyed.
+  void finish_stop();
 
  private:
-  rpc::Reply call_node(rpc::Request request, std::chrono::milliseconds timeout);
-  rpc::Reply call_cluster(const rpc::Request& request);
+  Coordinator(ZmqWorld& world, const Options& options, const RequestLoop::Options& loop);
 
   ZmqWorld& world_;
   const Options options_;
   ClientPool clients_;
-  Forwarder forwarder_;
+  // Writes have their own connections: a node discards replies while a connection has large ones unread, and
+  // only a read can always be repeated.
+  RequestLoop reads_;
+  RequestLoop writes_;
 };
 
 }  // namespace dkv

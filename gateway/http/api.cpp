@@ -7,8 +7,6 @@ namespace {
 Answer answer_without_route(std::string_view method, std::string_view path) {
   std::string allowed = allowed_methods(path);
   if (allowed.empty()) return error_answer(404, "unknown_path", "unknown path; GET / lists the endpoints");
-  // The route exists, so cpp-httplib has rejected the request.
-  if (find_route(method, path)) return error_answer(400, "bad_request", "cannot parse the request headers");
   Answer answer = method == "OPTIONS"
                       ? Answer{204, "", "", {}}
                       : error_answer(405, "method_not_allowed", "method not allowed; use one of " + allowed);
@@ -62,21 +60,34 @@ Answer Api::finish(const KeyRequest& asked, rpc::Reply reply) {
   return answer;
 }
 
-Answer Api::answer(const Route* route, const Request& request) const {
-  Answer answer = dispatch(route, request);
+std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Request& request,
+                                                                     const Target& target) {
+  const std::string_view reader = pages_.reader(request.fields);
+  auto refusal = pages_.refusal(request, target);
+  if (!refusal) {
+    auto batch = BatchRequest::read({options_, backend_for(request), answers_}, request, target, reader);
+    if (batch) return std::move(*batch);
+    refusal = answer_to(batch.error());
+  }
+  let_read(reader, *refusal);
+  return std::move(*refusal);
+}
+
+Answer Api::answer(const RouteMatch& match, const Request& request) const {
+  Answer answer = dispatch(match, request);
   add_cors_headers(request, answer);
   return answer;
 }
 
-Answer Api::dispatch(const Route* route, const Request& request) const {
+Answer Api::dispatch(const RouteMatch& match, const Request& request) const {
   // The server as a whole (RFC 9110, 9.3.7). Keys take every method that it has.
   if (request.method == "OPTIONS" && request.target == "*")
     return answer_without_route("OPTIONS", kKeyPrefix);
   const auto target = parse_target(request.target);
   if (!target) return answer_to(target.error());
-  if (route == nullptr) return answer_without_route(request.method, target->path);
+  if (match.route == nullptr) return answer_without_route(request.method, target->path);
   if (auto refusal = pages_.refusal(request, *target)) return std::move(*refusal);
-  return route->handler({options_, backend_for(request), answers_}, request, *target);
+  return match.route->handler({options_, backend_for(request), answers_, match.name}, request, *target);
 }
 
 AuthorizedBackend Api::backend_for(const Request& request) const {

@@ -3,6 +3,7 @@
 
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/context.hpp"
+#include "gateway/http/kv/batch_request.hpp"
 #include "gateway/http/kv/key_api.hpp"
 #include "gateway/http/routes.hpp"
 #include "gateway/http/server/pages.hpp"
@@ -28,15 +29,19 @@ class Api {
   KeyApi::Begun begin(const Request& request, const Target& target, bool may_wait);
   Answer finish(const KeyRequest& asked, rpc::Reply reply);
 
+  /// The first half of a batch, or its refusal.
+  std::variant<std::unique_ptr<BatchRequest>, Answer> begin_batch(const Request& request,
+                                                                  const Target& target);
+
   /// Runs the route's handler, which may block. Without a route, answers OPTIONS or gives 400, 404 or 405.
-  Answer answer(const Route* route, const Request& request) const;
+  Answer answer(const RouteMatch& match, const Request& request) const;
 
   KeyApi& keys() { return keys_; }
   ShardNames& shard_names() { return keys_.shard_names(); }
 
  private:
   Result<void> check_caller(Request& request, Login& login, bool awaits_body) const;
-  Answer dispatch(const Route* route, const Request& request) const;
+  Answer dispatch(const RouteMatch& match, const Request& request) const;
   AuthorizedBackend backend_for(const Request& request) const;
   void add_cors_headers(const Request& request, Answer& answer) const;
 

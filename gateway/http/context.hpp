@@ -32,6 +32,8 @@ struct Context {
   const ApiOptions& options;
   AuthorizedBackend backend;
   ByteBudget& answers;  // for large answers, until they are sent
+  /// The decoded path after a route's prefix. Errors: bad_request for bad percent-encoding.
+  Result<std::string> name = std::string();
 };
 
 /// Runs on many threads at once.

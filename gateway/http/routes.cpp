@@ -54,7 +54,7 @@ const std::vector<Route>& routes() {
       {kWatchCookiePath, {"POST", "DELETE"}, kUsers, handle_watch_cookie},
       {"/v1/kv", {"GET", "HEAD"}, kUsers, handle_scan},
       {"/v1/kv", {"DELETE"}, kUsers, handle_delete_range},
-      {"/v1/batch", {"POST"}, kUsers, handle_batch},
+      {"/v1/batch", {"POST"}, kUsers, nullptr, ThreadKind::event_loop, Route::Kind::batch},
       {"/healthz", {"GET", "HEAD"}, kAnyone, handle_health, ThreadKind::event_loop},
       {"/readyz", {"GET", "HEAD"}, kAnyone, handle_readiness, ThreadKind::monitor},
       {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},

@@ -28,6 +28,7 @@ struct Route {
   enum class Kind {
     httplib,  ///< cpp-httplib routes the request to `handler` and writes the answer
     key,      ///< the fast path: KeyApi, without a handler
+    batch,    ///< the fast path: BatchRequest, without a handler
     stream,   ///< `handler` opens an event stream
   };
 
@@ -40,6 +41,12 @@ struct Route {
 
   /// Whether the route takes whatever follows `path`.
   bool is_prefix() const { return path.size() > 1 && path.ends_with('/'); }
+};
+
+/// What cpp-httplib has found in a request line.
+struct RouteMatch {
+  const Route* route = nullptr;              // null if none matches
+  Result<std::string> name = std::string();  // see Context::name
 };
 
 const std::vector<Route>& routes();

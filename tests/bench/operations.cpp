@@ -130,9 +130,9 @@ class Nodes {
 /// What the HTTP door asks beside its one key: nothing is told.
 class Silent final : public Backend {
  public:
-  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override {
-    return std::vector<rpc::Reply>(delivery.wait ? requests.size() : 0);
-  }
+  rpc::Reply call(rpc::Request, std::chrono::milliseconds, Scope) override { return {}; }
+  void submit_to_node(std::vector<rpc::Request>) override {}
+  void submit_to_cluster(std::vector<ClusterRequest>) override {}
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
   std::string metrics() override { return {}; }
   Result<std::string> cluster_report() override { return Error{}; }

@@ -127,6 +127,22 @@ class Memory(SystemTest):
         self.assertLess(max(samples), 384 * MIB)
         eventually(lambda: cluster.http("a", "GET", "/v1/kv").status == 200, "a scan gets a page from each shard")
 
+    def test_batches_that_read_large_values_from_many_shards_stay_near_the_budget(self) -> None:
+        cluster = self.cluster({f"s{number}": ["a"] for number in range(8)}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "128MiB")
+        keys = {cluster.http("a", "GET", f"/v1/kv/k{number}").headers["X-Shard"]: f"k{number}" for number in range(40)}.values()
+        self.assertEqual(len(keys), 8)
+        for key in keys:
+            eventually(lambda: cluster.http("a", "PUT", f"/v1/kv/{key}", b"v" * 16 * MIB).status < 300, f"{key} is stored")
+        eventually(lambda: anonymous_bytes(cluster, "a") < 32 * MIB, "the values are only on disk")
+        batch = json.dumps({"operations": [{"op": "get", "key": key} for key in keys]}).encode()
+        with sampling(cluster) as samples, concurrent.futures.ThreadPoolExecutor(4) as pool:
+            responses = list(pool.map(lambda _: cluster.http("a", "POST", "/v1/batch", batch), range(4)))
+        self.assertLess(max(samples), 160 * MIB)
+        self.assertLessEqual({response.status for response in responses}, {200, 429})
+        served = [response.json()["results"] for response in responses if response.status == 200]
+        self.assertIn([16 * MIB], [[len(one["value"]) for one in results if "value" in one] for results in served])
+
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
         for options, message in ((["--memory", "256"], "at least 64MiB"),

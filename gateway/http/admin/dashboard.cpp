@@ -52,12 +52,11 @@ Answer handle_failover(const Context& context, const Request& request, const Tar
   const std::string* to = parameters.find("to");
   if (to != nullptr && to->empty())
     return answer_to(Error{Errc::bad_request, "the parameter 'to' is empty: name a replica, or omit it"});
-  auto shard = percent_decode(target.path.substr(kFailoverPrefix.size()), false);
-  if (!shard) return answer_to(shard.error());
+  if (!context.name) return answer_to(context.name.error());
   rpc::Request command;
   command.type = rpc::Type::control;
   command.control = std::make_shared<const rpc::Control>(
-      rpc::Control{rpc::ControlAction::hand_over, std::move(*shard), to != nullptr ? *to : "", {}, 0});
+      rpc::Control{rpc::ControlAction::hand_over, *context.name, to != nullptr ? *to : "", {}, 0});
   const auto reply = context.backend.call(std::move(command), context.options.call_timeout, Scope::cluster);
   if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
   const auto* error = std::get_if<Error>(&reply.body);

@@ -158,7 +158,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
 }
 
 Answer handle_layout(const Context& context, const Request& request, const Target& target) {
-  auto command = read_layout(request, target);
+  auto command = read_layout(request, target, context.name);
   if (!command) return answer_to(command.error());
   rpc::Request asked;
   asked.type = rpc::Type::control;

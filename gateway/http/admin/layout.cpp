@@ -58,11 +58,10 @@ std::vector<std::string> split(std::string_view text) {
   return parts;
 }
 
-Result<rpc::Control> read_node(const Request& request, const Target& target, Parameters& parameters) {
+Result<rpc::Control> read_node(const Request& request, const Target& target, const std::string& name,
+                               Parameters& parameters) {
   rpc::Control command;
-  auto name = percent_decode(target.path.substr(kNodesPath.size()), false);
-  if (!name) return name.error();
-  command.node = std::move(*name);
+  command.node = name;
   if (request.method == "DELETE") {
     command.action = rpc::ControlAction::remove_node;
     if (auto added = parameters.add(target.query, {"fewer-copies", "dry-run"}); !added) return added.error();
@@ -91,13 +90,11 @@ Result<rpc::Control> read_node(const Request& request, const Target& target, Par
   return command;
 }
 
-Result<rpc::Control> read_copy(const Request& request, const Target& target, Parameters& parameters) {
-  auto names = percent_decode(target.path.substr(kCopiesPath.size()), false);
-  if (!names) return names.error();
-  const std::size_t slash = names->find('/');
+Result<rpc::Control> read_copy(const Request& request, const Target& target, const std::string& name,
+                               Parameters& parameters) {
+  const std::size_t slash = name.find('/');
   if (slash == std::string::npos) return Error{Errc::bad_request, "the path must be /v1/copies/SHARD/NODE"};
-  rpc::Control command{
-      rpc::ControlAction::add_copy, names->substr(0, slash), names->substr(slash + 1), {}, 0};
+  rpc::Control command{rpc::ControlAction::add_copy, name.substr(0, slash), name.substr(slash + 1), {}, 0};
   const bool removes = request.method == "DELETE";
   const auto added = removes ? parameters.add(target.query, {"copies", "dry-run"})
                              : parameters.add(target.query, {"dry-run"});
@@ -120,10 +117,9 @@ Result<std::uint64_t> weight_of(const Parameters& parameters) {
 
 /// With nodes, or with `auto` to have them chosen, the shard is to be added; else it is there, and is to have
 /// another weight.
-Result<rpc::Control> read_shard(const Request& request, const Target& target, Parameters& parameters) {
-  auto name = percent_decode(target.path.substr(kShardsPath.size()), false);
-  if (!name) return name.error();
-  rpc::Control command{rpc::ControlAction::remove_shard, std::move(*name), "", {}, 0};
+Result<rpc::Control> read_shard(const Request& request, const Target& target, const std::string& name,
+                                Parameters& parameters) {
+  rpc::Control command{rpc::ControlAction::remove_shard, name, "", {}, 0};
   const bool removes = request.method == "DELETE";
   const auto added = removes ? parameters.add(target.query, {"dry-run"})
                              : parameters.add(target.query, {"nodes", "auto", "weight", "store", "dry-run"});
@@ -199,12 +195,14 @@ Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& paramete
 
 }  // namespace
 
-Result<rpc::Control> read_layout(const Request& request, const Target& target) {
+Result<rpc::Control> read_layout(const Request& request, const Target& target,
+                                 const Result<std::string>& name) {
   if (!request.body.empty()) return Error{Errc::bad_request, "this request must not have a body"};
+  if (!name) return name.error();
   Parameters parameters;
-  auto command = target.path.starts_with(kNodesPath)    ? read_node(request, target, parameters)
-                 : target.path.starts_with(kCopiesPath) ? read_copy(request, target, parameters)
-                 : target.path.starts_with(kShardsPath) ? read_shard(request, target, parameters)
+  auto command = target.path.starts_with(kNodesPath)    ? read_node(request, target, *name, parameters)
+                 : target.path.starts_with(kCopiesPath) ? read_copy(request, target, *name, parameters)
+                 : target.path.starts_with(kShardsPath) ? read_shard(request, target, *name, parameters)
                  : target.path == kRebalancePath        ? read_rebalance(target, parameters)
                  : target.path == kMinInSyncPath        ? read_min_in_sync(target, parameters)
                                                         : read_keepers(target, parameters);

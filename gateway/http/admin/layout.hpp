@@ -15,7 +15,8 @@ inline constexpr std::string_view kMinInSyncPath = "/v1/min-in-sync";
 inline constexpr std::string_view kShardsPath = "/v1/shards/";
 inline constexpr std::string_view kRebalancePath = "/v1/rebalance";
 
-/// What a request to one of these paths asks for. Errors: bad_request.
-Result<rpc::Control> read_layout(const Request& request, const Target& target);
+/// What a request to one of these paths asks for. `name`: see Context. Errors: bad_request.
+Result<rpc::Control> read_layout(const Request& request, const Target& target,
+                                 const Result<std::string>& name);
 
 }  // namespace dkv::http

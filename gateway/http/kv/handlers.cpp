@@ -3,65 +3,28 @@
 #include <algorithm>
 
 #include "gateway/http/json.hpp"
-#include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/watch.hpp"
-#include "messages/no_reply.hpp"
 
 namespace dkv::http {
 
 namespace {
 
-/// Other batches give theirs back within milliseconds; clients that do not read keep theirs for longer.
+/// Other requests return theirs within milliseconds; clients that do not read keep theirs for longer.
 std::optional<ByteBudget::Share> room_for(const Context& context, std::size_t bytes) {
-  constexpr std::chrono::milliseconds kRoomTimeout{250};
-  if (bytes <= kSmallBytes) return ByteBudget::Share();
   return context.answers.take_within(std::min(bytes, context.options.max_batch_answer_bytes), kRoomTimeout);
 }
 
-/// Building JSON takes several times the size of its values, so a read with large ones reserves room first.
+/// Building JSON takes several times the size of its values, so a page with large ones reserves room first.
 /// Returns 0 for others, which are charged once their answer is built.
-template <class Records>
-std::size_t bytes_to_reserve(const Records& records) {
+std::size_t bytes_to_reserve(const std::vector<rpc::ScanItem>& items) {
   std::size_t bytes = 0;
-  for (const auto& record : records) bytes += record.value.size();
+  for (const rpc::ScanItem& item : items) bytes += item.value.size();
   return bytes > 2 * kScanPageBytes ? bytes / 2 * 3 : 0;
 }
 
 }  // namespace
-
-Answer handle_batch(const Context& context, const Request& request, const Target& target) {
-  if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  auto asked = read_batch(request.body);
-  if (!asked) return answer_to(asked.error());
-  const auto name = once_id(request.fields);
-  if (!name) return answer_to(name.error());
-  const auto session = session_of(request.fields);
-  if (!session) return answer_to(session.error());
-  set_once(*asked, *name);
-  // What a batch has written cannot be refused any more: so there must be room for the answer first.
-  const bool has_writes = rpc::has_writes(*asked);
-  auto room = has_writes
-                  ? room_for(context, most_result_bytes(asked->operations, context.options.max_value_bytes))
-                  : std::nullopt;
-  if (has_writes && !room) return no_room();
-  const auto results = context.backend.execute_batch(*asked, *session, context.options.call_timeout);
-  if (!results) return answer_to(results.error());
-  if (const std::size_t bytes = has_writes ? 0 : bytes_to_reserve(*results); bytes != 0) {
-    room = room_for(context, bytes);
-    if (!room) return no_room();
-  }
-  auto answer = with_session(json_answer(batch_json(asked->operations, *results)), *session);
-  answer.room = std::move(room);
-  if (!asked->atomic) return answer;
-  // As a whole it has one outcome: that of the operation that was in the way.
-  for (const OperationResult& result : *results) {
-    if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
-  }
-  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
-  return answer;
-}
 
 Answer handle_scan(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());

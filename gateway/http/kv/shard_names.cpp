@@ -61,14 +61,14 @@ void ShardNames::saw_version(std::uint64_t version) {
 }
 
 void ShardNames::refresh_if_old() {
-  if (auto request = question()) learn(send_and_wait(backend_, std::move(*request), kTimeout));
+  if (auto request = question()) learn(backend_.call(std::move(*request), kTimeout, Scope::node));
 }
 
 std::optional<Moved> ShardNames::owner_elsewhere(std::string_view key, std::string_view node_name) {
   refresh_if_old();
   const auto known = owner_in(current(), key);
   if (!known || known->node_name == node_name) return std::nullopt;
-  if (!learn(send_and_wait(backend_, topology_request(), kTimeout))) return std::nullopt;
+  if (!learn(backend_.call(topology_request(), kTimeout, Scope::node))) return std::nullopt;
   auto owner = owner_in(current(), key);
   if (!owner || owner->node_name == node_name) return std::nullopt;
   return owner;

@@ -15,6 +15,8 @@ namespace dkv::http {
 
 /// A body, or an answer's, up to this size is not worth counting: heads may be as large.
 inline constexpr std::size_t kSmallBytes = std::size_t{64} << 10;
+/// How long a request waits for others to return their shares.
+inline constexpr std::chrono::milliseconds kRoomTimeout{250};
 
 class ByteBudget {
  public:
@@ -31,6 +33,14 @@ class ByteBudget {
       return *this;
     }
     ~Share() { release(); }
+    /// Returns false if fewer bytes are left. Requires an empty share, or one of `budget`.
+    bool grow(ByteBudget& budget, std::size_t bytes) {
+      auto more = budget.take(bytes);
+      if (!more) return false;
+      bytes_ = (budget_ != nullptr ? bytes_ : 0) + bytes;
+      budget_ = std::exchange(more->budget_, nullptr);
+      return true;
+    }
     void release() {
       if (budget_) std::exchange(budget_, nullptr)->give_back(bytes_);
     }

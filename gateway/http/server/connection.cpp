@@ -142,6 +142,10 @@ bool Connection::has_large_body() const {
   return phase_ == Phase::body && (chunked_ || body_bytes_ > kSmallBytes);
 }
 
+bool Connection::has_slow_work() const {
+  return has_large_body() || (batch_ && reply_ && batch_->is_slow_to_finish(*reply_));
+}
+
 Wait Connection::serve(Responder& responder, bool timed_out) {
   if (phase_ == Phase::opening) {
     if (const auto wait = detect_tls(timed_out)) return *wait;
@@ -188,8 +192,7 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
 }
 
 Request Connection::request_of(const Head& head, std::string_view body) const {
-  return {head.method, head.target, head.content_type,   body,
-          head.fields, head.bytes,  transport_.is_tls(), address_};
+  return {head.method, head.target, head.content_type, body, head.fields, transport_.is_tls(), address_};
 }
 
 /// False: the request has been refused.
@@ -309,8 +312,9 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
     scanner_.reset();  // whoever may wait reads it anew
     return false;
   }
-  if (outcome.question) {
+  if (outcome.question || outcome.batch) {
     question_ = std::move(outcome.question);
+    batch_ = std::move(outcome.batch);
     phase_ = Phase::reply;
     return false;
   }
@@ -323,10 +327,12 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
 
 /// Answers the request whose reply has come.
 void Connection::finish(Responder& responder) {
-  auto outcome = responder.finish(*question_, *reply_, connection_header(), output_);
+  auto outcome = batch_ ? responder.finish(*batch_, *reply_, connection_header(), output_)
+                        : responder.finish(*question_, *reply_, connection_header(), output_);
   large_body_ = std::move(outcome.body);
   answer_share_ = std::move(outcome.share);
   question_.reset();
+  batch_.reset();
   reply_.reset();
   end_request();
 }

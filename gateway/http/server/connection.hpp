@@ -28,6 +28,7 @@
 
 namespace dkv::http {
 
+class BatchRequest;
 class Responder;
 struct KeyRequest;
 
@@ -67,7 +68,7 @@ struct Wait {
     output,
     turn,    ///< others have been kept waiting
     thread,  ///< see Connection::needed_thread()
-    reply,   ///< the backend's, to question()
+    reply,   ///< the backend's, to question() or batch()
     events,  ///< it is a stream from now on: see streams.hpp
   };
   For what = For::nothing;
@@ -123,13 +124,14 @@ class Connection {
   void expect_input(bool has_ended);
   /// Goes as far as it can. `timed_out`: the last wait's deadline has passed.
   Wait serve(Responder& responder, bool timed_out);
-  /// Whether it receives a large body: that takes a thread's time, and others wait meanwhile.
-  bool has_large_body() const;
+  /// Whether it receives a large body, or has a large batch to render. Others would wait meanwhile.
+  bool has_slow_work() const;
   /// The kind of thread that it needs, when the event loop cannot serve it.
   ThreadKind needed_thread() const { return needed_thread_.value_or(ThreadKind::worker); }
 
-  /// What the backend is to be asked, while it waits for that.
+  /// What the backend is to be asked, while it waits for that. Requires that batch() is null.
   KeyRequest& question() { return *question_; }
+  BatchRequest* batch() { return batch_.get(); }
   /// The reply to it: serve() goes on from there.
   void take(rpc::Reply reply) { reply_ = std::move(reply); }
 
@@ -138,6 +140,7 @@ class Connection {
   enum class Progress { some, none, more, failed };
 
   bool takes_requests() const { return phase_ == Phase::head || phase_ == Phase::body; }
+  bool has_large_body() const;
   std::optional<Wait> detect_tls(bool timed_out);
   Request request_of(const Head& head, std::string_view body) const;
   bool admit(Responder& responder, Request& request, bool awaits_body);
@@ -186,6 +189,7 @@ class Connection {
   bool is_http_1_0_ = false;
   std::unique_ptr<KeyRequest>
       question_;  // its views are into the input, which stays as it is until the reply
+  std::unique_ptr<BatchRequest> batch_;
   std::optional<rpc::Reply> reply_;
   std::optional<ThreadKind> needed_thread_;  // set if the current thread cannot serve the request
   ByteBudget::Share answer_share_;

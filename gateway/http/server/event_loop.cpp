@@ -34,6 +34,8 @@ constexpr std::uint64_t kNamesQuestion = 0;
 constexpr std::chrono::milliseconds kForwardSlack{500};
 /// Reads that the backend is asked at a time: each reply may hold a value of the largest size.
 constexpr std::size_t kMostReads = 64;
+/// Reads that take longer are waiting in their shard, within its memory, and must not delay the others.
+constexpr std::chrono::milliseconds kReadWindow{5};
 /// How often the sockets are looked at before requests that have come are handed on.
 constexpr int kMostRounds = 8;
 
@@ -63,6 +65,9 @@ bool watch(int epoll, int operation, int fd, std::uint32_t events) {
   event.data.fd = fd;
   return ::epoll_ctl(epoll, operation, fd, &event) == 0;
 }
+
+std::uint64_t request_id_of(const rpc::Request& request) { return request.request_id; }
+std::uint64_t request_id_of(const ClusterRequest& call) { return call.request.request_id; }
 
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
@@ -138,6 +143,8 @@ std::chrono::nanoseconds EventLoop::patience() {
   if (!idle_.empty()) until = std::min(until, idle_.front().deadline);
   if (accepts_again_) until = std::min(until, *accepts_again_);
   if (!writes_.empty()) until = std::min(until, gathers_until_);
+  if (!waiting_reads_.empty()) until = std::min(until, read_window_ends_);
+  if (!waiting_batches_.empty()) until = std::min(until, refuses_batches_at_);
   if (!next_turn_.empty() || may_submit() || !mailbox_.may_sleep()) return 0ns;
   if (until == Clock::time_point::max()) return -1ns;
   return std::clamp<std::chrono::nanoseconds>(until - Clock::now(), 0ns, 1min);
@@ -269,7 +276,7 @@ void EventLoop::on_events(int fd, std::uint32_t events) {
 }
 
 void EventLoop::serve(List::iterator held, bool timed_out) {
-  if (held->connection->has_large_body() || held->connection->is_in_handshake())
+  if (held->connection->has_slow_work() || held->connection->is_in_handshake())
     return to_worker_(let_go(held), timed_out);
   settle(held, held->connection->serve(responder_, timed_out));
 }
@@ -320,6 +327,7 @@ void EventLoop::close_all_but_asking() {
 // ---- questions to the backend ----
 
 void EventLoop::ask(List::iterator held) {
+  if (held->connection->batch() != nullptr) return ask_batch(held);
   if (auto names = api_.shard_names().question()) {
     names->request_id = kNamesQuestion;
     questions_.push_back(std::move(*names));  // before the other: its reply comes first
@@ -335,19 +343,56 @@ void EventLoop::ask(List::iterator held) {
   await(held, Clock::now() + options_.call_timeout, false);
 }
 
-/// The node has said that another one has the key, and so that nothing was done: it is still done once at
-/// most.
+void EventLoop::ask_batch(List::iterator held) {
+  BatchRequest& batch = *held->connection->batch();
+  if ((!batch.needs_room() || waiting_batches_.empty()) && batch.reserve()) return pass_on(held);
+  number(*held);
+  const auto now = Clock::now();
+  auto operations = shared_.bodies.take(batch.memory_bytes());
+  if (!operations) return await(held, now, false);  // give_up() refuses it
+  if (waiting_batches_.empty()) refuses_batches_at_ = now + kRoomTimeout;
+  waiting_batches_.push_back({held->question, std::move(*operations)});
+  await(held, now + options_.call_timeout, false);
+}
+
+/// Starts the batches whose answers now fit, in order. Refuses them when the queue has stalled.
+void EventLoop::resume_batches() {
+  for (; !waiting_batches_.empty(); waiting_batches_.pop_front()) {
+    const auto held = asker(waiting_batches_.front().question);
+    if (held == busy_.end()) continue;  // it has given up
+    const auto now = Clock::now();
+    if (held->connection->batch()->reserve()) {
+      pass_on(held);
+      refuses_batches_at_ = now + kRoomTimeout;
+    } else if (now >= refuses_batches_at_) {
+      await(held, now, false);
+    } else {
+      return;
+    }
+  }
+}
+
+/// A single key comes here after the node has said that another one has it, and so that nothing was done: it
+/// is still done once at most.
 void EventLoop::pass_on(List::iterator held) {
   number(*held);
   held->is_passed_on = true;
-  forwards_.push_back(question_of(*held));
   await(held, Clock::now() + options_.call_timeout + kForwardSlack, false);
+  add_forward(*held);
 }
 
 /// Keeps the deadline, which bounds the number of attempts.
 void EventLoop::ask_again(Held& held) {
   number(held);
-  (held.is_passed_on ? forwards_ : questions_).push_back(question_of(held));
+  held.is_passed_on ? add_forward(held) : questions_.push_back(question_of(held));
+}
+
+void EventLoop::add_forward(const Held& held) {
+  const BatchRequest* batch = held.connection->batch();
+  ClusterRequest call = batch != nullptr ? batch->cluster_request() : ClusterRequest{question_of(held)};
+  call.request.request_id = held.question;
+  call.deadline = held.deadline - kForwardSlack;
+  forwards_.push_back(std::move(call));
 }
 
 void EventLoop::number(Held& held) {
@@ -360,29 +405,44 @@ rpc::Request EventLoop::question_of(const Held& held) const {
   return request;
 }
 
-void EventLoop::submit() {
+void EventLoop::submit_reads() {
+  if (reads_ == kMostReads && !waiting_reads_.empty() && Clock::now() >= read_window_ends_) {
+    ++read_window_;
+    reads_ = 0;
+  }
+  if (reads_ == 0 && !waiting_reads_.empty()) read_window_ends_ = Clock::now() + kReadWindow;
   for (; reads_ < kMostReads && !waiting_reads_.empty(); waiting_reads_.pop_front()) {
     const auto held = asker(waiting_reads_.front());
     if (held == busy_.end()) continue;  // it has given up
-    held->reads = true;
+    held->read_window = read_window_;
     ++reads_;
     questions_.push_back(question_of(*held));
   }
-  hand_over(questions_, Scope::node);
-  if (writes_.size() >= answered_writes_ || Clock::now() >= gathers_until_) {
-    if (!writes_.empty()) answered_writes_ = 0;
-    hand_over(writes_, Scope::node);
-  }
-  hand_over(forwards_, Scope::cluster);
 }
 
-void EventLoop::hand_over(std::vector<rpc::Request>& requests, Scope scope) {
+void EventLoop::end_read(Held& held) {
+  if (std::exchange(held.read_window, 0) == read_window_) --reads_;
+}
+
+void EventLoop::submit() {
+  submit_reads();
+  hand_over(questions_, &Backend::submit_to_node);
+  if (writes_.size() >= answered_writes_ || Clock::now() >= gathers_until_) {
+    if (!writes_.empty()) answered_writes_ = 0;
+    hand_over(writes_, &Backend::submit_to_node);
+  }
+  resume_batches();
+  hand_over(forwards_, &Backend::submit_to_cluster);
+}
+
+template <class Requests>
+void EventLoop::hand_over(Requests& requests, void (Backend::*send)(Requests)) {
   if (requests.empty()) return;
   std::vector<std::uint64_t> ids;
   ids.reserve(requests.size());
-  for (const auto& request : requests) ids.push_back(request.request_id);
+  for (const auto& request : requests) ids.push_back(request_id_of(request));
   try {
-    backend_.send(std::exchange(requests, {}), {scope});
+    (backend_.*send)(std::exchange(requests, {}));
   } catch (const std::exception&) {
     for (const auto id : ids)
       answer({id, Error{Errc::internal, "internal server error; the outcome of the request is unknown"}});
@@ -406,21 +466,25 @@ void EventLoop::answer(rpc::Reply reply) {
   }
   const auto held = asker(reply.request_id);
   if (held == busy_.end()) return;  // it comes too late
-  KeyRequest& asked = held->connection->question();
-  if (asked.session && reply.session) asked.session->take(*reply.session);
-  if (!held->is_passed_on && KeyApi::must_forward(asked, reply)) return pass_on(held);
-  if (asked.prepare_next_attempt(reply)) return ask_again(*held);
+  if (held->connection->batch() == nullptr) {
+    end_read(*held);
+    KeyRequest& asked = held->connection->question();
+    if (asked.session && reply.session) asked.session->take(*reply.session);
+    if (!held->is_passed_on && KeyApi::must_forward(asked, reply)) return pass_on(held);
+    if (asked.prepare_next_attempt(reply)) return ask_again(*held);
+    if (kind_of(asked.code).writes) ++answered_writes_;
+  }
   held->question = 0;
-  if (kind_of(asked.code).writes) ++answered_writes_;
-  if (std::exchange(held->reads, false)) --reads_;
   held->connection->take(std::move(reply));
   serve(held, false);
 }
 
 /// Without a reply in time.
 void EventLoop::give_up(List::iterator held) {
-  const auto id = held->question;
-  answer({id, rpc::no_reply(kind_of(held->connection->question().code).writes)});
+  const BatchRequest* batch = held->connection->batch();
+  const bool has_writes =
+      batch != nullptr ? batch->has_writes() : kind_of(held->connection->question().code).writes;
+  answer({held->question, rpc::no_reply(has_writes)});
 }
 
 }  // namespace dkv::http

@@ -1,6 +1,6 @@
 // The thread that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
-// requests, hands those for one key to the backend many at a time, and writes the answers when the replies
-// have come. What has to wait for something else, or sends or receives much, goes to a worker and comes back.
+// requests, hands keys and batches to the backend many at a time, and writes the answers when the replies
+// have come. What has to wait for something else, or is large, goes to a worker and comes back.
 // It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
 // On a secure node, connections that have not authenticated go first once they hold a tenth of the limit.
 //
@@ -59,13 +59,18 @@ class EventLoop {
     ConnectionPtr connection;
     Clock::time_point deadline{};
     std::uint64_t question = 0;  // the request id of the one whose reply it waits for
-    bool reads = false;          // and it is one of those in reads_
+    std::uint64_t read_window = 0;  // it counts in reads_ while this is the current one
     bool is_passed_on = false;
     bool is_idle = false;
     Wait::For awaits = Wait::For::input;
     std::uint64_t stranger = 0;  // its key in strangers_
   };
   using List = std::list<Held>;
+  /// A batch that waits for memory for its answer.
+  struct WaitingBatch {
+    std::uint64_t question = 0;
+    ByteBudget::Share operations;  // of Shared::bodies
+  };
 
   void run();
   bool wait();
@@ -89,14 +94,20 @@ class EventLoop {
   void close_all_but_asking();
 
   void ask(List::iterator held);
+  void ask_batch(List::iterator held);
+  void resume_batches();
   void pass_on(List::iterator held);
   void ask_again(Held& held);
+  void add_forward(const Held& held);
+  void end_read(Held& held);
+  void submit_reads();
   void number(Held& held);
   rpc::Request question_of(const Held& held) const;
   List::iterator asker(std::uint64_t question);
   bool may_submit() const;
   void submit();
-  void hand_over(std::vector<rpc::Request>& requests, Scope scope);
+  template <class Requests>
+  void hand_over(Requests& requests, void (Backend::*send)(Requests));
   void answer(rpc::Reply reply);
   void give_up(List::iterator held);
 
@@ -124,9 +135,13 @@ class EventLoop {
   std::vector<rpc::Request> writes_;         // to be submitted too, once no more are likely to come
   Clock::time_point gathers_until_;          // while there are some
   std::size_t answered_writes_ = 0;          // since some were submitted: as many may come
-  std::vector<rpc::Request> forwards_;       // to be passed on
+  std::vector<ClusterRequest> forwards_;     // to be passed on
   std::deque<std::uint64_t> waiting_reads_;  // then too, by request id, when there are fewer than allowed
-  std::size_t reads_ = 0;                    // that have been submitted, and not answered
+  std::size_t reads_ = 0;                    // submitted in this window, and not answered
+  std::uint64_t read_window_ = 1;
+  Clock::time_point read_window_ends_;
+  std::deque<WaitingBatch> waiting_batches_;
+  Clock::time_point refuses_batches_at_;  // unless one of them gets its memory first
   std::uint64_t last_question_ = 0;
   bool stops_ = false;
   bool ends_ = false;

@@ -69,7 +69,7 @@ void add_to_list(std::string_view value, std::optional<std::string_view>& field,
 /// Reads one head; each step returns why it refuses, or nothing.
 class HeadParser {
  public:
-  HeadParser(std::string_view bytes, const HeadLimits& limits) : limits_(limits) { head_.bytes = bytes; }
+  explicit HeadParser(const HeadLimits& limits) : limits_(limits) {}
 
   std::optional<Refusal> request_line(std::string_view line);
   std::optional<Refusal> header(std::string_view line);
@@ -279,7 +279,7 @@ std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_
 void HeadScanner::reset() { line_start_ = scanned_ = lines_ = 0; }
 
 std::variant<Head, Refusal> parse_head(std::string_view bytes, const HeadLimits& limits) {
-  HeadParser parser(bytes, limits);
+  HeadParser parser(limits);
   if (bytes.starts_with("\r\n")) bytes.remove_prefix(2);
   if (auto refusal = parser.request_line(take_line(bytes))) return *refusal;
   for (auto line = take_line(bytes); !line.empty(); line = take_line(bytes)) {

@@ -55,7 +55,6 @@ struct Fields {
 
 /// What the server needs of a head. Views point into the bytes that were read.
 struct Head {
-  std::string_view bytes;  // all of it
   std::string_view method;
   std::string_view target;
   std::string_view content_type;
@@ -77,7 +76,6 @@ struct Request {
   std::string_view content_type;
   std::string_view body;
   Fields fields{};
-  std::string_view head{};  // the request line and the headers, as received
   bool is_tls = false;
   std::string_view address{};  // the client's; only on a secure node
   Caller caller{};             // set by Api::admit()

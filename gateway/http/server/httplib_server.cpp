@@ -1,7 +1,5 @@
 #include "gateway/http/server/httplib_server.hpp"
 
-#include <algorithm>
-#include <array>
 #include <httplib.h>
 #include <optional>
 
@@ -9,19 +7,8 @@ namespace dkv::http {
 
 namespace {
 
-// The library's limits are fixed when it is packaged, and are lower than ours.
-constexpr std::size_t kMaxLibraryLineBytes = 8000;
-constexpr std::size_t kMaxLibraryQueryBytes = 2000;  // escaping can triple it
 /// Longer than any route. std::regex recurses once per character, and newer versions stop at 256.
 constexpr std::size_t kMaxLibraryPathBytes = 200;
-
-/// The library would act on these headers.
-constexpr std::array<std::string_view, 7> kHiddenHeaders = {
-    // It would cut, compress or refuse the answer.
-    "Range", "Accept", "Accept-Encoding",
-    // The connection has received the body, within its memory budget. The library would copy it, and would
-    // refuse a batch that curl labels as a form.
-    "Content-Length", "Content-Type", "Transfer-Encoding", "Expect"};
 
 void append_escaped(std::string& output, std::string_view text, char special, std::string_view escape) {
   for (const char c : text) {
@@ -33,38 +20,21 @@ void append_escaped(std::string& output, std::string_view text, char special, st
   }
 }
 
-/// Routes match the path as it was sent, but the library decodes it. Version 0.11 refuses a second '?'.
-void append_library_target(std::string& output, std::string_view raw) {
-  const auto target = parse_target(raw);
-  if (!target) {
-    output += '*';  // matches no route
-    return;
-  }
-  append_escaped(output, target->path.substr(0, kMaxLibraryPathBytes), '%', "%25");
-  if (target->query.empty()) return;
-  output += '?';
-  append_escaped(output, target->query.substr(0, kMaxLibraryQueryBytes), '?', "%3F");
+/// The library gets only the method and the path: its parsers for queries and headers lose bytes.
+std::string library_head(std::string_view method, std::string_view path) {
+  return std::string(method)
+      .append(" ")
+      .append(path.substr(0, kMaxLibraryPathBytes))
+      .append(" HTTP/1.1\r\n\r\n");
 }
 
-bool is_hidden_header(std::string_view line) {
-  const std::string_view name = line.substr(0, line.find(':'));
-  return line.size() > kMaxLibraryLineBytes ||
-         std::any_of(kHiddenHeaders.begin(), kHiddenHeaders.end(),
-                     [&](std::string_view hidden) { return same_name(name, hidden); });
-}
-
-/// The client's head, without the parts that would change the answer. Handlers read the original.
-std::string library_head(const Request& request) {
-  std::string_view rest = request.head.substr(request.head.find(' ') + 1 + request.target.size());
-  std::string head(request.method);
-  head += ' ';
-  append_library_target(head, request.target);
-  while (!rest.empty()) {
-    const std::string_view line = rest.substr(0, rest.find('\n') + 1);
-    if (!is_hidden_header(line)) head += line;
-    rest.remove_prefix(line.size());
-  }
-  return head;
+/// The library's result, unless it may be wrong: it keeps a malformed escape, and decodes "%uXXXX".
+Result<std::string> name_of_match(const Route& route, const httplib::Request& parsed, std::string_view path) {
+  std::string name = parsed.matches[1];
+  const bool is_exact =
+      path.size() <= kMaxLibraryPathBytes && name.find('%') == name.npos && path.find("%u") == path.npos;
+  if (is_exact) return name;
+  return percent_decode(path.substr(route.path.size()), false);
 }
 
 // NOLINTBEGIN(modernize-use-override): which of these are virtual depends on the library's version.
@@ -102,18 +72,18 @@ class RouteServer final : public httplib::Server {
     for (const Route& route : routes()) {
       if (route.kind == Route::Kind::httplib) add(route);
     }
-    Options("/.*", [](const httplib::Request&, httplib::Response& response) { fill(nullptr, response); });
+    Options("/.*", [](const httplib::Request&, httplib::Response& response) { fill({}, response); });
     set_error_handler(HandlerWithResponse([](const httplib::Request&, httplib::Response& response) {
       if (current_->answer) return HandlerResponse::Unhandled;  // a handler's own error
-      fill(nullptr, response);
+      fill({}, response);
       return HandlerResponse::Handled;
     }));
     set_post_routing_handler(
         [](const httplib::Request&, httplib::Response& response) { set_headers(response); });
   }
 
-  void serve(httplib::Stream& stream, const AnswerRoute& answer_route) {
-    Call call{answer_route};
+  void serve(httplib::Stream& stream, std::string_view path, const AnswerRoute& answer_route) {
+    Call call{answer_route, path};
     current_ = &call;
     process(*this, stream);
     current_ = nullptr;
@@ -122,15 +92,18 @@ class RouteServer final : public httplib::Server {
  private:
   struct Call {
     const AnswerRoute& answer_route;
+    std::string_view path;  // as it was sent
     std::optional<Answer> answer{};
   };
 
   void add(const Route& route) {
     std::string pattern;
     append_escaped(pattern, route.path, '.', "\\.");
-    if (route.is_prefix()) pattern += ".*";
-    const Handler handler = [&route](const httplib::Request&, httplib::Response& response) {
-      fill(&route, response);
+    pattern += route.is_prefix() ? "([\\s\\S]*)" : "()";
+    const Handler handler = [&route](const httplib::Request& parsed, httplib::Response& response) {
+      // The library matches the decoded path, but the access rule was chosen for the path as it was sent.
+      if (find_route(parsed.method, current_->path) != &route) return fill({}, response);
+      fill({&route, name_of_match(route, parsed, current_->path)}, response);
     };
     for (const std::string_view method : route.methods) {
       if (method == "GET") {
@@ -160,8 +133,8 @@ class RouteServer final : public httplib::Server {
     }
   }
 
-  static void fill(const Route* route, httplib::Response& response) {
-    Answer& answer = current_->answer.emplace(current_->answer_route(route));
+  static void fill(const RouteMatch& match, httplib::Response& response) {
+    Answer& answer = current_->answer.emplace(current_->answer_route(match));
     response.status = answer.status;
     response.body = std::move(answer.body);
   }
@@ -185,9 +158,11 @@ class RouteServer final : public httplib::Server {
 
 void serve_with_httplib(const Request& request, const AnswerRoute& answer, std::string& output) {
   static RouteServer server;
-  const std::string head = library_head(request);
+  const auto target = parse_target(request.target);
+  const std::string_view path = target ? target->path : "*";  // which matches no route
+  const std::string head = library_head(request.method, path);
   MemoryStream stream(head, output);
-  server.serve(stream, answer);
+  server.serve(stream, path, answer);
 }
 
 }  // namespace dkv::http

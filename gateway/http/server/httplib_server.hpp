@@ -1,4 +1,4 @@
-// cpp-httplib behind the connection's limits. It parses the client's request, routes it to the handlers
+// cpp-httplib behind the connection's limits. It parses the request line, routes it to the handlers
 // that are registered from the route table, and writes the answer. No other file includes httplib.h.
 #pragma once
 
@@ -9,8 +9,8 @@
 
 namespace dkv::http {
 
-/// Answers for the route that cpp-httplib has chosen, or for null if none matches. Must not throw.
-using AnswerRoute = std::function<Answer(const Route*)>;
+/// Answers for the route that cpp-httplib has chosen. Must not throw.
+using AnswerRoute = std::function<Answer(const RouteMatch&)>;
 
 /// Calls `answer` once, and appends the response to `output`. The answer supplies the Date and Connection
 /// headers. Thread-safe. REQUIRES: `request` has passed parse_head().

@@ -6,6 +6,8 @@ namespace dkv::http {
 
 namespace {
 constexpr std::string_view kClose = "close";
+/// The event loop parses a batch up to this size, in about 0.1 ms.
+constexpr std::size_t kMaxInlineBatchBytes = std::size_t{4} << 10;
 
 Answer failed_inside() {
   return error_answer(500, "internal", "internal server error; the outcome of the request is unknown");
@@ -28,6 +30,7 @@ Responder::Outcome Responder::respond(const Request& request, std::string_view c
                       : Outcome{.needed_thread = ThreadKind::worker};
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key) return begin_key(request, *target, connection, output);
+  if (route->kind == Route::Kind::batch) return begin_batch(request, *target, connection, output);
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, connection, output);
 }
@@ -46,19 +49,45 @@ Responder::Outcome Responder::begin_key(const Request& request, const Target& ta
   return {};
 }
 
-Responder::Outcome Responder::finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
-                                     std::string& output) {
+Responder::Outcome Responder::begin_batch(const Request& request, const Target& target,
+                                          std::string_view connection, std::string& output) {
+  if (!may_wait() && request.body.size() > kMaxInlineBatchBytes) return {.needed_thread = ThreadKind::worker};
+  Answer refusal;
+  try {
+    auto begun = api_.begin_batch(request, target);
+    if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) return {.batch = std::move(*batch)};
+    refusal = std::get<Answer>(std::move(begun));
+  } catch (const std::exception&) {
+    refusal = failed_inside();
+  }
+  append_answer(refusal, false, connection, date_.now(), output);
+  return {};
+}
+
+template <class Make>
+Responder::Outcome Responder::finish_with(const Make& make, bool is_head, std::string_view connection,
+                                          std::string& output) {
   Outcome outcome;
   Answer answer;
   try {
-    answer = within_limits(api_.finish(asked, std::move(reply)), asked.is_head, outcome.share);
+    answer = within_limits(make(), is_head, outcome.share);
   } catch (const std::exception&) {
     answer = failed_inside();
   }
-  const bool is_large = answer.body.size() > kSmallBytes && !asked.is_head;
-  append_answer(answer, is_large || asked.is_head, connection, date_.now(), output);
+  const bool is_large = answer.body.size() > kSmallBytes && !is_head;
+  append_answer(answer, is_large || is_head, connection, date_.now(), output);
   if (is_large) outcome.body = std::move(answer.body);
   return outcome;
+}
+
+Responder::Outcome Responder::finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
+                                     std::string& output) {
+  return finish_with([&] { return api_.finish(asked, std::move(reply)); }, asked.is_head, connection, output);
+}
+
+Responder::Outcome Responder::finish(BatchRequest& batch, rpc::Reply& reply, std::string_view connection,
+                                     std::string& output) {
+  return finish_with([&] { return batch.finish(std::move(reply)); }, false, connection, output);
 }
 
 void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output) {
@@ -83,7 +112,7 @@ bool Responder::redirect(const Request& request, std::string& output) {
 Responder::Outcome Responder::open_stream(const Route& route, const Request& request,
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
-  Answer answer = run_handler(&route, request, outcome.share);
+  Answer answer = run_handler({&route}, request, outcome.share);
   if (answer.watch && shared_.streams >= shared_.limits.max_streams)
     answer =
         answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
@@ -99,8 +128,8 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
 Responder::Outcome Responder::run_httplib(const Request& request, std::string_view connection,
                                           std::string& output) {
   Outcome outcome;
-  const auto answer_route = [&](const Route* route) {
-    Answer answer = run_handler(route, request, outcome.share);
+  const auto answer_route = [&](const RouteMatch& match) {
+    Answer answer = run_handler(match, request, outcome.share);
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;
     if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
@@ -111,9 +140,9 @@ Responder::Outcome Responder::run_httplib(const Request& request, std::string_vi
   return outcome;
 }
 
-Answer Responder::run_handler(const Route* route, const Request& request, ByteBudget::Share& share) {
+Answer Responder::run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share) {
   try {
-    return within_limits(api_.answer(route, request), request.method == "HEAD", share);
+    return within_limits(api_.answer(match, request), request.method == "HEAD", share);
   } catch (const std::exception&) {
     return failed_inside();
   }

@@ -1,5 +1,5 @@
-// Turns requests into the bytes of answers: on the fast path for one key, as an event stream, or through
-// cpp-httplib. Each thread has its own responder.
+// Turns requests into the bytes of answers: on the fast path for keys and batches, as an event stream, or
+// through cpp-httplib. Each thread has its own responder.
 #pragma once
 
 #include <memory>
@@ -19,6 +19,7 @@ class Responder {
     ByteBudget::Share share{};                  // of Shared::answers, for a large answer until it is sent
     std::shared_ptr<const WatchAsked> watch{};  // what was appended begins an event stream
     std::unique_ptr<KeyRequest> question{};     // the backend is to be asked this; then comes finish()
+    std::unique_ptr<BatchRequest> batch{};      // likewise
     std::optional<ThreadKind> needed_thread{};  // nothing was done: repeat the request on such a thread
   };
 
@@ -35,6 +36,7 @@ class Responder {
   /// The request that `asked` came from, by the backend's reply.
   Outcome finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
                  std::string& output);
+  Outcome finish(BatchRequest& batch, rpc::Reply& reply, std::string_view connection, std::string& output);
   /// Appends an answer that closes.
   void refuse(const Refusal& refusal, bool is_head, std::string& output);
 
@@ -46,10 +48,15 @@ class Responder {
  private:
   Outcome begin_key(const Request& request, const Target& target, std::string_view connection,
                     std::string& output);
+  Outcome begin_batch(const Request& request, const Target& target, std::string_view connection,
+                      std::string& output);
+  /// Appends the answer that `make` returns, except for a large body.
+  template <class Make>
+  Outcome finish_with(const Make& make, bool is_head, std::string_view connection, std::string& output);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);
   Outcome run_httplib(const Request& request, std::string_view connection, std::string& output);
-  Answer run_handler(const Route* route, const Request& request, ByteBudget::Share& share);
+  Answer run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share);
   /// Takes a share for a large body that is going to be sent. Only reads have one without room, so refusing
   /// it loses nothing.
   Answer within_limits(Answer answer, bool is_head, ByteBudget::Share& share);

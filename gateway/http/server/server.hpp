@@ -1,6 +1,6 @@
 // The HTTP door of a node: serves the API (gateway/docs/http.md) on one address, from a Backend.
 //
-// Requests for one key are served by an event loop, without a thread for each (event_loop.hpp); others by
+// Keys and batches are served by an event loop, without a thread for each (event_loop.hpp); others by
 // threads, with cpp-httplib (httplib_server.hpp). Before both there is what it lacks: a strict head
 // (head.hpp), and keys taken apart byte for byte (target.hpp). Bounded: connections, heads, bodies, the
 // memory of large bodies and of large answers, every wait.
@@ -33,7 +33,7 @@ struct HttpServerOptions {
   /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
-  std::size_t threads = 64;  // for requests that are not for one key: so many are under way at once
+  std::size_t threads = 64;  // for scans, administration, and large bodies and batches
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them
   /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
@@ -60,7 +60,7 @@ class HttpServer {
  public:
   /// `backend` must outlive the server.
   HttpServer(HttpServerOptions options, Backend& backend);
-  /// stop() without its grace. Who still waits for a reply to a request for one key is told that there is
+  /// stop() without its grace. Who still waits for a reply to a key or a batch is told that there is
   /// none; calls of the backend are waited for.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
@@ -74,7 +74,7 @@ class HttpServer {
   void tell(const WatchNews& news);
   /// Lets open watches follow the cluster. From any thread once start() has returned; never waits.
   void announce(const Topology& topology);
-  /// What the backend replies to what it was given by Backend::send(): from any thread, never waits.
+  /// What the backend replies to submitted requests: from any thread, never waits.
   void take(std::vector<rpc::Reply> replies);
   /// Accepts nothing more, closes what is idle or half sent and every event stream, answers what is in
   /// progress if that takes no longer than the grace, and returns within a second. Idempotent.

@@ -35,9 +35,8 @@ void expect_same_response(Answer answer, bool head_only, std::string_view connec
   answer.headers.emplace_back("Date", kDate);
   if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
   const std::string method = head_only ? "HEAD" : "GET";
-  const std::string head = method + " / HTTP/1.1\r\n\r\n";
   serve_with_httplib(
-      {method, "/", "", "", {}, head}, [&](const Route*) { return std::move(answer); }, httplibs);
+      {method, "/", "", ""}, [&](const RouteMatch&) { return std::move(answer); }, httplibs);
   EXPECT_EQ(response_lines(ours), response_lines(httplibs));
 }
 
@@ -47,10 +46,10 @@ class AnswerBytes : public ::testing::Test {
   Answer answer(const Request& request) {
     const Target target = *parse_target(request.target);
     const Route* route = find_route(request.method, target.path);
-    if (route == nullptr || route->kind != Route::Kind::key) return api.answer(route, request);
+    if (route == nullptr || route->kind != Route::Kind::key) return api.answer({route}, request);
     auto begun = api.begin(request, target, true);
     if (begun.answer) return std::move(*begun.answer);
-    return api.finish(*begun.question, send_and_wait(backend, begun.question->request(), {}));
+    return api.finish(*begun.question, backend.call(begun.question->request(), {}, Scope::node));
   }
   /// Compares them for each way in which a connection can go on.
   void expect_same(const Request& request) {

@@ -42,6 +42,46 @@ TEST_F(EventLoop, HoldsNoThreadWhileTheBackendIsAtWork) {
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 201);
 }
 
+TEST_F(EventLoop, BatchesThatWaitHoldNoThread) {
+  options.call_timeout = 60s;
+  backend.hold();
+  std::vector<RawClient> clients;
+  for (std::size_t i = 0; i < 100; ++i) {
+    const std::string padding(i % 2 * 100'000, ' ');  // a worker parses the large ones
+    clients.emplace_back(connect()).send(
+        request("POST", "/v1/batch", R"({"operations":[{"op":"put","key":"k","value":"v"}]})" + padding));
+  }
+  backend.await_held(100);
+  EXPECT_EQ(ask("GET", "/").status, 200) << "by the only worker";
+  backend.release();
+  for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
+}
+
+TEST_F(EventLoop, ABatchWaitsForTheMemoryOfAnotherOnlyWhileThatMakesProgress) {
+  options.call_timeout = 60s;
+  options.max_answer_memory_bytes = kMaxValueBytes;  // for one batch that both writes and reads
+  const std::string body = R"({"operations":[{"op":"put","key":"k","value":"v"},{"op":"get","key":"k"}]})";
+  backend.hold();
+  auto first = connect();
+  first.send(request("POST", "/v1/batch", body));
+  backend.await_held(1);
+  EXPECT_EQ(ask("POST", "/v1/batch", body).status, 429);
+  backend.release();
+  EXPECT_EQ(first.receive().status, 200);
+  EXPECT_EQ(ask("POST", "/v1/batch", body).status, 200);
+  EXPECT_EQ(backend.operations(), 4U);
+}
+
+TEST_F(EventLoop, ReadsThatWaitDoNotKeepOthersFromTheBackend) {
+  options.call_timeout = 600s;
+  backend.hold();
+  std::vector<RawClient> clients;
+  for (int i = 0; i < 200; ++i) clients.emplace_back(connect()).send(request("GET", path));
+  backend.await_held(200);
+  backend.release();
+  for (auto& client : clients) EXPECT_EQ(client.receive().status, 404);
+}
+
 TEST_F(EventLoop, GivesEachClientItsOwnAnswerInWhateverOrderTheyCome) {
   backend.replies_last_first = true;
   auto clients = clients_with_writes_under_way(20);

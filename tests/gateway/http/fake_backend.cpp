@@ -61,7 +61,7 @@ std::unique_lock<std::mutex> FakeBackend::await_release() {
   return lock;
 }
 
-void FakeBackend::submit(std::vector<rpc::Request> requests) {
+void FakeBackend::submit_to_node(std::vector<rpc::Request> requests) {
   if (throws) throw std::runtime_error("a secret of the inside");
   std::vector<rpc::Reply> replies;
   for (rpc::Request& request : requests) {
@@ -83,17 +83,20 @@ void FakeBackend::submit(std::vector<rpc::Request> requests) {
   if (on_replies) on_replies(std::move(replies));
 }
 
-std::vector<rpc::Reply> FakeBackend::send(std::vector<rpc::Request> requests, const Delivery& delivery) {
-  if (delivery.scope == Scope::node && !delivery.wait) {
-    submit(std::move(requests));
-    return {};
+rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds, Scope scope) {
+  return scope == Scope::node || request.control ? call(request) : execute({std::move(request)});
+}
+
+void FakeBackend::submit_to_cluster(std::vector<ClusterRequest> requests) {
+  if (std::unique_lock lock(mutex_); held_) {
+    waiting_ += static_cast<int>(requests.size());
+    forwarded_.insert(forwarded_.end(), requests.begin(), requests.end());
+    changed_.notify_all();
+    return;
   }
   std::vector<rpc::Reply> replies;
-  for (const rpc::Request& request : requests)
-    replies.push_back(delivery.scope == Scope::node || request.control ? call(request) : execute(request));
-  if (delivery.wait) return replies;
+  for (const ClusterRequest& request : requests) replies.push_back(execute(request));
   if (on_replies) on_replies(std::move(replies));
-  return {};
 }
 
 rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
@@ -105,7 +108,8 @@ rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
   return {request.request_id, std::move(results), std::make_shared<const Session>(shows)};
 }
 
-rpc::Reply FakeBackend::execute(const rpc::Request& request) {
+rpc::Reply FakeBackend::execute(const ClusterRequest& call) {
+  const rpc::Request& request = call.request;
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   const std::lock_guard lock(mutex_);
   last_ = request;
@@ -117,6 +121,7 @@ rpc::Reply FakeBackend::execute(const rpc::Request& request) {
   for (const auto& operation : request.operations) {
     ++operations_;
     results.push_back(answers_all ? *answers_all : perform_here(operation));
+    if (call.reserve_value) call.reserve_value(results.back().value.size());
   }
   return {request.request_id, std::move(results), session};
 }
@@ -177,13 +182,16 @@ void FakeBackend::hold() {
 
 void FakeBackend::release() {
   std::vector<rpc::Reply> replies;
+  std::vector<ClusterRequest> forwarded;
   {
     const std::lock_guard lock(mutex_);
     held_ = false;
     changed_.notify_all();
-    waiting_ -= static_cast<int>(submitted_.size());
+    forwarded.swap(forwarded_);
+    waiting_ -= static_cast<int>(submitted_.size() + forwarded.size());
     for (const rpc::Request& request : std::exchange(submitted_, {})) replies.push_back(reply_to(request));
   }
+  for (const ClusterRequest& request : forwarded) replies.push_back(execute(request));
   if (replies_last_first) std::reverse(replies.begin(), replies.end());
   if (on_replies) on_replies(std::move(replies));
 }

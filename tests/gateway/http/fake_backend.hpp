@@ -21,7 +21,9 @@ std::string key_of_shard(std::string_view shard_name, const std::string& stem = 
 
 class FakeBackend : public Backend {
  public:
-  std::vector<rpc::Reply> send(std::vector<rpc::Request> requests, const Delivery& delivery) override;
+  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
+  void submit_to_node(std::vector<rpc::Request> requests) override;
+  void submit_to_cluster(std::vector<ClusterRequest> requests) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return "up 1\n"; }
   Result<std::string> cluster_report() override;
@@ -56,9 +58,8 @@ class FakeBackend : public Backend {
 
  private:
   rpc::Reply call(const rpc::Request& request);
-  void submit(std::vector<rpc::Request> requests);
   /// Takes keys of the other shard too.
-  rpc::Reply execute(const rpc::Request& request);
+  rpc::Reply execute(const ClusterRequest& call);
   std::unique_lock<std::mutex> await_release();
   rpc::Reply reply_to(const rpc::Request& request);
   OperationResult perform(const Operation& operation);
@@ -70,6 +71,7 @@ class FakeBackend : public Backend {
   bool held_ = false;
   int waiting_ = 0;
   std::vector<rpc::Request> submitted_;  // and held
+  std::vector<ClusterRequest> forwarded_;  // likewise
   std::uint64_t seq_ = 0;
   std::size_t operations_ = 0;
   std::size_t topology_fetches_ = 0;

@@ -45,6 +45,17 @@ TEST_F(Routing, HandlersGetTheWholeTarget) {
   EXPECT_EQ(backend.last_control.node, "\n" + name);
 }
 
+TEST_F(Routing, NamesInPathsAreDecodedStrictly) {
+  for (const auto& [sent, name] : {std::pair{"%61+%0A%ff", "a+\n\xff"}, {"%2541", "%41"}, {"a%2Fb", "a/b"}}) {
+    EXPECT_EQ(ask("DELETE", std::string("/v1/nodes/") + sent).status, 200) << sent;
+    EXPECT_EQ(backend.last_control.node, name);
+  }
+  for (const char* sent : {"%zz", "a%4", "%u0041"})
+    EXPECT_EQ(ask("DELETE", std::string("/v1/nodes/") + sent).status, 400) << sent;
+  EXPECT_EQ(ask("DELETE", "/v1/%6Eodes/a").status, 404);
+  EXPECT_EQ(ask("GET", "/v1/status%uD800").status, 404) << "the library decodes this escape to nothing";
+}
+
 TEST_F(Routing, PathsMatchAsTheyWereSent) {
   for (const char* path : {"/%68ealthz", "/v1%2Fstatus", "/v1/openapiXjson", "/healthz/", "//healthz"})
     EXPECT_EQ(ask("GET", path).status, 404) << path;

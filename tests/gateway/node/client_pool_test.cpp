@@ -9,19 +9,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-rpc::Request increment() {
-  rpc::Request request;
-  request.operations.push_back({OpCode::increment, "k", ""});
-  return request;
-}
-
 /// Of a cluster in which nobody answers.
 class DeadPool : public testing::Test {
  protected:
   void ask(int threads) {
     for (int i = 0; i < threads; ++i) {
       threads_.emplace_back([this] {
-        const Errc code = pool_.execute(increment(), nullptr).front().code;
+        const Errc code = pool_.scan({}).error().code;
         ++(code == Errc::overloaded ? refused_ : asked_);
       });
     }
@@ -31,7 +25,7 @@ class DeadPool : public testing::Test {
     threads_.clear();
   }
 
-  ClientPool pool_{{.seeds = {"127.0.0.1:1"}, .deadline = 5s}, 1, 1'000'000};
+  ClientPool pool_{{.seeds = {"127.0.0.1:1"}, .deadline = 5s}, 1};
   std::vector<std::thread> threads_;
   std::atomic<int> refused_ = 0;
   std::atomic<int> asked_ = 0;

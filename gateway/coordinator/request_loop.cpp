@@ -1,0 +1,166 @@
+#include "gateway/coordinator/request_loop.hpp"
+
+#include <algorithm>
+
+#include "gateway/client/request_options.hpp"
+#include "gateway/coordinator/errors.hpp"
+#include "messages/no_reply.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The caller, the client and the shard each hold a copy of a request's operations, results and bytes.
+constexpr std::size_t kPendingRequestBytes = 1024;
+constexpr std::size_t kPendingOperationBytes = 640;
+constexpr std::size_t kPendingCopies = 3;
+/// The HTTP server's budget for bodies limits the requests that are larger.
+constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
+constexpr std::chrono::milliseconds kRestartPause{10};
+
+std::size_t pending_bytes_of(const rpc::Request& request) {
+  std::size_t payload = 0;
+  for (const Operation& operation : request.operations)
+    payload += operation.key.size() + operation.value.size();
+  return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
+         kPendingCopies * std::min(payload, kMaxCountedPayloadBytes);
+}
+
+void route_reply(const ClusterRequest& call, rpc::Reply reply, std::vector<rpc::Reply>& replies) {
+  reply.request_id = call.request.request_id;
+  call.on_reply ? call.on_reply(std::move(reply)) : replies.push_back(std::move(reply));
+}
+
+}  // namespace
+
+RequestLoop::RequestLoop(Options options) : options_(std::move(options)), router_(options_.router) {
+  options_.client.local_node = &router_;
+  // The requests' deadlines and max_pending_bytes apply instead. The client would block at its limit.
+  options_.client.deadline = std::chrono::hours(24);
+  options_.client.max_in_flight = std::size_t{1} << 24;
+}
+
+void RequestLoop::submit(std::vector<ClusterRequest> requests) {
+  if (requests.empty()) return;
+  std::vector<rpc::Reply> refusals;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!is_stopped_ && !thread_.joinable()) thread_ = std::thread([this] { run(); });
+    for (ClusterRequest& call : requests) {
+      const std::size_t bytes = pending_bytes_of(call.request);
+      if (is_stopped_ || (pending_bytes_ > 0 && pending_bytes_ + bytes > options_.max_pending_bytes)) {
+        route_reply(call, {0, too_many_requests()}, refusals);
+      } else {
+        pending_bytes_ += bytes;
+        incoming_.push_back({std::move(call), bytes});
+      }
+    }
+  }
+  router_.wake();
+  if (!refusals.empty()) options_.on_replies(std::move(refusals));
+}
+
+void RequestLoop::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
+  }
+  router_.wake();
+  if (thread_.joinable()) thread_.join();
+}
+
+void RequestLoop::run() {
+  while (true) {
+    try {
+      if (!take_incoming()) return fail_all();
+      Client client(options_.client);
+      do {
+        turn(client);
+      } while (take_incoming());
+    } catch (const std::exception&) {  // such as no memory: continue with a new client
+      fail_all();
+      std::this_thread::sleep_for(kRestartPause);
+    }
+  }
+}
+
+void RequestLoop::fail_all() {
+  unstarted_.clear();
+  by_ticket_.clear();
+  to_cancel_.clear();
+  router_.reset();
+  while (!pending_.empty())
+    finish(pending_.begin(), {0, rpc::no_reply(rpc::has_writes(pending_.begin()->second.call.request))});
+  deliver();
+}
+
+/// Returns false once the loop is stopped.
+bool RequestLoop::take_incoming() {
+  router_.clear_wake();
+  const std::lock_guard lock(mutex_);
+  for (Pending& pending : std::exchange(incoming_, {})) {
+    const auto deadline = pending.call.deadline;
+    unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
+  }
+  return !is_stopped_;
+}
+
+void RequestLoop::turn(Client& client) {
+  using Clock = std::chrono::steady_clock;
+  for (const auto pending : std::exchange(unstarted_, {})) start(client, pending);
+  const auto until = pending_.empty() ? Clock::time_point::max() : pending_.begin()->first;
+  for (Completion& completion : client.poll(until)) {
+    const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
+    rpc::Request& request = pending->second.call.request;
+    if (client::needs_retry_without_types(request, completion.results)) {
+      for (Operation& operation : request.operations) operation.tells_type = false;
+      start(client, pending);
+    } else {
+      finish(pending, {0, std::move(completion.results), pending->second.session});
+    }
+  }
+  deliver();
+  // The client knows what was sent, so it decides between unavailable and unknown_outcome.
+  const auto expired = pending_.upper_bound(Clock::now());
+  for (auto pending = pending_.begin(); pending != expired; ++pending) client.cancel(pending->second.ticket);
+  for (const Ticket ticket : std::exchange(to_cancel_, {})) client.cancel(ticket);
+}
+
+void RequestLoop::start(Client& client, PendingMap::iterator pending) {
+  Pending& entry = pending->second;
+  const rpc::Request& request = entry.call.request;
+  CallOptions options = client::call_options_of(request);
+  options.most_value_bytes = kMaxReplyValueBytes;
+  if (request.session) options.session = entry.session = std::make_shared<Session>(*request.session);
+  if (entry.call.reserve_value) {
+    options.reserve_value = [this, reserve = entry.call.reserve_value](Ticket ticket, std::size_t bytes) {
+      if (reserve(bytes)) return true;
+      to_cancel_.push_back(ticket);
+      return false;
+    };
+  }
+  // Single operations share messages. A batch does not, so that others' values cannot crowd out its own.
+  const bool is_batch = request.operations.size() > 1;
+  if (is_batch) client.flush();
+  entry.ticket = request.atomic ? client.submit_atomically(request.operations, std::move(options))
+                                : client.submit(request.operations, std::move(options));
+  by_ticket_.emplace(entry.ticket.value, pending);
+  if (!is_batch) return;
+  client.flush();
+  router_.flush();
+}
+
+void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
+  if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
+    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
+  }
+  const auto entry = pending_.extract(pending);
+  pending_bytes_ -= entry.mapped().bytes;
+  route_reply(entry.mapped().call, std::move(reply), replies_);
+}
+
+void RequestLoop::deliver() {
+  if (!replies_.empty()) options_.on_replies(std::exchange(replies_, {}));
+}
+
+}  // namespace dkv

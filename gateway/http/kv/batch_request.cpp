@@ -1,0 +1,97 @@
+#include "gateway/http/kv/batch_request.hpp"
+
+#include <algorithm>
+
+#include "gateway/http/json.hpp"
+#include "gateway/http/kv/batch.hpp"
+#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/server/pages.hpp"
+#include "messages/no_reply.hpp"
+
+namespace dkv::http {
+
+namespace {
+/// The event loop renders answers up to these sizes, in about 0.1 ms.
+constexpr std::size_t kMaxInlineResults = 64;
+constexpr std::size_t kMaxInlineValueBytes = std::size_t{16} << 10;
+}  // namespace
+
+Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
+                                                         const Target& target, std::string_view page_origin) {
+  if (const auto none = expect_no_parameters(target); !none) return none.error();
+  auto parsed = read_batch(request.body);
+  if (!parsed) return parsed.error();
+  const auto once = once_id(request.fields);
+  if (!once) return once.error();
+  const auto session = session_of(request.fields);
+  if (!session) return session.error();
+  set_once(*parsed, *once);
+  if (const auto allowed = context.backend.admit(*parsed); !allowed) return allowed.error();
+
+  auto batch = std::make_unique<BatchRequest>();
+  batch->request_ = std::move(*parsed);
+  batch->request_.session = batch->session_ = *session;
+  batch->has_writes_ = rpc::has_writes(batch->request_);
+  batch->page_origin_ = page_origin;
+  batch->budget_ = &context.answers;
+  const std::size_t bytes = most_result_bytes(batch->request_.operations, context.options.max_value_bytes);
+  if (batch->has_writes_ && bytes > kSmallBytes)
+    batch->answer_bytes_ = std::min(bytes, context.options.max_batch_answer_bytes);
+  batch->room_->is_refused = batch->needs_room();
+  return batch;
+}
+
+bool BatchRequest::reserve() {
+  if (!needs_room()) return true;
+  if (!room_->share.grow(*budget_, answer_bytes_)) return false;
+  room_->is_refused = false;
+  return true;
+}
+
+ClusterRequest BatchRequest::cluster_request() const {
+  ClusterRequest call{request_};
+  if (has_writes_) return call;
+  call.reserve_value = [room = room_, budget = budget_](std::size_t bytes) {
+    room->value_bytes += bytes;
+    if (room->value_bytes > kSmallBytes && !room->share.grow(*budget, bytes)) room->is_refused = true;
+    return !room->is_refused;
+  };
+  return call;
+}
+
+bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
+  if (room_->is_refused) return false;
+  std::size_t bytes = 0;
+  if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
+    for (const OperationResult& result : *results) bytes += result.value.size();
+  }
+  return request_.operations.size() > kMaxInlineResults || bytes > kMaxInlineValueBytes;
+}
+
+Answer BatchRequest::finish(rpc::Reply reply) {
+  Answer answer = room_->is_refused ? no_room() : answer_for(std::move(reply));
+  let_read(page_origin_, answer);
+  return answer;
+}
+
+Answer BatchRequest::answer_for(rpc::Reply reply) {
+  // After a timeout of the event loop, the backend may still use the room of a batch that only reads.
+  const bool owns_room = has_writes_ || !std::holds_alternative<Error>(reply.body);
+  const auto results = results_of(std::move(reply.body), request_.operations.size());
+  if (session_ && reply.session) session_->take(*reply.session);
+  Answer answer = with_session(json_answer(batch_json(request_.operations, results)), session_);
+  if (owns_room) {
+    ByteBudget::Share share = std::move(room_->share);
+    // Escapes can multiply the size of smaller values, so such an answer is charged again at its real size.
+    if (has_writes_ || room_->value_bytes > 2 * kScanPageBytes) answer.room = std::move(share);
+  }
+  if (!request_.atomic) return answer;
+  // An atomic batch has the status of the operation that failed.
+  for (const OperationResult& result : results) {
+    if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
+  }
+  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  return answer;
+}
+
+}  // namespace dkv::http

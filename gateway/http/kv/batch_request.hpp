@@ -1,0 +1,53 @@
+// POST /v1/batch in two halves, so that no thread waits for the cluster between them.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+
+#include "gateway/http/context.hpp"
+
+namespace dkv::http {
+
+/// A batch reserves memory for its answer. One that writes does so before it starts, because a write cannot
+/// be refused afterwards. One that only reads does so as its values arrive, and may be refused at any time.
+class BatchRequest {
+ public:
+  /// Parses and authorizes. Errors: bad_request; those of AuthorizedBackend.
+  static Result<std::unique_ptr<BatchRequest>> read(const Context& context, const Request& request,
+                                                    const Target& target, std::string_view page_origin);
+
+  /// Whether reserve() needs any of the budget.
+  bool needs_room() const { return answer_bytes_ > 0; }
+  /// Returns false if the budget has too little left. Until a call succeeds, the answer is 429.
+  bool reserve();
+  /// About what the parsed operations take.
+  std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
+  bool has_writes() const { return has_writes_; }
+
+  /// What the backend executes, without id and deadline. Requires a successful reserve().
+  ClusterRequest cluster_request() const;
+  /// Whether finish() would take too long for the event loop.
+  bool is_slow_to_finish(const rpc::Reply& reply) const;
+  Answer finish(rpc::Reply reply);
+
+ private:
+  /// Shared with the backend's thread, which uses it until it replies.
+  struct Room {
+    ByteBudget::Share share;
+    std::size_t value_bytes = 0;
+    std::atomic<bool> is_refused = false;
+  };
+
+  Answer answer_for(rpc::Reply reply);
+
+  rpc::Request request_;
+  bool has_writes_ = false;
+  std::shared_ptr<Session> session_;
+  std::string page_origin_;  // of a page that may read the answer
+  ByteBudget* budget_ = nullptr;
+  std::size_t answer_bytes_ = 0;
+  std::shared_ptr<Room> room_ = std::make_shared<Room>();
+};
+
+}  // namespace dkv::http
