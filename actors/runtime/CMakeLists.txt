@@ -4,6 +4,6 @@ dkv_library(dkv_runtime
           zmq/local_door.cpp zmq/greeting.cpp zmq/pieces.cpp zmq/link.cpp zmq/peer_admission.cpp zmq/peer_port.cpp zmq/event_port.cpp zmq/ports.cpp zmq/actor_thread.cpp
           zmq/scan_guard.cpp zmq/time_slice.cpp zmq/watch_port.cpp
           zmq/authenticator.cpp zmq/dialer.cpp zmq/port_guard.cpp zmq/watch_guard.cpp node_usage.cpp
-          zmq/range_deletes.cpp
+          zmq/range_deletes.cpp zmq/paused_input.cpp
   LINKS dkv_messages dkv_topology
   USES PkgConfig::zmq)

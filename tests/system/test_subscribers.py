@@ -1,4 +1,4 @@
-"""Subscribers on the watch port can neither abort a node nor fill its memory."""
+"""ZeroMQ clients and subscribers can neither abort a node nor fill its memory."""
 
 import contextlib
 import itertools
@@ -6,7 +6,9 @@ import socket
 import struct
 from collections.abc import Iterator
 
+import distrikv
 import zmq
+from distrikv import protocol
 from nodes import PATIENCE_S, Cluster, eventually, log_in
 from system_test import SystemTest
 
@@ -14,6 +16,7 @@ WATCH_PORT = 7004
 # ZMTP 3.1 without security, from https://rfc.zeromq.org/spec/37/
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"NULL".ljust(52, b"\0")
 READY = b"\x04\x19\x05READY\x0bSocket-Type\0\0\0\x03SUB"
+DEALER_READY = b"\x04\x1c\x05READY\x0bSocket-Type\0\0\0\x06DEALER"
 PING = b"\x04\x07\x04PING\0\0"
 TOO_MANY = "the watch port has too many subscriptions"
 
@@ -60,6 +63,26 @@ class Subscribers(SystemTest):
             cluster.thaw("a")
             with self.subscriber(cluster, b"kcity") as subscriber:
                 self.assert_gets_events(cluster, subscriber, "city")
+        self.assertEqual(cluster.running(), ["a"])
+
+    def test_a_node_outlives_killed_rpc_clients_that_send_heartbeats(self) -> None:
+        cluster = self.small_node()
+        host, port = cluster.rpc("a").split(":")
+        request = protocol.encode_request(protocol.TYPE_OPERATIONS, 1, [distrikv.get("city")])
+        connections = [socket.create_connection((host, int(port)), PATIENCE_S) for _ in range(8)]
+        for connection in connections:
+            connection.sendall(GREETING + DEALER_READY)
+            self.assertIn(b"READY", connection.makefile("rb").read(len(GREETING) + 8))
+        cluster.freeze("a")  # so that it finds the reset while the queue of requests is full
+        for connection in connections:
+            connection.sendall((bytes([0, len(request)]) + request + PING) * 1_000)
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection.close()
+        cluster.thaw("a")
+        eventually(lambda: cluster.metric("a", "distrikv_operations_total") >= 8_000, "the node has read the requests")
+        with distrikv.Client(cluster.rpc("a")) as client:
+            client.put("city", "Delhi")
+            self.assertEqual(client.get("city"), b"Delhi")
         self.assertEqual(cluster.running(), ["a"])
 
     def test_only_the_subscriber_that_exceeds_the_limit_is_disconnected(self) -> None:

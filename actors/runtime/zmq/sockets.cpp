@@ -6,6 +6,7 @@
 
 #include "actors/runtime/tcp.hpp"
 #include "actors/runtime/zmq/hand_over.hpp"
+#include "actors/runtime/zmq/paused_input.hpp"
 
 #ifdef DKV_THREAD_SANITIZER
 // Asked for by ThreadSanitizer at start: memory that libzmq touches through intercepted calls (malloc,
@@ -49,7 +50,10 @@ std::string prepare_address(zmq::socket_t& socket, const std::string& endpoint) 
 
 }  // namespace
 
-zmq::context_t make_context() { return zmq::context_t(kIoThreads, kMaxSockets); }
+zmq::context_t make_context() {
+  defer_errors_of_paused_connections();
+  return zmq::context_t(kIoThreads, kMaxSockets);
+}
 
 zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options) {
   zmq::socket_t socket(context, options.type);
