@@ -58,6 +58,8 @@ endif()
 if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # There every source is an included file, where this warns of classes of its anonymous namespace.
   target_compile_options(dkv_options INTERFACE -Wno-subobject-linkage)
+  # With the default of 128 MiB, GCC spends a tenth of its time collecting garbage.
+  target_compile_options(dkv_options INTERFACE --param=ggc-min-heapsize=524288)
 endif()
 target_compile_definitions(dkv_options INTERFACE MSGPACK_NO_BOOST DKV_VERSION="${PROJECT_VERSION}")
 target_link_libraries(dkv_options INTERFACE Threads::Threads)
@@ -76,7 +78,14 @@ endif()
 # its headers' contract, USES are its own business.
 function(dkv_library NAME)
   cmake_parse_arguments(ARG "" "" "SOURCES;LINKS;USES" ${ARGN})
-  add_library(${NAME} STATIC ${ARG_SOURCES})
+  if(DKV_JOINED)
+    add_library(${NAME} INTERFACE)
+    target_link_libraries(${NAME} INTERFACE ${DKV_JOINED})
+    set(NAME ${DKV_JOINED})
+    target_sources(${NAME} PRIVATE ${ARG_SOURCES})
+  else()
+    add_library(${NAME} STATIC ${ARG_SOURCES})
+  endif()
   target_include_directories(${NAME} PUBLIC ${PROJECT_SOURCE_DIR})
   target_compile_features(${NAME} PUBLIC cxx_std_20)
   target_link_libraries(${NAME} PUBLIC ${ARG_LINKS} PRIVATE dkv_options ${ARG_USES})
@@ -85,10 +94,32 @@ function(dkv_library NAME)
   endif()
 endfunction()
 
+# dkv_join(NAME): in a unity build, the libraries that follow in this folder become the one library NAME, and so one
+# compiler run. Each run spends about eight seconds on headers and templates that they share.
+macro(dkv_join NAME)
+  if(CMAKE_UNITY_BUILD)
+    set(DKV_JOINED ${NAME})
+    add_library(${NAME} STATIC)
+  endif()
+endmacro()
+
+# dkv_cold(NAME LEVEL): in a unity build, a target that is not on the path of requests gets a lower optimization level.
+function(dkv_cold NAME LEVEL)
+  if(CMAKE_UNITY_BUILD AND NOT DKV_SANITIZE)
+    target_compile_options(${NAME} PRIVATE ${LEVEL})
+  endif()
+endfunction()
+
+# dkv_program(NAME SOURCES a.cpp [USES x] [HOT y]): the linker keeps the first copy of each template and inline function.
+# The HOT libraries are linked before any cold one, so that their optimized copies are kept.
 function(dkv_program NAME)
-  cmake_parse_arguments(ARG "" "" "SOURCES;USES" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;USES;HOT" ${ARGN})
   add_executable(${NAME} ${ARG_SOURCES})
   target_link_libraries(${NAME} PRIVATE dkv_options ${ARG_USES})
+  if(CMAKE_UNITY_BUILD)
+    list(TRANSFORM ARG_HOT REPLACE ".+" "$<TARGET_OBJECTS:\\0>")
+    target_sources(${NAME} PRIVATE ${ARG_HOT})
+  endif()
 endfunction()
 
 # Linking goes only downward: messages <- topology <- actors <- gateway.

@@ -1,19 +1,24 @@
 add_subdirectory(runtime)
+add_subdirectory(store)
+
+dkv_join(dkv_shard_parts)
 add_subdirectory(clock)
 add_subdirectory(log)
-add_subdirectory(store)
 add_subdirectory(admission)
 add_subdirectory(verify)
 add_subdirectory(execution)
 add_subdirectory(migration)
 add_subdirectory(snapshot)
 add_subdirectory(backup)
+
+dkv_join(dkv_shard_roles)
 add_subdirectory(primary)
 add_subdirectory(replica)
+add_subdirectory(member)
+
+dkv_join(dkv_node_actors)
 add_subdirectory(keeper)
 add_subdirectory(steward)
-add_subdirectory(member)
 add_subdirectory(router)
 add_subdirectory(watch)
-
 dkv_library(dkv_actors SOURCES assembly.cpp LINKS dkv_runtime dkv_clock dkv_log dkv_store dkv_primary dkv_replica dkv_router dkv_keeper dkv_steward dkv_member dkv_watch)

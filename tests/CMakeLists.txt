@@ -3,12 +3,15 @@ find_package(rapidcheck REQUIRED)
 include(GoogleTest)
 # For all targets from here down.
 link_libraries(dkv_options)
-# It links a test in half the time.
-find_program(DKV_GOLD ld.gold)
-mark_as_advanced(DKV_GOLD)
+# It links a test several times as fast.
+find_program(DKV_MOLD ld.mold)
+mark_as_advanced(DKV_MOLD)
+if(DKV_MOLD)
+  add_link_options(-fuse-ld=mold)
+endif()
 
 # tests-<label>: the test programs of one label, for builds that run only those.
-foreach(label unit sim runtime e2e)
+foreach(label unit sim runtime e2e bench)
   add_custom_target(tests-${label})
 endforeach()
 
@@ -39,7 +42,7 @@ function(dkv_plain NAME)
 endfunction()
 
 # dkv_test(NAME LABEL unit SOURCES a_test.cpp USES dkv_messages): a GoogleTest program, each of whose
-# tests ctest knows by name and LABEL. Labels: unit, sim, runtime, e2e. Under a sanitizer, where a process takes
+# tests ctest knows by name and LABEL. Labels: unit, sim, runtime, e2e, bench. Under a sanitizer, where a process takes
 # 0.1 s to 0.2 s to begin, ctest knows a program as four shards of its tests, whose reports scripts/test counts.
 # OPTIMIZED is for those that compute for minutes. Elsewhere what is tested is optimized, but for templates and inline
 # functions that the test uses too: the linker takes the test's.
@@ -47,9 +50,6 @@ function(dkv_test NAME)
   cmake_parse_arguments(ARG "OPTIMIZED" "LABEL;TIMEOUT" "SOURCES;USES" ${ARGN})
   add_executable(${NAME} ${ARG_SOURCES})
   target_link_libraries(${NAME} PRIVATE ${ARG_USES} GTest::gtest GTest::gtest_main)
-  if(DKV_GOLD)
-    target_link_options(${NAME} PRIVATE -fuse-ld=gold)
-  endif()
   if(NOT ARG_OPTIMIZED)
     dkv_plain(${NAME})
   endif()
@@ -68,6 +68,26 @@ function(dkv_test NAME)
     set_tests_properties(${NAME}-${shard} PROPERTIES LABELS "${ARG_LABEL}" TIMEOUT 900 COST ${ARG_TIMEOUT}
       ENVIRONMENT "GTEST_TOTAL_SHARDS=4;GTEST_SHARD_INDEX=${shard};GTEST_OUTPUT=xml:${PROJECT_BINARY_DIR}/test-reports/${NAME}-${shard}.xml")
   endforeach()
+endfunction()
+
+# dkv_python_tests(PREFIX LABEL): each test_*.py of this folder is one test to ctest, named PREFIX.test_*. They run the
+# programs from the build folder.
+function(dkv_python_tests PREFIX LABEL)
+  file(GLOB modules CONFIGURE_DEPENDS test_*.py)
+  foreach(path ${modules})
+    cmake_path(GET path STEM module)
+    add_test(NAME ${PREFIX}.${module} COMMAND /usr/bin/python3 -m unittest -v ${module} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+    set_tests_properties(${PREFIX}.${module} PROPERTIES LABELS ${LABEL} TIMEOUT 400 COST 500
+      ENVIRONMENT "DKV_PROGRAMS=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_SOURCE_DIR}/gateway/python;PYTHONDONTWRITEBYTECODE=1")
+  endforeach()
+endfunction()
+
+# dkv_runs(LABEL PROGRAM...): the tests of this folder run these programs, so building the folder or the label builds them.
+function(dkv_runs LABEL)
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  add_custom_target(${folder}-programs ALL)
+  add_dependencies(${folder}-programs ${ARGN})
+  add_dependencies(tests-${LABEL} ${ARGN})
 endfunction()
 
 add_subdirectory(messages)

@@ -4,5 +4,3 @@ dkv_library(dkv_topology
           access/tls.cpp
   LINKS dkv_messages
   USES PkgConfig::xxhash PkgConfig::tomlplusplus PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
-# nlohmann/json is slow to compile, and this file seldom changes.
-set_source_files_properties(access/credentials.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

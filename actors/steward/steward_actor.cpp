@@ -12,9 +12,9 @@ namespace dkv {
 namespace {
 /// Shorter than clients wait for an answer.
 constexpr Duration kPatience = 4s;
-constexpr Duration kAskAgainInterval = 200ms;
+constexpr Duration kCommandRetryInterval = 200ms;
 /// Whoever lives.
-constexpr Duration kAnswersWithin = 1s;
+constexpr Duration kSurveyTimeout = 1s;
 /// Who follows a shard is told its last events before it is removed.
 constexpr Duration kFollowersHearWithin = 1s;
 /// A change is withdrawn after this, because the checks before it are no longer current. None is proposed
@@ -178,7 +178,7 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
 /// Paces repeated questions, and wakes the command for the next one.
 bool StewardActor::may_ask(Command& command, TimePoint now) {
   const bool is_due = now >= command.ask_at;
-  if (is_due) command.ask_at = now + kAskAgainInterval;
+  if (is_due) command.ask_at = now + kCommandRetryInterval;
   command.wake_at = std::min(command.wake_at, command.ask_at);
   return is_due;
 }
@@ -196,7 +196,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
         const bool is_subject = node.name == compat::subject_node(command.wanted);
         return survey.answers.contains(node.id) || (is_subject && topology_->is_changed() && !needs_all);
       });
-  if (is_complete || now >= survey.began + kAnswersWithin) return true;
+  if (is_complete || now >= survey.began + kSurveyTimeout) return true;
   if (!may_ask(command, now)) return false;
   const std::uint64_t request =
       survey.request | (needs_all ? compat::kAsksForExtendedFormat : format_question());

@@ -4,8 +4,6 @@ dkv_library(dkv_client
           route_table.cpp scan_round.cpp sender.cpp topology_source.cpp transport.cpp watch.cpp watch_nodes.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
-# Its clock and time are the ones that client.cpp means by other names.
-set_source_files_properties(watch.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_library(distrikv::client ALIAS dkv_client)
 
 # A project that has taken this one in installs its own things.

@@ -4,7 +4,12 @@ dkv_library(dkv_node
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)
 
-dkv_program(distrikvd
-  SOURCES main.cpp logging.cpp options.cpp settings.cpp
-  USES dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::systemd PkgConfig::tomlplusplus)
+add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)
+target_link_libraries(dkv_node_main PRIVATE dkv_options
+  dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::systemd PkgConfig::tomlplusplus)
+dkv_cold(dkv_node_main -Og)
+# main() is in a library, because a program's own sources are linked before the HOT libraries.
+file(CONFIGURE OUTPUT empty.cpp CONTENT "")
+dkv_program(distrikvd SOURCES ${CMAKE_CURRENT_BINARY_DIR}/empty.cpp USES dkv_node_main
+  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_client dkv_coordinator dkv_http)
 install(TARGETS distrikvd)

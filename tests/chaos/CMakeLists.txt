@@ -3,7 +3,7 @@ if(DKV_SANITIZE)
 endif()
 dkv_program(chaos_judge SOURCES judge.cpp USES dkv_linearizability nlohmann_json::nlohmann_json)
 target_compile_options(chaos_judge PRIVATE ${plain_options})
-add_custom_target(chaos)
+add_custom_target(chaos ALL)
 add_dependencies(chaos chaos_judge conformance_driver distrikv distrikvd)
 add_dependencies(tests-e2e chaos)
 

@@ -7,7 +7,7 @@
 namespace dkv::e2e {
 namespace {
 
-const std::vector<std::string> kNodes = {"node-1", "node-2", "node-3", "node-4", "node-5"};
+const std::vector<std::string> kLinkedNodes = {"node-1", "node-2", "node-3", "node-4", "node-5"};
 
 class SlowLinks : public ShardTest {
  protected:
@@ -23,7 +23,7 @@ class SlowLinks : public ShardTest {
     if (const Finished slowed = change_link("node-1", "add"); slowed.code != 0)
       GTEST_SKIP() << "this kernel shapes no links: " << slowed.err;
     ASSERT_EQ(change_link("node-1", "delete").code, 0);
-    start(kNodes, 1);
+    start(kLinkedNodes, 1);
   }
 
   /// Of all that a node sends: as routers do it, the first bytes pass at any speed, and what waits for too
@@ -35,7 +35,7 @@ class SlowLinks : public ShardTest {
     });
   }
   void change_links(const std::string& how) const {
-    for (const std::string& node : kNodes) ASSERT_EQ(change_link(node, how).code, 0) << node;
+    for (const std::string& node : kLinkedNodes) ASSERT_EQ(change_link(node, how).code, 0) << node;
   }
 
   std::unique_ptr<NamespaceCluster> cluster_;

@@ -102,7 +102,7 @@ TEST(Failover, ALostWriteIsNoticedByWhatClientsAreTold) {
 class BrokenRule : public testing::TestWithParam<Mutation> {};
 
 TEST_P(BrokenRule, IsNoticed) {
-  if (seed_count() < kManySeeds) GTEST_SKIP() << "a sanitizer looks at the code, not at the seeds";
+  if (seed_count() < kManySeeds) GTEST_SKIP() << "it needs many seeds: scripts/test --long runs it";
   const auto noticed = notice(GetParam(), 3 * kManySeeds);
   ASSERT_TRUE(noticed) << GetParam().rule << ": " << GetParam().what << ": makes no difference";
   std::printf("%s: %s: %s: %s\n", GetParam().rule, GetParam().what, noticed->how.c_str(),

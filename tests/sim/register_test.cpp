@@ -59,7 +59,7 @@ std::uint64_t first_seed_that_notices(const RegisterRules& rules) {
 }
 
 TEST(SimulatedRegister, NoticesAKeeperThatCountsThoughItLostItsFolder) {
-  if (seed_count() < kManySeeds) GTEST_SKIP() << "a sanitizer looks at the code, not at the seeds";
+  if (seed_count() < kManySeeds) GTEST_SKIP() << "it needs many seeds: scripts/test --long runs it";
   RegisterRules rules;
   rules.tell_folders_apart = SafetyRule::disabled();
   rules.never_older = SafetyRule::disabled();  // or what others remember makes up for it
@@ -67,7 +67,7 @@ TEST(SimulatedRegister, NoticesAKeeperThatCountsThoughItLostItsFolder) {
 }
 
 TEST(SimulatedRegister, NoticesQuorumsThatAreNoMajority) {
-  if (seed_count() < kManySeeds) GTEST_SKIP() << "a sanitizer looks at the code, not at the seeds";
+  if (seed_count() < kManySeeds) GTEST_SKIP() << "it needs many seeds: scripts/test --long runs it";
   RegisterRules rules;
   rules.need_majority = SafetyRule::disabled();
   EXPECT_NE(first_seed_that_notices(rules), 0U);

@@ -14,7 +14,7 @@ inline std::uint64_t seed_count() {
   return set != nullptr ? std::strtoull(set, nullptr, 10) : DKV_SIM_SEEDS;
 }
 
-/// A sanitizer, which looks at the code and not at the seeds, runs fewer.
+/// Sanitizers and the plain scripts/test run fewer.
 inline constexpr std::uint64_t kManySeeds = 100;
 
 inline std::string all_of(const std::vector<std::string>& lines) {

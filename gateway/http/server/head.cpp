@@ -9,7 +9,7 @@ namespace dkv::http {
 
 namespace {
 
-Refusal bad(std::string message) { return {400, "bad_request", std::move(message)}; }
+Refusal bad_head(std::string message) { return {400, "bad_request", std::move(message)}; }
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 
@@ -97,13 +97,13 @@ std::optional<Refusal> HeadParser::request_line(std::string_view line) {
   const auto first = line.find(' ');
   const auto last = line.rfind(' ');
   if (first == line.npos || first == last)
-    return bad("the request line must have the form METHOD TARGET HTTP/1.1");
+    return bad_head("the request line must have the form METHOD TARGET HTTP/1.1");
   head_.method = line.substr(0, first);
   head_.target = line.substr(first + 1, last - first - 1);
-  if (!is_token(head_.method)) return bad("the request method contains invalid characters");
+  if (!is_token(head_.method)) return bad_head("the request method contains invalid characters");
   const auto wrong = [](char c) { return is_control(c) || c == ' '; };
   if (head_.target.empty() || std::any_of(head_.target.begin(), head_.target.end(), wrong)) {
-    return bad("the request target contains a space or control character: percent-encode it");
+    return bad_head("the request target contains a space or control character: percent-encode it");
   }
   return version(line.substr(last + 1));
 }
@@ -118,17 +118,18 @@ std::optional<Refusal> HeadParser::version(std::string_view text) {
   if (text.starts_with("HTTP/")) {
     return Refusal{505, "http_version_not_supported", "unsupported HTTP version; use HTTP/1.1 or HTTP/1.0"};
   }
-  return bad("the request line must end with HTTP/1.1");
+  return bad_head("the request line must end with HTTP/1.1");
 }
 
 std::optional<Refusal> HeadParser::header(std::string_view line) {
   const auto colon = line.find(':');
   if (colon == line.npos || !is_token(line.substr(0, colon))) {
-    return bad("a header must have the form 'Name: value', without a space before the colon or the name");
+    return bad_head(
+        "a header must have the form 'Name: value', without a space before the colon or the name");
   }
   const auto value = trim(line.substr(colon + 1));
   if (std::any_of(value.begin(), value.end(), [](char c) { return is_control(c) && c != '\t'; })) {
-    return bad("a header value contains a control character");
+    return bad_head("a header value contains a control character");
   }
   return known_header(line.substr(0, colon), value);
 }
@@ -136,7 +137,7 @@ std::optional<Refusal> HeadParser::header(std::string_view line) {
 std::optional<Refusal> HeadParser::known_header(std::string_view name, std::string_view value) {
   if (same_name(name, "Content-Length")) return content_length(value);
   if (same_name(name, "Transfer-Encoding")) {
-    if (head_.chunked) return bad("there are two Transfer-Encoding headers");
+    if (head_.chunked) return bad_head("there are two Transfer-Encoding headers");
     if (!same_name(value, "chunked")) {
       return Refusal{411, "length_required", "unsupported Transfer-Encoding; use chunked or Content-Length"};
     }
@@ -155,12 +156,12 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     asked_close_ = asked_close_ || holds_token(value, "close");
     asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
   } else if (same_name(name, "Host")) {
-    if (has_host_) return bad("there are two Host headers");
-    if (!is_host_field(value)) return bad("the Host header must be HOST or HOST:PORT");
+    if (has_host_) return bad_head("there are two Host headers");
+    if (!is_host_field(value)) return bad_head("the Host header must be HOST or HOST:PORT");
     has_host_ = true;
     head_.fields.host = value;
   } else if (same_name(name, "Content-Type")) {
-    if (has_type_) return bad("there are two Content-Type headers");
+    if (has_type_) return bad_head("there are two Content-Type headers");
     has_type_ = true;
     head_.content_type = value;
   } else if (same_name(name, "Content-Range")) {
@@ -206,17 +207,17 @@ void HeadParser::access_header(std::string_view name, std::string_view value) {
 
 std::optional<Refusal> HeadParser::once(std::string_view name, std::string_view value,
                                         std::optional<std::string_view>& field) {
-  if (field) return bad("there are two " + std::string(name) + " headers");
+  if (field) return bad_head("there are two " + std::string(name) + " headers");
   field = value;
   return std::nullopt;
 }
 
 std::optional<Refusal> HeadParser::content_length(std::string_view value) {
-  if (has_length_) return bad("there are two Content-Length headers");
+  if (has_length_) return bad_head("there are two Content-Length headers");
   has_length_ = true;
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   if (value.empty() || !std::all_of(value.begin(), value.end(), is_digit)) {
-    return bad("Content-Length must be a decimal number");
+    return bad_head("Content-Length must be a decimal number");
   }
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), head_.content_length);
   if (parsed.ec != std::errc() || head_.content_length > limits_.body_bytes) {
@@ -226,11 +227,12 @@ std::optional<Refusal> HeadParser::content_length(std::string_view value) {
 }
 
 std::optional<Refusal> HeadParser::finish() {
-  if (!has_host_ && !head_.http_1_0) return bad("the Host header is missing");
+  if (!has_host_ && !head_.http_1_0) return bad_head("the Host header is missing");
   // Whoever stands between may go by the other: then one request would hide in another.
-  if (head_.chunked && has_length_) return bad("send either Content-Length or Transfer-Encoding, not both");
+  if (head_.chunked && has_length_)
+    return bad_head("send either Content-Length or Transfer-Encoding, not both");
   if (head_.chunked && head_.http_1_0)
-    return bad("HTTP/1.0 does not support chunked bodies; send a Content-Length");
+    return bad_head("HTTP/1.0 does not support chunked bodies; send a Content-Length");
   head_.fields.has_body = head_.chunked || head_.content_length > 0;
   head_.keep_alive = !asked_close_ && (!head_.http_1_0 || asked_keep_alive_);
   if (head_.http_1_0) head_.expect_continue = false;  // RFC 9110, 10.1.1: such a client cannot mean it
@@ -262,12 +264,12 @@ std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_
       return Refusal{431, "headers_too_large", "the request headers are too large"};
     }
     if (!whole) return std::optional<std::size_t>();
-    if (end == line_start_ || bytes[end - 1] != '\r') return bad("a line ends without CR LF");
+    if (end == line_start_ || bytes[end - 1] != '\r') return bad_head("a line ends without CR LF");
     const bool empty = end - line_start_ == 1;
     const bool before_request_line = empty && line_start_ == 0;
     line_start_ = scanned_;
     if (before_request_line) continue;  // RFC 9112, 2.2: some clients end a body with a line of its own
-    if (empty && lines_ == 0) return bad("the request line is empty");
+    if (empty && lines_ == 0) return bad_head("the request line is empty");
     if (empty) return std::optional(scanned_);
     if (++lines_ > limits_.headers + 1) {
       return Refusal{431, "headers_too_large",
