@@ -307,16 +307,14 @@ class Restore(RebuildTest):
         self.assertEqual((result["restored"], result["resumed_after"]), (400, 300))
         self.assertEqual(self.contents(target), records | changes)
 
-    def test_an_empty_prefix_overwrites_nothing_unasked(self) -> None:
+    def test_an_empty_prefix_selects_all_keys_with_a_warning(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"])
         self.fill(cluster, {"changed": "old", "deleted": "old"})
         folder, client = self.back_up(cluster), self.client(cluster)
         client.execute([distrikv.put("changed", "new"), distrikv.delete("deleted")])
-        self.assertIn("confirm with --everything", self.refused(cluster, 2, folder, "--prefix", "", "--overwrite", "--yes"))
-        self.assertEqual(self.contents(cluster), {"changed": "new"})
         self.assertIn("--prefix is empty", self.refused(cluster, 0, folder, "--prefix", "", "--yes"))
         self.assertEqual(self.contents(cluster), {"changed": "new", "deleted": "old"})
-        for confirmation in ["--everything", "--yes"], ["--prefix", "", "--everything", "--yes"], ["--prefix", ""]:
+        for confirmation in ["--everything", "--yes"], ["--prefix", "", "--yes"], ["--prefix", ""]:
             client.put("changed", "new")
             self.assertEqual(self.restored(cluster, folder, "--overwrite", *confirmation, text="test\n")["restored"], 1)
 

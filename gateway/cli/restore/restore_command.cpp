@@ -81,7 +81,7 @@ class RestoreCommand final : public Command {
   }
 
  private:
-  /// An empty prefix selects all keys, but may be an unset shell variable. So it never overwrites unasked.
+  /// An empty prefix selects all keys, as in 0.1.2. It may be an unset shell variable, hence the warning.
   Result<void> choose_keys() {
     if (selects_all_ && !settings_.prefix) settings_.prefix.emplace();
     if (!settings_.prefix) {
@@ -90,11 +90,6 @@ class RestoreCommand final : public Command {
       return Error{Errc::bad_request, "--after, --before and --shard need --prefix or --everything"};
     }
     if (selects_all_ || !settings_.prefix->empty()) return {};
-    if (settings_.overwrites && settings_.is_confirmed && !settings_.is_dry_run) {
-      return Error{Errc::bad_request,
-                   "--prefix is empty, so this would overwrite keys of every prefix; give it a value, or "
-                   "confirm with --everything"};
-    }
     warn("--prefix is empty, so keys of every prefix are selected; write --everything if that is intended");
     return {};
   }
