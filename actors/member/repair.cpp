@@ -133,7 +133,7 @@ std::string Repair::next_step(bool has_successor) const {
   if (const std::string obstacle = obstacle_.value_or(""); !obstacle.empty()) return kNotRebuilt + obstacle;
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
   return "It will be rebuilt once the primary " + primary +
-         " has scrubbed its own store. A primary of an older release cannot do that; upgrade it";
+         " has scrubbed its own store. A primary older than 0.2.0 cannot do that; upgrade it";
 }
 
 }  // namespace dkv

@@ -23,7 +23,7 @@ bool HistoryGuard::take(Result<std::string>& answer, std::uint64_t registered) {
   }
   if (answer.error().code != Errc::bad_request) return true;
   is_primary_old_ = true;
-  answer = Error{Errc::unavailable, "its primary runs an older release"};
+  answer = Error{Errc::unavailable, "its primary is older than 0.2.0"};
   const std::uint64_t stored = std::exchange(state_, registered);
   return stored == 0 || stored == registered;
 }
