@@ -36,9 +36,9 @@ class Command {
   virtual Help help() const = 0;
   /// Binds the command's own arguments and options to its fields.
   virtual void declare(Usage& /*usage*/) {}
-  /// Called at most once, after parsing. Prints results to stdout and errors to stderr. Returns the exit
-  /// code.
-  virtual int run(const GlobalOptions& options) = 0;
+  /// Called at most once, after parsing. Prints the results, and returns the exit code. The caller passes an
+  /// error to report().
+  virtual Result<int> run(const GlobalOptions& options) = 0;
 };
 
 using Commands = std::vector<std::unique_ptr<Command>>;

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <iostream>
 
 #include "gateway/escaping.hpp"
 #include "topology/access/keys.hpp"
@@ -56,18 +57,26 @@ int report(const Error& error, bool json) {
   return exit_code_of(error.code);
 }
 
+int conclude(const Result<int>& result, bool json) { return result ? *result : report(result.error(), json); }
+
 void print(const Json& json) {
   const std::string text = json.dump(2, ' ', false, Json::error_handler_t::replace);
   std::puts(escape_json_controls(text).c_str());
 }
 
-int print_message(const std::string& message, bool json) {
-  if (json) {
-    print({{"message", message}});
-  } else {
-    print_escaped(message);
-  }
+int print_answer(bool json, const Json& fields, const std::string& text) {
+  json ? print(fields) : print_escaped(text);
   return kOk;
+}
+
+int print_message(const std::string& message, bool json) {
+  return print_answer(json, {{"message", message}}, message);
+}
+
+bool is_confirmed(const char* kind, const std::string& name) {
+  std::fprintf(stderr, "Type the %s name (%s) to confirm: ", kind, name.c_str());
+  std::string typed;
+  return std::getline(std::cin, typed) && typed == name;
 }
 
 void warn(const std::string& text) { print_escaped("distrikv: warning: " + text, stderr); }

@@ -32,10 +32,19 @@ void print_escaped(std::string_view text, std::FILE* stream = stdout);
 /// Prints the error to stderr and, with `json`, also to stdout. Returns its exit code.
 int report(const Error& error, bool json);
 
+/// The exit code of a command's result. Reports an error.
+int conclude(const Result<int>& result, bool json);
+
 void print(const Json& json);
+
+/// Prints `fields` with `json`, and otherwise `text` through print_escaped(). Returns kOk.
+int print_answer(bool json, const Json& fields, const std::string& text);
 
 /// Prints a result that is only text, or {"message": ...} with `json`. Returns kOk.
 int print_message(const std::string& message, bool json);
+
+/// Asks the user to type the name of a shard or cluster. `kind` says which.
+bool is_confirmed(const char* kind, const std::string& name);
 
 /// Prints a warning to stderr.
 void warn(const std::string& text);

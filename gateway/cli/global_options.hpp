@@ -35,4 +35,9 @@ std::string credentials_path(const GlobalOptions& options);
 Result<ClientOptions> client_options(const GlobalOptions& options,
                                      std::chrono::milliseconds default_timeout = kDefaultTimeout);
 
+inline ClientOptions with_deadline(ClientOptions options, std::chrono::milliseconds deadline) {
+  options.deadline = deadline;
+  return options;
+}
+
 }  // namespace dkv::cli

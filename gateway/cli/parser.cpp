@@ -182,7 +182,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
     // --help and --version also throw, with code 0.
     return error.get_exit_code() == 0 ? app.exit(error) : report_usage(app, error);
   }
-  const int result = chosen->run(options);
+  const int result = conclude(chosen->run(options), options.json);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     std::fprintf(stderr, "distrikv: cannot write to stdout\n");
     return kUnavailable;

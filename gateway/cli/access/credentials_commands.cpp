@@ -22,20 +22,24 @@ class CredentialsCommand : public Command {
     return described;
   }
 
-  int run(const GlobalOptions& options) final {
-    const auto instructions = change_files();
-    return instructions ? print_message(*instructions, options.json)
-                        : report(instructions.error(), options.json);
+  void declare(Usage& usage) final {
+    usage.argument("DIR", path_, "The folder with the cluster's credentials").not_empty();
+    declare_options(usage);
+  }
+
+  Result<int> run(const GlobalOptions& options) final {
+    const auto instructions = change_files(path_);
+    if (!instructions) return instructions.error();
+    return print_message(*instructions, options.json);
   }
 
  private:
   virtual Help describe() const = 0;
-  virtual Result<std::string> change_files() = 0;
-};
+  virtual void declare_options(Usage& usage) = 0;
+  virtual Result<std::string> change_files(const Path& path) = 0;
 
-void declare_folder(Usage& usage, std::string& path) {
-  usage.argument("DIR", path, "The folder with the cluster's credentials").not_empty();
-}
+  std::string path_;
+};
 
 void declare_source(Usage& usage, CertificateSource& source) {
   Option::exclusive(
@@ -49,9 +53,7 @@ void declare_source(Usage& usage, CertificateSource& source) {
 }
 
 class CredentialsNewCommand final : public CredentialsCommand {
- public:
-  void declare(Usage& usage) override {
-    declare_folder(usage, path_);
+  void declare_options(Usage& usage) override {
     usage.option("--topology", "FILE", topology_file_, "The cluster's topology file").required().not_empty();
     usage
         .option("--token-file", "FILE", wanted_.token_file,
@@ -62,7 +64,6 @@ class CredentialsNewCommand final : public CredentialsCommand {
         .not_empty();
   }
 
- private:
   Help describe() const override {
     return {
         .name = "new",
@@ -75,28 +76,24 @@ class CredentialsNewCommand final : public CredentialsCommand {
             "distrikv credentials new secrets --topology cluster.toml --certificates certs --ca root.pem\n"};
   }
 
-  Result<std::string> change_files() override {
+  Result<std::string> change_files(const Path& path) override {
     const auto topology = load_topology(topology_file_);
     if (!topology) return Error{Errc::bad_request, topology.error().message};
-    return create_credentials(path_, *topology, wanted_);
+    return create_credentials(path, *topology, wanted_);
   }
 
-  std::string path_;
   std::string topology_file_;
   NewCredentials wanted_;
 };
 
 class CredentialsIssueCommand final : public CredentialsCommand {
- public:
-  void declare(Usage& usage) override {
-    declare_folder(usage, path_);
+  void declare_options(Usage& usage) override {
     usage.option("--node", "NAME", node_, "The node's name").required();
     usage.option("--host", "ADDRESS", hosts_,
                  "An address or host name to add to the certificate (repeatable)");
     declare_source(usage, source_);
   }
 
- private:
   Help describe() const override {
     return {.name = "issue",
             .summary = "Create the folder of a new node, or renew a node's certificate",
@@ -106,22 +103,19 @@ class CredentialsIssueCommand final : public CredentialsCommand {
                 "distrikv credentials issue secrets --node delhi\n"};
   }
 
-  Result<std::string> change_files() override {
-    const auto folder = CredentialsFolder::open(path_);
+  Result<std::string> change_files(const Path& path) override {
+    const auto folder = CredentialsFolder::open(path);
     if (!folder) return folder.error();
     return issue_node(*folder, node_, hosts_, source_);
   }
 
-  std::string path_;
   std::string node_;
   std::vector<std::string> hosts_;
   CertificateSource source_;
 };
 
 class CredentialsRotateCommand final : public CredentialsCommand {
- public:
-  void declare(Usage& usage) override {
-    declare_folder(usage, path_);
+  void declare_options(Usage& usage) override {
     usage.choice("WHAT", is_ca_, {{"ca", true}, {"node-key", false}}, "What to replace").required();
     usage
         .choice("STEP", step_,
@@ -135,7 +129,6 @@ class CredentialsRotateCommand final : public CredentialsCommand {
     declare_source(usage, source_);
   }
 
- private:
   Help describe() const override {
     return {
         .name = "rotate",
@@ -149,18 +142,17 @@ class CredentialsRotateCommand final : public CredentialsCommand {
             "distrikv credentials rotate secrets node-key switch\n"};
   }
 
-  Result<std::string> change_files() override {
+  Result<std::string> change_files(const Path& path) override {
     if (!ca_file_.empty() && !(is_ca_ && step_ == RotationStep::add))
       return Error{Errc::bad_request, "--ca applies only to ca add"};
     const bool has_source = !source_.own_folder.empty() || source_.days != kDefaultCertificateDays;
     if (has_source && !(is_ca_ && step_ == RotationStep::switch_to))
       return Error{Errc::bad_request, "--certificates and --days apply only to ca switch"};
-    const auto folder = CredentialsFolder::open(path_);
+    const auto folder = CredentialsFolder::open(path);
     if (!folder) return folder.error();
     return is_ca_ ? rotate_ca(*folder, step_, ca_file_, source_) : rotate_node_key(*folder, step_);
   }
 
-  std::string path_;
   bool is_ca_ = false;
   RotationStep step_ = RotationStep::add;
   std::string ca_file_;
@@ -168,13 +160,8 @@ class CredentialsRotateCommand final : public CredentialsCommand {
 };
 
 class CredentialsRefreshCommand final : public CredentialsCommand {
- public:
-  void declare(Usage& usage) override {
-    declare_folder(usage, path_);
-    usage.argument("FILE", files_, "Credentials files");
-  }
+  void declare_options(Usage& usage) override { usage.argument("FILE", files_, "Credentials files"); }
 
- private:
   Help describe() const override {
     return {.name = "refresh",
             .summary = "Update credentials files after a step of a rotation",
@@ -182,13 +169,12 @@ class CredentialsRefreshCommand final : public CredentialsCommand {
             .examples = "distrikv credentials refresh secrets /etc/shop/distrikv.json\n"};
   }
 
-  Result<std::string> change_files() override {
-    const auto folder = CredentialsFolder::open(path_);
+  Result<std::string> change_files(const Path& path) override {
+    const auto folder = CredentialsFolder::open(path);
     if (!folder) return folder.error();
     return refresh_client_files(*folder, files_);
   }
 
-  std::string path_;
   std::vector<std::string> files_;
 };
 

@@ -26,18 +26,13 @@ std::string done_message(const rpc::Control& command) {
   return (is_rotation(command) ? "replaced the token of user " : "added user ") + command.user.name;
 }
 
-int print_token(const GlobalOptions& options, rpc::Control command) {
+Result<int> print_token(const GlobalOptions& options, rpc::Control command) {
   auto registry = UserRegistry::open(options);
-  if (!registry) return report(registry.error(), options.json);
+  if (!registry) return registry.error();
   const std::string token = new_token();
   set_token(command.user, token);
-  if (const auto allowed = registry->rehearse(command); !allowed)
-    return report(allowed.error(), options.json);
-  if (options.json) {
-    print({{"user", command.user.name}, {"token", token}});
-  } else {
-    std::printf("%s\n", token.c_str());
-  }
+  if (const auto allowed = registry->rehearse(command); !allowed) return allowed.error();
+  print_answer(options.json, {{"user", command.user.name}, {"token", token}}, token);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
     return report({Errc::io_error, "the token could not be printed, so nothing was changed"}, false);
   if (const auto changed = registry->change(command); !changed) {
@@ -189,14 +184,12 @@ class TokenFile {
 
 }  // namespace
 
-int issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out) {
+Result<int> issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out) {
   if (out.empty()) return print_token(options, std::move(command));
   const std::string user = command.user.name;
   const auto message = TokenFile(options, std::move(command), out).issue();
-  if (!message) return report(message.error(), options.json);
-  if (!options.json) return print_message(*message, false);
-  print({{"user", user}, {"file", out}, {"message", *message}});
-  return kOk;
+  if (!message) return message.error();
+  return print_answer(options.json, {{"user", user}, {"file", out}, {"message", *message}}, *message);
 }
 
 }  // namespace dkv::cli

@@ -14,6 +14,6 @@ namespace dkv::cli {
 ///
 /// Until the cluster confirms the command, the file is called OUT.USER.pending. The same command takes the
 /// token from there when it is repeated.
-int issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out);
+Result<int> issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out);
 
 }  // namespace dkv::cli

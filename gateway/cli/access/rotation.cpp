@@ -37,10 +37,10 @@ std::string update_clients(const CredentialsFolder& folder) {
          folder.path().string() + " FILE...\n";
 }
 
-template <class Predicate>
-std::size_t count_nodes(const CredentialsFolder& folder, const Predicate& predicate) {
-  const auto holds = [&](const std::string& node) { return predicate(folder.node_folder(node)); };
-  return static_cast<std::size_t>(std::count_if(folder.nodes().begin(), folder.nodes().end(), holds));
+/// The instructions after a change of the trusted CAs.
+std::string copy_ca(const CredentialsFolder& folder) {
+  return copy_to_nodes(folder, kCaFile) + "\n- Copy " + (folder.path() / kCaFile).string() +
+         " to all HTTP clients.\n" + update_clients(folder);
 }
 
 Result<void> remove_file(const Path& path) {
@@ -70,7 +70,8 @@ bool uses_ca(const Path& node_folder, const std::string& ca) {
 }
 
 std::size_t nodes_using_ca(const CredentialsFolder& folder, const std::string& ca) {
-  return count_nodes(folder, [&](const Path& node) { return uses_ca(node, ca); });
+  const auto uses = [&](const std::string& node) { return uses_ca(folder.node_folder(node), ca); };
+  return static_cast<std::size_t>(std::ranges::count_if(folder.nodes(), uses));
 }
 
 /// Stores the new CA, unless an earlier `add` has done so.
@@ -107,9 +108,8 @@ Result<std::string> add_ca(const CredentialsFolder& folder, const std::string& c
   if (auto done = distribute_ca(folder, pem::only_certificates(folder.ca() + *next)); !done)
     return done.error();
   const bool has_key = is_present(folder.path() / kNextCaKeyFile);
-  return "Step 1 of 3: the old and the new CA are both trusted. No restart is needed.\n" +
-         copy_to_nodes(folder, kCaFile) + "\n- Copy " + (folder.path() / kCaFile).string() +
-         " to all HTTP clients.\n" + update_clients(folder) + "When every client trusts both, run: " +
+  return "Step 1 of 3: the old and the new CA are both trusted. No restart is needed.\n" + copy_ca(folder) +
+         "When every client trusts both, run: " +
          rotate_command(folder, has_key ? "ca switch" : "ca switch --certificates FOLDER");
 }
 
@@ -171,9 +171,8 @@ Result<std::string> cancel_ca(const CredentialsFolder& folder, const std::string
   Result<void> done = distribute_ca(folder, previous);
   if (done) done = end_ca_rotation(folder);
   if (!done) return done.error();
-  return "The rotation is cancelled: only the old CA is trusted.\n" + copy_to_nodes(folder, kCaFile) +
-         "\n- Copy " + (folder.path() / kCaFile).string() + " to all HTTP clients.\n" +
-         update_clients(folder) + "You can then start again.";
+  return "The rotation is cancelled: only the old CA is trusted.\n" + copy_ca(folder) +
+         "You can then start again.";
 }
 
 Result<std::string> drop_ca(const CredentialsFolder& folder, const std::string& next) {
@@ -186,9 +185,8 @@ Result<std::string> drop_ca(const CredentialsFolder& folder, const std::string& 
     done = remove_file(folder.path() / kCaKeyFile);
   if (done) done = end_ca_rotation(folder);
   if (!done) return done.error();
-  return "Step 3 of 3: only the new CA is trusted. No restart is needed.\n" + copy_to_nodes(folder, kCaFile) +
-         "\n- Copy " + (folder.path() / kCaFile).string() + " to all HTTP clients.\n" +
-         update_clients(folder) + "The rotation is then complete.";
+  return "Step 3 of 3: only the new CA is trusted. No restart is needed.\n" + copy_ca(folder) +
+         "The rotation is then complete.";
 }
 
 /// Writes the first node's file last, so that CredentialsFolder::node_keys() shows whether the step is
@@ -205,10 +203,11 @@ Result<void> distribute_keys(const CredentialsFolder& folder, const std::vector<
 }
 
 std::size_t nodes_using_key(const CredentialsFolder& folder, const KeyPair& key) {
-  return count_nodes(folder, [&](const Path& node) {
-    const auto keys = read_node_keys(node / kNodeKeyFile);
+  const auto uses = [&](const std::string& node) {
+    const auto keys = read_node_keys(folder.node_folder(node) / kNodeKeyFile);
     return keys && keys->front() == key;
-  });
+  };
+  return static_cast<std::size_t>(std::ranges::count_if(folder.nodes(), uses));
 }
 
 Result<std::string> add_node_key(const CredentialsFolder& folder, const KeyPair& next) {

@@ -7,7 +7,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/http/json.hpp"
 #include "topology/check.hpp"
 
 namespace dkv::cli {
@@ -78,13 +78,12 @@ class UserCommand : public Command {
   User& user() { return command_.user; }
 
   /// Sends the command about an existing user, and prints `message` when it is done.
-  int change(const GlobalOptions& options, const std::string& message) {
+  Result<int> change(const GlobalOptions& options, const std::string& message) {
     auto registry = UserRegistry::open(options);
-    if (!registry) return report(registry.error(), options.json);
+    if (!registry) return registry.error();
     const auto before = registry->find(user().name);
-    if (!before) return report(before.error(), options.json);
-    if (const auto changed = registry->change(command_); !changed)
-      return report(changed.error(), options.json);
+    if (!before) return before.error();
+    if (const auto changed = registry->change(command_); !changed) return changed.error();
     warn_of_surprises(*before);
     return print_message(message, options.json);
   }
@@ -111,8 +110,8 @@ class UserAddCommand final : public UserCommand {
             .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override {
-    if (const auto valid = grants_.append_to(user()); !valid) return report(valid.error(), options.json);
+  Result<int> run(const GlobalOptions& options) override {
+    if (const auto valid = grants_.append_to(user()); !valid) return valid.error();
     return issue_token(options, command(), out_);
   }
 
@@ -125,17 +124,6 @@ class UserAddCommand final : public UserCommand {
   GrantOptions grants_;
   std::string out_;
 };
-
-Json user_json(const User& user) {
-  Json grants = Json::array();
-  for (const Grant& grant : user.grants) {
-    Json one;
-    set_bytes(one, "prefix", grant.prefix);
-    one["access"] = name_of(grant.access);
-    grants.push_back(std::move(one));
-  }
-  return {{"name", user.name}, {"role", name_of(user.role)}, {"grants", std::move(grants)}};
-}
 
 /// One row per grant.
 void print_users(const std::vector<User>& users) {
@@ -165,13 +153,11 @@ class UserListCommand final : public Command {
             .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const auto registry = UserRegistry::open(options);
-    if (!registry) return report(registry.error(), options.json);
+    if (!registry) return registry.error();
     if (options.json) {
-      Json users = Json::array();
-      for (const User& user : registry->users()) users.push_back(user_json(user));
-      print({{"users", std::move(users)}});
+      print(Json::parse(http::users_json(registry->users())));
     } else {
       print_users(registry->users());
     }
@@ -192,10 +178,10 @@ class UserGrantCommand final : public UserCommand {
             .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override {
-    if (const auto valid = grants_.append_to(user()); !valid) return report(valid.error(), options.json);
+  Result<int> run(const GlobalOptions& options) override {
+    if (const auto valid = grants_.append_to(user()); !valid) return valid.error();
     if (user().grants.empty() && user().role == UserRole::user)
-      return report({Errc::bad_request, "nothing to grant: use --read, --write or --role"}, options.json);
+      return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
     return change(options, "updated user " + user().name);
   }
 
@@ -225,12 +211,11 @@ class UserRevokeCommand final : public UserCommand {
             .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     if (const auto valid = append_grants(user(), Access::read, prefixes_, all_, "--all-prefixes"); !valid)
-      return report(valid.error(), options.json);
+      return valid.error();
     if (user().grants.empty() && user().role == UserRole::user)
-      return report({Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"},
-                    options.json);
+      return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
     return change(options, "user " + user().name + " does not have these rights now");
   }
 
@@ -274,7 +259,7 @@ class UserRotateCommand final : public UserCommand {
             .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override { return issue_token(options, command(), out_); }
+  Result<int> run(const GlobalOptions& options) override { return issue_token(options, command(), out_); }
 
  private:
   void declare_options(Usage& usage) override { declare_out(usage, out_); }
@@ -296,7 +281,9 @@ class UserRemoveCommand final : public UserCommand {
         .exit_codes = kUserExitCodes};
   }
 
-  int run(const GlobalOptions& options) override { return change(options, "removed user " + user().name); }
+  Result<int> run(const GlobalOptions& options) override {
+    return change(options, "removed user " + user().name);
+  }
 };
 
 }  // namespace

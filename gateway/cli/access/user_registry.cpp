@@ -25,11 +25,6 @@ constexpr std::chrono::milliseconds kCommandDeadline = 6s;
 constexpr std::chrono::milliseconds kSpreadsWithin = 3s;
 constexpr std::chrono::milliseconds kRetryPause = 50ms;
 
-ClientOptions with_deadline(ClientOptions options, std::chrono::milliseconds deadline) {
-  options.deadline = deadline;
-  return options;
-}
-
 bool is_transient(const Error& error) {
   return error.code == Errc::unavailable || error.code == Errc::unknown_outcome ||
          error.code == Errc::overloaded;

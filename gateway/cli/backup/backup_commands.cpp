@@ -65,12 +65,11 @@ class BackupCommand final : public Command {
     usage.flag("--full-speed", settings_.full_speed, "Do not slow down while clients keep the cluster busy");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     if (settings_.folder.empty())
-      return report({Errc::bad_request, "DIR is required, as in: distrikv backup /backups/shop"},
-                    options.json);
+      return Error{Errc::bad_request, "DIR is required, as in: distrikv backup /backups/shop"};
     const auto client = client_options(options);
-    if (!client) return report(client.error(), options.json);
+    if (!client) return client.error();
     settings_.patience = options.timeout.value_or(kBackupPatience);
     raise_open_file_limit();
     configure_allocator_for_streams();
@@ -82,7 +81,7 @@ class BackupCommand final : public Command {
       print_line({{"error", {{"code", name_of(done.error().code)}, {"message", done.error().message}}}});
       return report(done.error(), false);
     }
-    if (!done) return report(done.error(), options.json);
+    if (!done) return done.error();
     if (settings_.follow && !options.json) {
       std::printf("Stopped. Restore points added: %llu. The last is %s\n",
                   static_cast<unsigned long long>(totals_.points),
@@ -142,9 +141,9 @@ class BackupListCommand final : public Command {
     usage.flag("--all", shows_all_, "Show every point instead of ranges");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const auto points = backup::list_points(folder_);
-    if (!points) return report(points.error(), options.json);
+    if (!points) return points.error();
     if (lacks_files(*points))
       warn("files are missing or damaged; run distrikv backup verify to see which points can be restored");
     warn_about_times(*points);
@@ -229,7 +228,7 @@ class BackupVerifyCommand final : public Command {
     rate_.declare(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     ProgressMeter meter("Checking", ProgressMeter::Unit::bytes);
     const auto check = backup::check_folder(folder_, [&](std::uint64_t done, std::uint64_t total) {
       rate_.wait(done - meter.done());
@@ -237,10 +236,7 @@ class BackupVerifyCommand final : public Command {
       meter.set_done(done);
     });
     meter.clear();
-    if (!check) {
-      const int code = report(check.error(), options.json);
-      return check.error().code == Errc::corrupt ? kProblems : code;
-    }
+    if (!check) return report_backup_error(check.error(), options.json);
     const bool is_intact = check->problems.empty() && check->points > 0;
     if (options.json) {
       print({{"ok", is_intact},

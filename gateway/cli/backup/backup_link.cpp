@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "gateway/cli/global_options.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
 #include "topology/lineage.hpp"
@@ -20,11 +21,6 @@ constexpr std::chrono::seconds kBackupScoutDeadline{1};
 constexpr std::chrono::milliseconds kUsageSampleInterval{300};
 constexpr std::uint64_t kBusyOperationsPerSecond = 2000;
 
-ClientOptions with_backup_deadline(ClientOptions options, std::chrono::seconds deadline) {
-  options.deadline = deadline;
-  return options;
-}
-
 std::uint64_t operations_per_second(const NodeUsage& before, const NodeUsage& after) {
   const std::uint64_t earlier = before.reads + before.writes;
   const std::uint64_t later = after.reads + after.writes;
@@ -35,8 +31,8 @@ std::uint64_t operations_per_second(const NodeUsage& before, const NodeUsage& af
 }  // namespace
 
 BackupLink::BackupLink(const ClientOptions& options)
-    : client_(with_backup_deadline(options, kBackupRoundDeadline)),
-      scout_(with_backup_deadline(options, kBackupScoutDeadline)) {}
+    : client_(with_deadline(options, kBackupRoundDeadline)),
+      scout_(with_deadline(options, kBackupScoutDeadline)) {}
 
 Result<void> BackupLink::refresh(bool must_confirm) {
   const auto known = topology_ ? topology_ : client_.topology();

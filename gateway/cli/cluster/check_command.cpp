@@ -187,23 +187,15 @@ int code_of(const std::vector<FileDamage>& files, const std::vector<ShardReport>
   return std::any_of(reports.begin(), reports.end(), is_unchecked) ? kUnavailable : kOk;
 }
 
-int check_folder(const std::string& path, bool json) {
+Result<int> check_folder(const std::string& path, bool json) {
   const auto data = DataFolder::inspect(path);
-  if (!data) {
-    report(data.error(), json);
-    return kUnavailable;
-  }
+  if (!data) return data.error();
   const auto node = data->node_name();
   const auto names = data->shard_names();
-  if (!names || (!node && node.error().code != Errc::corrupt)) {
-    report(names ? node.error() : names.error(), json);
-    return kUnavailable;
-  }
+  if (!names) return names.error();
+  if (!node && node.error().code != Errc::corrupt) return node.error();
   const auto files = check_small_files(*data);
-  if (!files) {
-    report(files.error(), json);
-    return kUnavailable;
-  }
+  if (!files) return files.error();
   const std::vector<ShardReport> reports = check_with_progress(*data, *names);
   const int code = code_of(*files, reports);
   if (json) {
@@ -235,7 +227,12 @@ class CheckCommand final : public Command {
 
   void declare(Usage& usage) override { usage.argument("DATA_DIR", path_, "Data folder").not_empty(); }
 
-  int run(const GlobalOptions& options) override { return check_folder(path_, options.json); }
+  Result<int> run(const GlobalOptions& options) override {
+    auto checked = check_folder(path_, options.json);
+    if (checked) return checked;
+    report(checked.error(), options.json);
+    return kUnavailable;
+  }
 
  private:
   std::string path_;

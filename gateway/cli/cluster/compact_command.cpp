@@ -60,16 +60,16 @@ class CompactCommand final : public Command {
     usage.option("--on", "NODE", node_name_, "Only the copies on this node (default: all)").not_empty();
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options, kCompactPatience);
-    if (!made) return report(made.error(), options.json);
+    if (!made) return made.error();
     patience_ = made->deadline;
     made->deadline = std::min<std::chrono::milliseconds>(patience_, kDefaultTimeout);
     Observer client(*made);
     const auto view = look_at_cluster(client, StatusDetail::usage);
-    if (!view) return report(explained(view.error()), options.json);
-    if (auto chosen = choose_copies(*view); !chosen) return report(chosen.error(), options.json);
-    if (auto ran = compact_all(client); !ran) return report(explained(ran.error()), options.json);
+    if (!view) return explained(view.error());
+    if (auto chosen = choose_copies(*view); !chosen) return chosen.error();
+    if (auto ran = compact_all(client); !ran) return explained(ran.error());
     options.json ? print(copies_json()) : print_copies();
     return has_failures() ? kUnavailable : kOk;
   }

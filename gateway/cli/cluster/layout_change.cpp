@@ -223,15 +223,12 @@ void await_keepers(Observer& observer, std::chrono::duration<double> patience) {
 
 }  // namespace
 
-int change_layout(const GlobalOptions& options, rpc::Control command) {
-  auto made = client_options(options);
-  if (!made) return report(made.error(), options.json);
-  ClientOptions observing = *made;
-  observing.deadline = kStatusAnswersWithin;
-  Observer observer(observing);
+Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
+  const auto made = client_options(options);
+  if (!made) return made.error();
+  Observer observer(with_deadline(*made, kStatusAnswersWithin));
   // Of each question: a node that dies is not waited for, and another one is asked.
-  made->deadline = kLayoutAnswersWithin;
-  Sender sender(std::move(*made));
+  Sender sender(with_deadline(*made, kLayoutAnswersWithin));
   const auto patience = options.timeout.value_or(kDefaultTimeout);
   // The timeout runs from the first failure, because waiting for one dead node can use all of it.
   constexpr auto kNotFailing = std::chrono::steady_clock::time_point::max();
@@ -260,11 +257,11 @@ int change_layout(const GlobalOptions& options, rpc::Control command) {
       // It is not to be started again if somebody stops it meanwhile.
       if (command.action == rpc::ControlAction::rebalance) command.action = rpc::ControlAction::await_moves;
     } else if (why.code != Errc::unavailable && why.code != Errc::unknown_outcome) {
-      return report(why, options.json);
+      return why;
     } else {
       if (why.code == Errc::unknown_outcome) undecided = why;
       failing_since = std::min(failing_since, now);
-      if (now - failing_since >= patience) return report(undecided.value_or(why), options.json);
+      if (now - failing_since >= patience) return undecided.value_or(why);
     }
     std::this_thread::sleep_for(kBetweenQuestions);
   }

@@ -8,6 +8,6 @@ namespace dkv::cli {
 
 /// Repeats the command until it is complete, on another node if one fails, and prints progress to stderr. The
 /// timeout applies only while no node accepts the command. Returns the exit code.
-int change_layout(const GlobalOptions& options, rpc::Control command);
+Result<int> change_layout(const GlobalOptions& options, rpc::Control command);
 
 }  // namespace dkv::cli

@@ -3,7 +3,6 @@
 // what that may lose, and wants to be sure.
 #include <algorithm>
 #include <cstdio>
-#include <iostream>
 #include <optional>
 #include <thread>
 
@@ -42,11 +41,11 @@ class Attempt {
   double seconds() const { return std::chrono::duration<double>(Clock::now() - began_).count(); }
   /// A question about the cluster.
   Result<ClusterView> look() const {
-    Observer client(with_deadline(std::min(kQuestionTime, left())));
+    Observer client(with_deadline(options_, std::min(kQuestionTime, left())));
     return look_at_cluster(client);
   }
   Result<std::string> ask(const NodeInfo& node, rpc::Control control) const {
-    Client client(with_deadline(left()));
+    Client client(with_deadline(options_, left()));
     return client.control(node.rpc, std::move(control));
   }
   void pause() const { std::this_thread::sleep_for(std::min(kPause, left())); }
@@ -54,11 +53,6 @@ class Attempt {
  private:
   std::chrono::milliseconds left() const {
     return std::max(1ms, std::chrono::duration_cast<std::chrono::milliseconds>(ends_ - Clock::now()));
-  }
-  ClientOptions with_deadline(std::chrono::milliseconds deadline) const {
-    ClientOptions options = options_;
-    options.deadline = deadline;
-    return options;
   }
 
   ClientOptions options_;
@@ -133,10 +127,10 @@ int report_leader(const GlobalOptions& options, const Attempt& attempt, const Sh
 }
 
 /// Waits until the new primary serves, and says who it is; returns the exit code.
-int report_new_primary(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& before,
-                       const std::string& old_primary, const std::string& done) {
+Result<int> report_new_primary(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& before,
+                               const std::string& old_primary, const std::string& done) {
   const auto view = await_new_primary(attempt, before);
-  if (!view) return report(view.error(), options.json);
+  if (!view) return view.error();
   const ShardInfo& shard = *view->topology->find_shard(before.id);
   return report_leader(options, attempt, shard, view->name_of(shard.primary), old_primary, done);
 }
@@ -156,13 +150,6 @@ std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
     }
   }
   return {};
-}
-
-/// By typing the shard's name.
-bool is_confirmed(const std::string& shard) {
-  std::fprintf(stderr, "Type the shard name (%s) to confirm: ", shard.c_str());
-  std::string typed;
-  return std::getline(std::cin, typed) && typed == shard;
 }
 
 bool is_isolated(const ClusterView& view, const NodeInfo& node) {
@@ -235,48 +222,47 @@ Result<std::string> force(const Attempt& attempt, const ShardInfo& shard, const 
 
 /// Has the register begin anew, then the copy lead; unless the members that are left have found a primary by
 /// themselves, with everything that any of them has.
-int promote_without_missing(const GlobalOptions& options, const ClientOptions& client,
-                            const ClusterView& before, const ShardInfo& shard, const NodeInfo& node,
-                            bool yes) {
+Result<int> promote_without_missing(const GlobalOptions& options, const ClientOptions& client,
+                                    const ClusterView& before, const ShardInfo& shard, const NodeInfo& node,
+                                    bool yes) {
   const std::string& old_primary = before.name_of(shard.primary);
   const Attempt attempt(client);
   const auto begun = begin_register_anew(attempt, shard, node);
-  if (!begun) return report(begun.error(), options.json);
+  if (!begun) return begun.error();
   const auto view = await_a_leader(attempt, shard, node);
-  if (!view) return report(view.error(), options.json);
+  if (!view) return view.error();
   if (is_led_anew(*view, shard))
     return report_new_primary(options, attempt, shard, old_primary, "the keepers have recovered");
   const ShardInfo& now = *view->topology->find_shard(shard.id);
   if (!yes && !is_known(*before.member(node.id, shard.id)) && view->member(node.id, shard.id) != nullptr) {
     std::fprintf(stderr, "The keepers have recovered.\n%s", risk_of(*view, now, node).c_str());
-    if (!is_confirmed(shard.name))
-      return report({Errc::bad_request, "not confirmed: no replica was promoted"}, options.json);
+    if (!is_confirmed("shard", shard.name))
+      return Error{Errc::bad_request, "not confirmed: no replica was promoted"};
   }
   const Attempt last(client);
   const auto done = force(last, shard, node);
-  if (!done) return report(done.error(), options.json);
+  if (!done) return done.error();
   return report_new_primary(options, last, now, old_primary, *done);
 }
 
 // ---- failover
 
-/// One try: the exit code, or nothing when it is worth another; `why` says for what reason, then.
-std::optional<int> try_failover(const GlobalOptions& options, const Attempt& attempt,
-                                const std::string& shard_name, const std::string& to, Error& why) {
+/// One try: the command's result, or nothing when it is worth another; `why` says for what reason, then.
+std::optional<Result<int>> try_failover(const GlobalOptions& options, const Attempt& attempt,
+                                        const std::string& shard_name, const std::string& to, Error& why) {
   const auto view = attempt.look();
   if (!view) {
     why = view.error();
-    if (exit_code_of(why.code) == kUsage) return report(why, options.json);  // access is denied
+    if (exit_code_of(why.code) == kUsage) return why;  // access is denied
     return std::nullopt;
   }
   const auto found = find(*view, shard_name, to);
-  if (!found) return report(found.error(), options.json);
+  if (!found) return found.error();
   const ShardInfo& shard = **found;
   const NodeInfo& primary = *view->topology->find_node(shard.primary);
   if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it already had that role");
   if (shard.replicas.empty())
-    return report({Errc::bad_request, "shard " + shard_name + " has no replica to fail over to"},
-                  options.json);
+    return Error{Errc::bad_request, "shard " + shard_name + " has no replica to fail over to"};
   if (!view->answers_at(primary.id)) {
     why = {Errc::unavailable, "the primary " + primary.name +
                                   " is unreachable. An in-sync replica takes over automatically within "
@@ -291,7 +277,7 @@ std::optional<int> try_failover(const GlobalOptions& options, const Attempt& att
   if (done) return report_new_primary(options, attempt, shard, primary.name, *done);
   why = done.error();
   if (why.code == Errc::unavailable || why.code == Errc::overloaded) return std::nullopt;
-  return report(why, options.json);
+  return why;
 }
 
 class FailoverCommand final : public Command {
@@ -313,9 +299,9 @@ class FailoverCommand final : public Command {
     usage.option("--to", "NODE", to_, "New primary (default: any in-sync replica)").not_empty();
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options, kHandoverTimeout);
-    if (!made) return report(made.error(), options.json);
+    if (!made) return made.error();
     const Attempt attempt(std::move(*made));
     std::optional<Error> last;
     // Who is primary may change between being told and being asked.
@@ -324,7 +310,7 @@ class FailoverCommand final : public Command {
       if (const auto code = try_failover(options, attempt, shard_name_, to_, why)) return *code;
       // A try that time cut short says only that.
       if (!last || attempt.has_time()) last = std::move(why);
-      if (!attempt.has_time()) return report(*last, options.json);
+      if (!attempt.has_time()) return *last;
       attempt.pause();
     }
   }
@@ -360,18 +346,17 @@ class PromoteCommand final : public Command {
                "If a majority of the keepers is permanently lost, continue without the unreachable nodes");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options, gives_up_missing_ ? kGiveUpTimeout : kHandoverTimeout);
-    if (!made) return report(made.error(), options.json);
+    if (!made) return made.error();
     const auto view = await_open_replica(Attempt(*made));
-    if (!view) return report(view.error(), options.json);
+    if (!view) return view.error();
     const auto found = find(*view, shard_name_, to_);
-    if (!found) return report(found.error(), options.json);
+    if (!found) return found.error();
     const ShardInfo& shard = **found;
     const NodeInfo& node = *view->topology->find_node(to_);
     const bool begins_anew = gives_up_missing_ && is_isolated(*view, node);
-    if (const auto allowed = check_allowed(*view, shard, node, begins_anew); !allowed)
-      return report(allowed.error(), options.json);
+    if (const auto allowed = check_allowed(*view, shard, node, begins_anew); !allowed) return allowed.error();
     std::string words = risk_of(*view, shard, node);
     if (begins_anew) {
       words += risk_of_giving_up(*view, shard, node);
@@ -382,17 +367,16 @@ class PromoteCommand final : public Command {
     }
     std::fprintf(stderr, "%s", words.c_str());
     if (!force_) {
-      return report({Errc::bad_request,
-                     "nothing was changed. Restart the primary or an in-sync replica to recover without data "
-                     "loss, or add --force to promote this replica"},
-                    options.json);
+      return Error{Errc::bad_request,
+                   "nothing was changed. Restart the primary or an in-sync replica to recover without data "
+                   "loss, or add --force to promote this replica"};
     }
-    if (!yes_ && !is_confirmed(shard_name_))
-      return report({Errc::bad_request, "not confirmed: nothing was changed"}, options.json);
+    if (!yes_ && !is_confirmed("shard", shard_name_))
+      return Error{Errc::bad_request, "not confirmed: nothing was changed"};
     if (begins_anew) return promote_without_missing(options, *made, *view, shard, node, yes_);
     const Attempt attempt(std::move(*made));  // the time that a person took does not count
     const auto done = attempt.ask(node, {rpc::ControlAction::promote, shard_name_, to_});
-    if (!done) return report(done.error(), options.json);
+    if (!done) return done.error();
     return report_new_primary(options, attempt, shard, view->name_of(shard.primary), *done);
   }
 

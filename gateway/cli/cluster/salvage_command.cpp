@@ -1,12 +1,12 @@
 // `distrikv salvage`: keeps what is readable of a stopped node's damaged replicas, and says how to restore
 // the rest.
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdio>
-#include <ctime>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/runtime/time.hpp"
+#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/offline_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -47,17 +47,7 @@ std::string restore_options(const LostRange& range) {
   return options;
 }
 
-std::string utc_now() {
-  const auto now = std::chrono::system_clock::now();
-  const std::time_t seconds = std::chrono::system_clock::to_time_t(now);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%S", &parts);
-  const auto ms =
-      std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count() % 1000;
-  return text.data() + ("." + std::to_string(1000 + ms).substr(1)) + "Z";
-}
+std::string utc_now() { return backup::utc_text(in_ms(std::chrono::system_clock::now().time_since_epoch())); }
 
 /// Words the result. Its commands name the present time, because later backups lack the lost keys.
 class SalvageReport {
@@ -166,7 +156,7 @@ class SalvageCommand final : public Command {
     usage.flag("--force", is_forced_, "Salvage a shard that has other replicas; the result replaces them");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     is_json_ = options.json;
     const auto data = DataFolder::inspect(path_);
     if (!data) {
@@ -175,7 +165,7 @@ class SalvageCommand final : public Command {
     }
     if (auto done = salvage_folder(*data); !done) {
       for (const Json& one : shards_) warn("finished before the error: " + one.dump());
-      return report(done.error(), is_json_);
+      return done.error();
     }
     if (is_json_) print({{"data", data->path()}, {"shards", shards_}});
     return kOk;

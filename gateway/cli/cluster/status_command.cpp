@@ -20,8 +20,6 @@ namespace dkv::cli {
 
 namespace {
 
-std::string shown(std::uint64_t number) { return std::to_string(number); }
-
 Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
   const SyncState state = view.sync_state(shard, node);
   if (state == SyncState::in_sync) return {"yes", Tone::good};
@@ -31,7 +29,7 @@ Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
 Cell lease_cell(const MemberStatus& member) {
   if (!member.primary) return {"-"};
   if (!member.leased) return {"none", Tone::bad};
-  return {member.lease_ms == 0 ? "not needed" : shown(member.lease_ms) + " ms", Tone::good};
+  return {member.lease_ms == 0 ? "not needed" : std::to_string(member.lease_ms) + " ms", Tone::good};
 }
 
 /// Older releases and volatile shards report no sizes.
@@ -49,23 +47,13 @@ Cell scrub_cell(const MemberStatus& member, std::uint64_t now_ms) {
 
 void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, const NodeInfo& node,
              std::uint64_t now_ms) {
-  const bool leads = shard.primary == node.id;
   const MemberStatus* member = view.member(node.id, shard.id);
   if (member == nullptr) {
-    const char* what = view.answers_at(node.id) ? "missing" : "unreachable";
-    table.add({{node.name},
-               {shard.name},
-               {leads ? "primary" : "replica"},
-               {what, Tone::bad},
-               {"-"},
-               {"-"},
-               {"-"},
-               {"-"},
-               leads ? Cell{"-"} : sync_cell(view, shard, node.id),
-               {"-"},
-               {"-"},
-               {"-"}});
-    return;
+    const Cell state{view.answers_at(node.id) ? "missing" : "unreachable", Tone::bad};
+    const bool leads = shard.primary == node.id;
+    std::vector<Cell> row{{node.name}, {shard.name}, {leads ? "primary" : "replica"}, state};
+    if (!leads) row.insert(row.end(), {{"-"}, {"-"}, {"-"}, {"-"}, sync_cell(view, shard, node.id)});
+    return table.add(std::move(row));
   }
   const bool is_bad = is_damaged(*member) || compat::state_of(*member) == compat::State::failed;
   const Tone tone = is_bad                                            ? Tone::bad
@@ -76,10 +64,10 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
              {shard.name},
              {member->primary ? "primary" : "replica"},
              {member->state, tone},
-             {shown(member->epoch.value)},
-             {shown(member->head.value)},
-             {shown(member->commit.value)},
-             {member->primary ? "-" : shown(lag), lag > 0 ? Tone::warning : Tone::plain},
+             {std::to_string(member->epoch.value)},
+             {std::to_string(member->head.value)},
+             {std::to_string(member->commit.value)},
+             {member->primary ? "-" : std::to_string(lag), lag > 0 ? Tone::warning : Tone::plain},
              member->primary ? Cell{"-"} : sync_cell(view, shard, node.id),
              lease_cell(*member),
              disk_cell(member->usage),
@@ -98,8 +86,7 @@ void print_table(const ClusterView& view, std::uint64_t now_ms) {
     }
     if (placed) continue;
     const Cell state = answer.status ? Cell{"running", Tone::good} : Cell{"unreachable", Tone::bad};
-    table.add(
-        {{answer.node->name}, {"-"}, {"-"}, state, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}, {"-"}});
+    table.add({{answer.node->name}, {"-"}, {"-"}, state});
   }
   table.print();
 }
@@ -112,8 +99,8 @@ void print_keepers(const ClusterView& view) {
     names += (names.empty() ? "" : ", ") + view.name_of(keeper.node);
     reached += view.reached_by(view.name_of(keeper.node)) > 0 ? 1 : 0;
   }
-  std::printf("Topology version %s; keepers %s: %zu of %zu reachable.\n", shown(topology.version).c_str(),
-              names.c_str(), reached, topology.keepers.size());
+  std::printf("Topology version %s; keepers %s: %zu of %zu reachable.\n",
+              std::to_string(topology.version).c_str(), names.c_str(), reached, topology.keepers.size());
 }
 
 void print_redundancy(const Topology& topology) {
@@ -158,12 +145,12 @@ class StatusCommand final : public Command {
                 "read-only, or no node is reachable"};
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options);
-    if (!made) return report(made.error(), options.json);
+    if (!made) return made.error();
     Observer client(*made);
     const auto view = look_at_cluster(client, StatusDetail::usage);
-    if (!view) return report(view.error(), options.json);
+    if (!view) return view.error();
     const std::time_t now = std::time(nullptr);
     const auto now_ms = static_cast<std::uint64_t>(now) * 1000;
     Diagnosis diagnosis = diagnose(*view, now_ms);

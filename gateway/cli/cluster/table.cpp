@@ -37,7 +37,7 @@ Table::Table(std::vector<std::string> headings) : coloured_(wants_colour()) {
 }
 
 void Table::add(std::vector<Cell> row) {
-  row.resize(headings_.size());
+  row.resize(headings_.size(), {"-"});
   for (Cell& cell : row) cell.text = escape_controls(cell.text);
   rows_.push_back(std::move(row));
 }

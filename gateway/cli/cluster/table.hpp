@@ -16,6 +16,7 @@ struct Cell {
 class Table {
  public:
   explicit Table(std::vector<std::string> headings);
+  /// Missing cells at the end are "-".
   void add(std::vector<Cell> row);
   /// On stdout, with two spaces between columns.
   void print() const;

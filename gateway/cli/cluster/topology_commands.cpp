@@ -128,9 +128,9 @@ class TopologyShowCommand final : public Command {
     usage.flag("--plain", plain_, "Print one line per node, for scripts: NAME HTTP RPC ROLES");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const auto topology = find_topology(options, options.json || !plain_);
-    if (!topology) return report(topology.error(), options.json);
+    if (!topology) return topology.error();
     if (options.json) {
       print(Json::parse(http::topology_json(**topology)));
     } else if (plain_) {
@@ -169,7 +169,7 @@ class TopologyNewCommand final : public Command {
     usage.option("--min-in-sync", "N", min_in_sync_, "Copies that must be in sync for a write (default: 1)");
   }
 
-  int run(const GlobalOptions& /*options*/) override {
+  Result<int> run(const GlobalOptions& /*options*/) override {
     std::vector<std::string> zones;
     std::istringstream names(zones_);
     for (std::string zone; std::getline(names, zone, ',');) zones.push_back(zone);

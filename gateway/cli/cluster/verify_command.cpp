@@ -52,13 +52,12 @@ class VerifyReplicasCommand final : public Command {
     limit_.declare(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options, kVerifyPatience);
-    if (!made) return report(made.error(), options.json);
+    if (!made) return made.error();
     if (!repaired_node_.empty() && shard_name_.empty()) {
-      return report(
-          {Errc::bad_request, "--repair needs a shard: distrikv verify SHARD --repair " + repaired_node_},
-          options.json);
+      return Error{Errc::bad_request,
+                   "--repair needs a shard: distrikv verify SHARD --repair " + repaired_node_};
     }
     patience_ = made->deadline;
     made->deadline = std::clamp<std::chrono::milliseconds>(patience_ / kCallsPerPatience,
@@ -66,7 +65,8 @@ class VerifyReplicasCommand final : public Command {
     Observer client(*made);
     auto findings = verify_shards(client, options, repaired_node_);
     if (findings && has_rebuilt_) findings = verify_shards(client, options, {});
-    return findings ? conclude_findings(*findings, options) : report(findings.error(), options.json);
+    if (!findings) return findings.error();
+    return conclude_findings(*findings, options);
   }
 
  private:

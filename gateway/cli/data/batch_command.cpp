@@ -49,18 +49,17 @@ class BatchCommand final : public Command {
     settings_.declare_session(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     // As much as an HTTP door takes, and more: base64 is longer than what it stands for.
     const auto text = read_stdin(2 * kMaxRequestBytes);
-    if (!text) return report(text.error(), options.json);
+    if (!text) return text.error();
     if (text->size() > 2 * kMaxRequestBytes)
-      return report({Errc::too_large, "the batch on stdin is too large; split it"}, options.json);
+      return Error{Errc::too_large, "the batch on stdin is too large; split it"};
     auto request = http::read_batch(*text);
-    if (!request) return report(request.error(), options.json);
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+    if (!request) return request.error();
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) -> Result<int> {
       if (!credentials_path(options).empty()) {
-        if (const auto allowed = check_rights(client, *request); !allowed)
-          return report(allowed.error(), options.json);
+        if (const auto allowed = check_rights(client, *request); !allowed) return allowed.error();
       }
       http::set_once(*request, call.once);
       const auto results = client.execute_request(*request, call.session);

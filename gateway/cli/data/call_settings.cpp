@@ -70,24 +70,25 @@ void CallSettings::declare_session(Usage& usage) {
                "read or written");
 }
 
-int CallSettings::with_client(const GlobalOptions& options,
-                              const std::function<int(Client&, const CallOptions&)>& action) const {
+Result<int> CallSettings::with_client(
+    const GlobalOptions& options,
+    const std::function<Result<int>(Client&, const CallOptions&)>& action) const {
   CallOptions call(read_);
   if (!once_.empty()) call.once = OnceId::of(once_);
   if (!session_file_.empty()) {
     auto session = load_session(session_file_);
-    if (!session) return report(session.error(), options.json);
+    if (!session) return session.error();
     call.session = std::make_shared<Session>(std::move(*session));
   }
   auto made = client_options(options);
-  if (!made) return report(made.error(), options.json);
+  if (!made) return made.error();
   made->ack = ack_;
   made->exactly_once = exactly_once_;
   Client client(std::move(*made));
-  const int code = action(client, call);
+  const int code = conclude(action(client, call), options.json);
   if (!call.session) return code;
   const auto saved = save_session(session_file_, *call.session);
-  return saved ? code : report(saved.error(), options.json);
+  return saved ? Result<int>(code) : saved.error();
 }
 
 }  // namespace dkv::cli

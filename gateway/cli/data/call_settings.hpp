@@ -23,9 +23,9 @@ class CallSettings {
   void make_writes_idempotent() { exactly_once_ = true; }
 
   /// Loads the session, calls `action` with a new client and saves the session. Returns the exit code of
-  /// `action`, or reports an error of the other steps and returns its code.
-  int with_client(const GlobalOptions& options,
-                  const std::function<int(Client&, const CallOptions&)>& action) const;
+  /// `action`, whose error it reports, or an error of the other steps.
+  Result<int> with_client(const GlobalOptions& options,
+                          const std::function<Result<int>(Client&, const CallOptions&)>& action) const;
 
  private:
   ReadMode read_ = ReadMode::linearizable;

@@ -123,9 +123,7 @@ int report_imported(const Importer& importer, bool json) {
     result["repeated"] = importer.repeated();
     text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
   }
-  if (!json) return print_message(text, false);
-  print(result);
-  return kOk;
+  return print_answer(json, result, text);
 }
 
 class ImportCommand final : public Command {
@@ -167,17 +165,16 @@ class ImportCommand final : public Command {
     settings_.declare_ack(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const bool is_stdin = path_.empty() || path_ == "-";
     const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
         is_stdin ? nullptr : std::fopen(path_.c_str(), "rb"), std::fclose);
     source_.file = is_stdin ? stdin : file.get();
     if (source_.file == nullptr)
-      return report({Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)},
-                    options.json);
+      return Error{Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)};
     // A parallel import may raise the epochs, which interrupts writes. Only idempotent ones may be repeated.
     settings_.make_writes_idempotent();
-    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
       Importer importer(client, progress, [&] { return start_new_versions(client, options, new_versions_); });
       const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });

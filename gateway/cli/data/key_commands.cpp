@@ -12,65 +12,79 @@ namespace dkv::cli {
 
 namespace {
 
-void declare_key(Usage& usage, std::string& key) {
-  usage.argument("KEY", key, "1 to 480 bytes; put -- before a key that starts with a dash");
-}
-
 Result<Condition> parse_version_condition(const std::string& text) {
   const auto version = parse_position(text);
   if (!version) return Error{Errc::bad_request, '"' + text + "\" is not a version such as 7-1042"};
   return Condition{Condition::Kind::version, *version};
 }
 
-void declare_conditions(Usage& usage, OpCode operation, Condition& condition) {
-  const auto require = [&condition](Condition::Kind kind) {
-    return [&condition, kind] { condition.kind = kind; };
-  };
-  std::vector<Option> all = {
-      usage.parsed("--if-version", "VERSION", condition, parse_version_condition,
-                   "Only if the key has this version"),
-      usage.flag("--if-exists", require(Condition::Kind::exists), "Only if the key exists")};
-  if (!kind_of(operation).needs_record)
-    all.push_back(
-        usage.flag("--if-missing", require(Condition::Kind::missing), "Only if the key does not exist"));
-  Option::exclusive(all);
-}
-
-Json answer_about(const std::string& key) {
-  Json json;
-  set_bytes(json, "key", key);
-  return json;
-}
-
-/// A missing key is an answer, which JSON gives in its own words.
-int report_missing(const std::string& key, bool json, const char* field) {
-  if (json) {
-    Json answer = answer_about(key);
-    answer[field] = false;
-    print(answer);
-  } else {
-    std::fprintf(stderr, "distrikv: no such key\n");
-  }
-  return kNotFound;
-}
-
-/// Of a change to a record that must be there: `field` says whether it was.
-template <class Changed>
-int report_change(const Result<Changed>& changed, const GlobalOptions& options, const std::string& key,
-                  const char* field) {
-  if (!changed && changed.error().code == Errc::not_found) return report_missing(key, options.json, field);
-  if (!changed) return report(changed.error(), options.json);
-  if (options.json) {
-    Json answer = answer_about(key);
-    answer[field] = true;
-    answer["version"] = to_string(changed->version);
-    print(answer);
-  }
-  return kOk;
-}
-
-class GetCommand final : public Command {
+/// A command whose first argument is a key.
+class KeyCommand : public Command {
  public:
+  void declare(Usage& usage) final {
+    usage.argument("KEY", key_, "1 to 480 bytes; put -- before a key that starts with a dash");
+    declare_options(usage);
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    json_ = options.json;
+    return settings_.with_client(
+        options, [this](Client& client, const CallOptions& call) { return send(client, call); });
+  }
+
+ protected:
+  /// The conditions, and the other options of a write.
+  void declare_write(Usage& usage, OpCode operation) {
+    const auto require = [this](Condition::Kind kind) { return [this, kind] { condition_.kind = kind; }; };
+    std::vector<Option> all = {
+        usage.parsed("--if-version", "VERSION", condition_, parse_version_condition,
+                     "Only if the key has this version"),
+        usage.flag("--if-exists", require(Condition::Kind::exists), "Only if the key exists")};
+    if (!kind_of(operation).needs_record)
+      all.push_back(
+          usage.flag("--if-missing", require(Condition::Kind::missing), "Only if the key does not exist"));
+    Option::exclusive(all);
+    settings_.declare_write(usage);
+  }
+
+  /// The key, followed by these fields.
+  Json answer(const Json& fields) const {
+    Json json;
+    set_bytes(json, "key", key_);
+    json.update(fields);
+    return json;
+  }
+
+  /// A missing key is an answer, which JSON gives by setting `field` to false. Other errors are returned.
+  Result<int> report_if_missing(const Error& error, const char* field) const {
+    if (error.code != Errc::not_found) return error;
+    if (json_) {
+      print(answer({{field, false}}));
+    } else {
+      std::fprintf(stderr, "distrikv: no such key\n");
+    }
+    return kNotFound;
+  }
+
+  /// Of a change to a record that must be there: `field` says whether it was.
+  template <class Changed>
+  Result<int> report_change(const Result<Changed>& changed, const char* field) const {
+    if (!changed) return report_if_missing(changed.error(), field);
+    if (json_) print(answer({{field, true}, {"version", to_string(changed->version)}}));
+    return kOk;
+  }
+
+  std::string key_;
+  Condition condition_;
+  CallSettings settings_;
+  bool json_ = false;
+
+ private:
+  virtual void declare_options(Usage& /*usage*/) {}
+  virtual Result<int> send(Client& client, const CallOptions& call) = 0;
+};
+
+class GetCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "get",
             .summary = "Print the value of a key",
@@ -80,42 +94,28 @@ class GetCommand final : public Command {
                 "distrikv get city --json --node 127.0.0.2:7001\n"};
   }
 
-  void declare(Usage& usage) override {
-    declare_key(usage, key_);
-    settings_.declare_read(usage);
-  }
+  void declare_options(Usage& usage) override { settings_.declare_read(usage); }
 
-  int run(const GlobalOptions& options) override {
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
-      const auto got = client.get_record(key_, call);
-      if (!got && got.error().code == Errc::not_found) return report_missing(key_, options.json, "found");
-      if (!got) return report(got.error(), options.json);
-      if (options.json) {
-        Json answer = answer_about(key_);
-        answer["found"] = true;
-        set_bytes(answer, "value", got->value);
-        answer["version"] = to_string(got->version);
-        if (got->ttl_ms != 0) answer["ttl_ms"] = got->ttl_ms;
-        if (!got->content_type.empty()) answer["content_type"] = got->content_type;
-        print(answer);
-        return kOk;
-      }
-      if (isatty(STDOUT_FILENO) != 0) {
-        print_escaped(got->value);
-      } else {
-        std::fwrite(got->value.data(), 1, got->value.size(), stdout);
-      }
-      return kOk;
-    });
+  Result<int> send(Client& client, const CallOptions& call) override {
+    const auto got = client.get_record(key_, call);
+    if (!got) return report_if_missing(got.error(), "found");
+    if (json_) {
+      Json record = answer({{"found", true}});
+      set_bytes(record, "value", got->value);
+      record["version"] = to_string(got->version);
+      if (got->ttl_ms != 0) record["ttl_ms"] = got->ttl_ms;
+      if (!got->content_type.empty()) record["content_type"] = got->content_type;
+      print(record);
+    } else if (isatty(STDOUT_FILENO) != 0) {
+      print_escaped(got->value);
+    } else {
+      std::fwrite(got->value.data(), 1, got->value.size(), stdout);
+    }
+    return kOk;
   }
-
- private:
-  std::string key_;
-  CallSettings settings_;
 };
 
-class SetCommand final : public Command {
- public:
+class SetCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "set",
             .summary = "Store a value",
@@ -127,68 +127,49 @@ class SetCommand final : public Command {
                 "distrikv set flags -- --verbose\n"};
   }
 
-  void declare(Usage& usage) override {
-    declare_key(usage, key_);
+  void declare_options(Usage& usage) override {
     usage.argument("VALUE", value_, "Up to 16 MiB; - reads the value from stdin");
     usage.parsed("--ttl", "DURATION", ttl_, parse_ttl,
                  "Time to live, such as 30s or 7d; keep retains the current one");
     usage.option("--content-type", "TYPE", content_type_, "Media type of the value, such as text/css");
-    declare_conditions(usage, OpCode::put, condition_);
-    settings_.declare_write(usage);
+    declare_write(usage, OpCode::put);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     // Before there is a client, whose first socket would be stdin where that was closed.
-    const Result<std::string> bytes = value_ == "-" ? read_stdin(kMaxValueBytes) : value_;
-    if (!bytes) return report(bytes.error(), options.json);
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
-      const auto put = client.put(key_, *bytes, condition_, ttl_, call, content_type_);
-      if (!put) return report(put.error(), options.json);
-      if (options.json) {
-        Json answer = answer_about(key_);
-        answer["created"] = put->created;
-        answer["version"] = to_string(put->version);
-        print(answer);
-      }
-      return kOk;
-    });
+    if (value_ == "-") {
+      auto bytes = read_stdin(kMaxValueBytes);
+      if (!bytes) return bytes.error();
+      value_ = std::move(*bytes);
+    }
+    return KeyCommand::run(options);
   }
 
- private:
-  std::string key_;
+  Result<int> send(Client& client, const CallOptions& call) override {
+    const auto put = client.put(key_, value_, condition_, ttl_, call, content_type_);
+    if (!put) return put.error();
+    if (json_) print(answer({{"created", put->created}, {"version", to_string(put->version)}}));
+    return kOk;
+  }
+
   std::string value_;
   std::string content_type_;
   Ttl ttl_;
-  Condition condition_;
-  CallSettings settings_;
 };
 
-class DelCommand final : public Command {
- public:
+class DelCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "del", .summary = "Delete a key", .examples = "distrikv del city\n"};
   }
 
-  void declare(Usage& usage) override {
-    declare_key(usage, key_);
-    declare_conditions(usage, OpCode::remove, condition_);
-    settings_.declare_write(usage);
-  }
+  void declare_options(Usage& usage) override { declare_write(usage, OpCode::remove); }
 
-  int run(const GlobalOptions& options) override {
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
-      return report_change(client.remove(key_, condition_, call), options, key_, "deleted");
-    });
+  Result<int> send(Client& client, const CallOptions& call) override {
+    return report_change(client.remove(key_, condition_, call), "deleted");
   }
-
- private:
-  std::string key_;
-  Condition condition_;
-  CallSettings settings_;
 };
 
-class TtlCommand final : public Command {
- public:
+class TtlCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "ttl",
             .summary = "Print the remaining time to live of a key",
@@ -196,34 +177,16 @@ class TtlCommand final : public Command {
             .examples = "distrikv ttl session/42\n"};
   }
 
-  void declare(Usage& usage) override { declare_key(usage, key_); }
-
-  int run(const GlobalOptions& options) override {
-    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
-      const auto got = client.get(key_);
-      if (!got && got.error().code == Errc::not_found) return report_missing(key_, options.json, "found");
-      if (!got) return report(got.error(), options.json);
-      if (options.json) {
-        Json answer = answer_about(key_);
-        answer["found"] = true;
-        if (got->ttl_ms != 0) answer["ttl_ms"] = got->ttl_ms;
-        print(answer);
-      } else if (got->ttl_ms == 0) {
-        std::puts("forever");
-      } else {
-        std::printf("%llums\n", static_cast<unsigned long long>(got->ttl_ms));
-      }
-      return kOk;
-    });
+  Result<int> send(Client& client, const CallOptions& /*call*/) override {
+    const auto got = client.get(key_);
+    if (!got) return report_if_missing(got.error(), "found");
+    if (got->ttl_ms == 0) return print_answer(json_, answer({{"found", true}}), "forever");
+    return print_answer(json_, answer({{"found", true}, {"ttl_ms", got->ttl_ms}}),
+                        std::to_string(got->ttl_ms) + "ms");
   }
-
- private:
-  std::string key_;
-  CallSettings settings_;
 };
 
-class TouchCommand final : public Command {
- public:
+class TouchCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "touch",
             .summary = "Change the time to live of a key",
@@ -232,29 +195,20 @@ class TouchCommand final : public Command {
                 "distrikv touch lock 30s --if-version 7-1042\n"};
   }
 
-  void declare(Usage& usage) override {
-    declare_key(usage, key_);
+  void declare_options(Usage& usage) override {
     usage.parsed("TTL", "", ttl_, parse_ttl, "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
         .required();
-    declare_conditions(usage, OpCode::touch, condition_);
-    settings_.declare_write(usage);
+    declare_write(usage, OpCode::touch);
   }
 
-  int run(const GlobalOptions& options) override {
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
-      return report_change(client.touch(key_, ttl_, call, condition_), options, key_, "touched");
-    });
+  Result<int> send(Client& client, const CallOptions& call) override {
+    return report_change(client.touch(key_, ttl_, call, condition_), "touched");
   }
 
- private:
-  std::string key_;
   Ttl ttl_;
-  Condition condition_;
-  CallSettings settings_;
 };
 
-class IncrCommand final : public Command {
- public:
+class IncrCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "incr",
             .summary = "Increment a counter and print its new value",
@@ -263,34 +217,19 @@ class IncrCommand final : public Command {
                 "distrikv incr stock --once order-17 -- -3\n"};
   }
 
-  void declare(Usage& usage) override {
-    declare_key(usage, key_);
+  void declare_options(Usage& usage) override {
     usage.argument("BY", amount_, "Amount to add (default: 1); a missing key counts as 0").optional();
-    declare_conditions(usage, OpCode::increment, condition_);
-    settings_.declare_write(usage);
+    declare_write(usage, OpCode::increment);
   }
 
-  int run(const GlobalOptions& options) override {
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
-      const auto counted = client.increment(key_, amount_, call, condition_);
-      if (!counted) return report(counted.error(), options.json);
-      if (options.json) {
-        Json answer = answer_about(key_);
-        answer["number"] = counted->number;
-        answer["version"] = to_string(counted->version);
-        print(answer);
-      } else {
-        std::printf("%lld\n", static_cast<long long>(counted->number));
-      }
-      return kOk;
-    });
+  Result<int> send(Client& client, const CallOptions& call) override {
+    const auto sum = client.increment(key_, amount_, call, condition_);
+    if (!sum) return sum.error();
+    return print_answer(json_, answer({{"number", sum->number}, {"version", to_string(sum->version)}}),
+                        std::to_string(sum->number));
   }
 
- private:
-  std::string key_;
   std::int64_t amount_ = 1;
-  Condition condition_;
-  CallSettings settings_;
 };
 
 }  // namespace

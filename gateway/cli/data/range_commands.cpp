@@ -95,9 +95,9 @@ class ScanCommand final : public Command {
     settings_.declare_read(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     range_.limit = static_cast<std::size_t>(std::min<std::uint64_t>(limit_, kMaxScanItems));
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) -> Result<int> {
       range_.read = call.read;
       range_.session = call.session;
       std::uint64_t left = limit_;
@@ -112,7 +112,7 @@ class ScanCommand final : public Command {
         if (options.json) buffer = escape_json_controls(buffer);
         return write_page(buffer) && left > 0;
       });
-      return done ? kOk : report(done.error(), options.json);
+      return done ? Result<int>(kOk) : done.error();
     });
   }
 
@@ -138,9 +138,9 @@ class CountCommand final : public Command {
     settings_.declare_read(usage);
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     range_.count_only = true;
-    return settings_.with_client(options, [&](Client& client, const CallOptions& call) {
+    return settings_.with_client(options, [&](Client& client, const CallOptions& call) -> Result<int> {
       range_.read = call.read;
       range_.session = call.session;
       ProgressMeter progress("Counting", ProgressMeter::Unit::records);
@@ -149,13 +149,8 @@ class CountCommand final : public Command {
         return true;
       });
       progress.clear();
-      if (!done) return report(done.error(), options.json);
-      if (options.json) {
-        print({{"count", progress.done()}});
-      } else {
-        std::printf("%llu\n", static_cast<unsigned long long>(progress.done()));
-      }
-      return kOk;
+      if (!done) return done.error();
+      return print_answer(options.json, {{"count", progress.done()}}, std::to_string(progress.done()));
     });
   }
 
@@ -186,33 +181,27 @@ class DelAllCommand final : public Command {
     settings_.declare_ack(usage);
   }
 
-  int run(const GlobalOptions& options) override {
-    if (const auto bounded = check_empty_bounds(range_, bounds_.given()); !bounded)
-      return report(bounded.error(), options.json);
-    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+  Result<int> run(const GlobalOptions& options) override {
+    if (const auto bounded = check_empty_bounds(range_, bounds_.given()); !bounded) return bounded.error();
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       std::uint64_t removed = 0;
       ProgressMeter progress("Deleting", ProgressMeter::Unit::records);
       do {
         const auto done = client.remove_all(range_);
         if (!done) {
-          progress.clear();
           Error error = done.error();
           if (removed > 0)
             error.message +=
                 "; " + std::to_string(removed) + " keys were deleted. Run the command again to continue";
-          return report(error, options.json);
+          return error;
         }
         removed += done->removed;
         progress.add(done->removed);
         range_.cursor = done->cursor;
       } while (!range_.cursor.empty());
       progress.clear();
-      if (options.json) {
-        print({{"deleted", removed}});
-      } else {
-        std::printf("deleted %llu keys\n", static_cast<unsigned long long>(removed));
-      }
-      return kOk;
+      return print_answer(options.json, {{"deleted", removed}},
+                          "deleted " + std::to_string(removed) + " keys");
     });
   }
 
@@ -239,13 +228,12 @@ class ExportCommand final : public Command {
                  "JSON Lines (the default), or msgpack, which is smaller and faster");
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const bool is_terminal = isatty(STDOUT_FILENO) != 0;
     if (is_terminal && format_ == Format::msgpack)
-      return report({Errc::bad_request, "msgpack is binary; redirect stdout to a file or a pipe"},
-                    options.json);
+      return Error{Errc::bad_request, "msgpack is binary; redirect stdout to a file or a pipe"};
     range_.limit = kMaxScanItems;
-    return settings_.with_client(options, [&](Client& client, const CallOptions&) {
+    return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
       std::string buffer;
       const auto write = [&](const ScanResult& page) {
@@ -261,8 +249,7 @@ class ExportCommand final : public Command {
         return write_page(buffer);
       };
       const auto done = for_each_page(client, range_, write, std::launch::async);
-      progress.clear();
-      return done ? kOk : report(done.error(), options.json);
+      return done ? Result<int>(kOk) : done.error();
     });
   }
 

@@ -83,9 +83,9 @@ class WatchCommand final : public Command {
     usage.option("--limit", "N", remaining_, "Exit after N changes").positive();
   }
 
-  int run(const GlobalOptions& options) override {
+  Result<int> run(const GlobalOptions& options) override {
     const auto topology = watched_topology(options);
-    if (!topology) return report(topology.error(), options.json);
+    if (!topology) return topology.error();
     std::vector<std::string> nodes;
     for (const NodeInfo& node : (*topology)->nodes) nodes.push_back(node.http);
     Watch watch(
@@ -100,7 +100,7 @@ class WatchCommand final : public Command {
         if (outage >= patience) print_escaped("distrikv: " + event.error().message + "; retrying", stderr);
         continue;
       }
-      if (!event) return report(event.error(), options.json);
+      if (!event) return event.error();
       has_begun = true;
       if (options.json) {
         print_json(*event, keys_only_, watch.place());

@@ -53,8 +53,8 @@ class ClusterRestore {
  public:
   explicit ClusterRestore(const RestoreJob& job) : job_(job), client_(job.client) {}
 
-  int run() {
-    if (auto prepared = prepare(); !prepared) return report_backup_error(prepared.error(), job_.options.json);
+  Result<int> run() {
+    if (auto prepared = prepare(); !prepared) return prepared.error();
     if (job_.settings.is_dry_run) return print_dry_run();
     Result<void> done = is_resumed_ ? Result<void>() : begin();
     if (done) done = write_keys();
@@ -63,11 +63,11 @@ class ClusterRestore {
     if (done) done = remove_marker();
     if (done) return print_result();
     Error stopped = done.error();
-    if (has_lost_marker_) return report_backup_error(stopped, job_.options.json);
+    if (has_lost_marker_) return stopped;
     stopped.message += is_resumed_ || has_begun_
                            ? ". The restore is incomplete: run the command again to resume it"
                            : "; nothing was written";
-    return report_backup_error(stopped, job_.options.json);
+    return stopped;
   }
 
  private:
@@ -85,13 +85,17 @@ class ClusterRestore {
     return result;
   }
 
+  Result<GetResult> read_marker() const {
+    return patiently([&] { return client_.get(kRestoreMarkerKey); });
+  }
+
   /// Everything that can fail before the first write.
   Result<void> prepare() {
     auto chosen = open_chosen_point(job_.settings);
     if (!chosen) return chosen.error();
     point_ = std::move(*chosen);
     if (const auto reached = client_.topology(); !reached) return reached.error();
-    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    const auto found = read_marker();
     if (!found && found.error().code == Errc::forbidden)
       return Error{Errc::forbidden, "a restore without --prefix needs the role admin"};
     if (!found && found.error().code != Errc::not_found) return found.error();
@@ -148,7 +152,7 @@ class ClusterRestore {
     if (put) return {};
     if (put.error().code != Errc::condition_failed) return put.error();
     // An earlier attempt has written it, or another restore has.
-    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    const auto found = read_marker();
     if (!found) return found.error();
     if (found->value == marker_->encode()) return {};
     return Error{Errc::bad_request, "another restore is running"};
@@ -182,7 +186,7 @@ class ClusterRestore {
   }
 
   Result<void> check_marker() {
-    const auto found = patiently([&] { return client_.get(kRestoreMarkerKey); });
+    const auto found = read_marker();
     if (!found && found.error().code != Errc::not_found) return found.error();
     const auto stored = found ? RestoreMarker::decode(found->value) : found.error();
     if (stored && stored->is_of(*point_)) return {};
@@ -228,10 +232,8 @@ class ClusterRestore {
   }
 
   int print_dry_run() const {
-    if (!job_.options.json)
-      return print_message(describe_point(point_->info()) + " can be restored; nothing was written", false);
-    print(Json{{"point", restore_point_json(point_->info())}});
-    return kOk;
+    return print_answer(job_.options.json, {{"point", restore_point_json(point_->info())}},
+                        describe_point(point_->info()) + " can be restored; nothing was written");
   }
 
   int print_result() const {
@@ -240,23 +242,19 @@ class ClusterRestore {
     const std::uint64_t restored = records_ - kept;
     if (kept != 0)
       warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
-    if (job_.options.json) {
-      Json result{{"point", restore_point_json(point_->info())}};
-      result.update({{"restored", restored},
-                     {"kept", kept},
-                     {"resumed_after", earlier_},
-                     {"users_restored", users_added_},
-                     {"users_kept", users_kept_}});
-      print(result);
-      return kOk;
-    }
+    const Json result{{"point", restore_point_json(point_->info())},
+                      {"restored", restored},
+                      {"kept", kept},
+                      {"resumed_after", earlier_},
+                      {"users_restored", users_added_},
+                      {"users_kept", users_kept_}};
     std::string text = "Restored " + std::to_string(restored) + " keys";
     if (users_added_ != 0) text += " and " + std::to_string(users_added_) + " users";
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Steady::now() - started_);
     text += " from " + describe_point(point_->info()) + " in " + format_duration(elapsed);
     if (!users_kept_.empty())
       text += "\nThese users exist already, and keep their tokens and rights: " + list(users_kept_);
-    return print_message(text, false);
+    return print_answer(job_.options.json, result, text);
   }
 
   const RestoreJob& job_;
@@ -277,6 +275,6 @@ class ClusterRestore {
 
 }  // namespace
 
-int restore_cluster(const RestoreJob& job) { return ClusterRestore(job).run(); }
+Result<int> restore_cluster(const RestoreJob& job) { return ClusterRestore(job).run(); }
 
 }  // namespace dkv::cli

@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include "gateway/cli/global_options.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "messages/compat.hpp"
 
@@ -87,10 +88,8 @@ Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
                           std::chrono::milliseconds patience) {
   const auto version = version_above(old_version);
   if (!version) return version.error();
-  options.deadline = kRaiseStatusTime;
-  Observer observer(options);
-  options.deadline = kRaiseAnswerTime;
-  Client commander(std::move(options));
+  Observer observer(with_deadline(options, kRaiseStatusTime));
+  Client commander(with_deadline(std::move(options), kRaiseAnswerTime));
   const auto until = std::chrono::steady_clock::now() + patience;
   bool is_chosen = false;
   while (true) {

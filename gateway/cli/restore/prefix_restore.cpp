@@ -1,6 +1,5 @@
 // `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
 #include <cstdio>
-#include <iostream>
 #include <memory>
 #include <thread>
 #include <utility>
@@ -96,20 +95,17 @@ class PrefixRestore {
   explicit PrefixRestore(const RestoreJob& job)
       : job_(job), settings_(job.settings), prefix_(job.settings.prefix.value_or("")) {}
 
-  int run() {
-    if (auto compared = preview(); !compared) return report_backup_error(compared.error(), job_.options.json);
+  Result<int> run() {
+    if (auto compared = preview(); !compared) return compared.error();
     const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0);
     print_preview(planned != 0);
     if (settings_.is_dry_run) return print_result();
     if (planned == 0) return finish();
-    if (!settings_.is_confirmed && !asks_and_confirms())
-      return report({Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"},
-                    job_.options.json);
+    if (!settings_.is_confirmed && !is_confirmed("cluster", target_->name))
+      return Error{Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"};
     if (auto written = write_keys(); !written) {
-      return report_backup_error(
-          {written.error().code,
-           written.error().message + ". Run the command again to restore the remaining keys"},
-          job_.options.json);
+      return Error{written.error().code,
+                   written.error().message + ". Run the command again to restore the remaining keys"};
     }
     return finish();
   }
@@ -193,12 +189,6 @@ class PrefixRestore {
     std::fputs(text.c_str(), stderr);
   }
 
-  bool asks_and_confirms() const {
-    std::fprintf(stderr, "Type the cluster name (%s) to confirm: ", target_->name.c_str());
-    std::string typed;
-    return std::getline(std::cin, typed) && typed == target_->name;
-  }
-
   Result<void> write_keys() {
     if (needs_new_epochs()) {
       if (auto raised = raise_epochs(job_.connection, point_->point().topology->version, job_.patience);
@@ -227,18 +217,15 @@ class PrefixRestore {
   int print_result() const {
     if (counts_.kept != 0)
       warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept");
-    if (!job_.options.json)
-      return print_message(counts_.written == 0 ? "Nothing was written"
-                                                : "Restored " + std::to_string(counts_.written) + " keys",
-                           false);
-    Json result{{"point", restore_point_json(point_->info())}};
-    result.update({{"missing", found_.missing.count},
-                   {"differing", found_.differing.count},
-                   {"equal", found_.equal},
-                   {"restored", counts_.written},
-                   {"kept", counts_.kept}});
-    print(result);
-    return kOk;
+    const Json result{{"point", restore_point_json(point_->info())},
+                      {"missing", found_.missing.count},
+                      {"differing", found_.differing.count},
+                      {"equal", found_.equal},
+                      {"restored", counts_.written},
+                      {"kept", counts_.kept}};
+    return print_answer(job_.options.json, result,
+                        counts_.written == 0 ? "Nothing was written"
+                                             : "Restored " + std::to_string(counts_.written) + " keys");
   }
 
   const RestoreJob& job_;
@@ -252,6 +239,6 @@ class PrefixRestore {
 
 }  // namespace
 
-int restore_prefix(const RestoreJob& job) { return PrefixRestore(job).run(); }
+Result<int> restore_prefix(const RestoreJob& job) { return PrefixRestore(job).run(); }
 
 }  // namespace dkv::cli

@@ -16,9 +16,7 @@ namespace {
 
 /// Sending a whole window may take long on a slow link, and repeating it would only add to the queue.
 ClientOptions writer_options(const RestoreJob& job) {
-  ClientOptions options = job.connection;
-  options.deadline = std::max(options.deadline, job.patience / 2);
-  return options;
+  return with_deadline(job.connection, std::max(job.connection.deadline, job.patience / 2));
 }
 
 class RecordWriter {

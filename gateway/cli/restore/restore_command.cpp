@@ -68,16 +68,17 @@ class RestoreCommand final : public Command {
     settings_.rate.declare(usage);
   }
 
-  int run(const GlobalOptions& options) override {
-    if (const auto chosen = choose_keys(); !chosen) return report(chosen.error(), options.json);
+  Result<int> run(const GlobalOptions& options) override {
+    if (const auto chosen = choose_keys(); !chosen) return chosen.error();
     if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
     auto connection = client_options(options);
-    if (!connection) return report(connection.error(), options.json);
+    if (!connection) return connection.error();
     connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
     configure_allocator_for_streams();
     Client client(*connection);
     const RestoreJob job{settings_, options, *connection, client, options.timeout.value_or(kRestorePatience)};
-    return settings_.prefix ? restore_prefix(job) : restore_cluster(job);
+    const auto restored = settings_.prefix ? restore_prefix(job) : restore_cluster(job);
+    return restored ? *restored : report_backup_error(restored.error(), options.json);
   }
 
  private:

@@ -45,9 +45,9 @@ struct RestoreJob {
 };
 
 /// Fills an empty cluster, or resumes doing so. Returns the exit code.
-int restore_cluster(const RestoreJob& job);
+Result<int> restore_cluster(const RestoreJob& job);
 /// Brings keys back into a serving cluster. Returns the exit code.
-int restore_prefix(const RestoreJob& job);
+Result<int> restore_prefix(const RestoreJob& job);
 
 /// The point that --at or --point selects. Errors: those of open_point().
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings);
