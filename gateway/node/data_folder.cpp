@@ -182,16 +182,6 @@ std::uint64_t random_number() {
   return number;
 }
 
-DataFolder::DataFolder(DataFolder&& other) noexcept
-    : path_(std::move(other.path_)),
-      lock_(std::exchange(other.lock_, -1)),
-      incarnation_(std::move(other.incarnation_)),
-      crashes_(other.crashes_) {}
-
-DataFolder::~DataFolder() {
-  if (lock_ >= 0) ::close(lock_);
-}
-
 Result<void> DataFolder::check(const std::string& wanted_path, const std::string& node,
                                std::optional<std::uint64_t> cluster_id) {
   const std::string path = without_trailing_slashes(wanted_path);
@@ -245,7 +235,7 @@ Result<void> DataFolder::claim(const std::string& node, std::uint64_t cluster_id
 
 Result<void> DataFolder::write_pid() const {
   const std::string pid = std::to_string(::getpid()) + "\n";
-  if (::ftruncate(lock_, 0) != 0 || ::pwrite(lock_, pid.data(), pid.size(), 0) < 0) {
+  if (::ftruncate(lock_.get(), 0) != 0 || ::pwrite(lock_.get(), pid.data(), pid.size(), 0) < 0) {
     return system_error(errno, "cannot write", path_ + "/" + kLockFile);
   }
   return {};

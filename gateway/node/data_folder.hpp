@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/runtime/descriptor.hpp"
 #include "gateway/node/protected_file.hpp"
 #include "messages/result.hpp"
 
@@ -49,10 +50,6 @@ class DataFolder {
   /// lock's pid, and not even that where the file system is mounted to be read only. Errors: bad_request (it
   /// is no data folder), in_use (a process has it), io_error.
   static Result<DataFolder> inspect(const std::string& path);
-  /// Lets go of the lock.
-  ~DataFolder();
-  DataFolder(DataFolder&& other) noexcept;
-  DataFolder& operator=(DataFolder&&) = delete;
 
   const std::string& path() const { return path_; }
   /// Of one that was taken. Made with the folder, and like no other's.
@@ -101,7 +98,7 @@ class DataFolder {
   void count_start();
 
   std::string path_;
-  int lock_;
+  Descriptor lock_;
   std::string incarnation_;
   std::uint64_t crashes_ = 0;
 };

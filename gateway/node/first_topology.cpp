@@ -12,59 +12,62 @@ namespace dkv {
 namespace {
 
 Result<TopologyPtr> from_file(const TopologySources& sources) {
-  if (sources.file.empty())
+  if (sources.options.topology.empty())
     return Error{Errc::bad_request,
                  "specify --topology FILE, or --join HOST:PORT of a running node. For a new one-node store, "
                  "omit --node"};
-  auto file = load_topology(sources.file);
+  auto file = load_topology(sources.options.topology);
   if (!file) return file.error();
   return std::make_shared<const Topology>(std::move(*file));
 }
 
 Error other_cluster(const TopologySources& sources) {
   return {Errc::in_use,
-          "the data folder " + sources.data +
+          "the data folder " + sources.options.data +
               " belongs to another cluster, not to that of the --join nodes; nothing was changed. "
               "To join that cluster, use an empty folder"};
 }
 
 /// For a folder that knows no changed cluster, or none at all in the case of --join.
 Result<ReportedTopology> from_options(const TopologySources& sources, const SavedState& saved) {
-  if (!sources.join.empty()) {
+  if (!sources.options.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
-    if (sources.host.empty() || DataFolder::is_taken(sources.data)) {
-      auto joined = join_cluster(sources.security, sources.join, sources.node, {}, sources.listen);
+    if (sources.options.host.empty() || DataFolder::is_taken(sources.options.data)) {
+      auto joined =
+          join_cluster(sources.security, sources.options.join, sources.options.node, {}, sources.listen);
       if (joined && saved.rejects(*joined)) return other_cluster(sources);
       return joined;
     }
-    const auto addresses = node_addresses(sources.host, sources.clients);
+    const auto addresses = node_addresses(sources.options.host, sources.options.clients);
     if (!addresses) return addresses.error();
-    return join_cluster(sources.security, sources.join, sources.node, *addresses, sources.listen,
-                        sources.zone);
+    return join_cluster(sources.security, sources.options.join, sources.options.node, *addresses,
+                        sources.listen, sources.options.zone);
   }
-  const bool is_alone = sources.file.empty() && sources.node == kOneNodeName;
+  const bool is_alone = sources.options.topology.empty() && sources.options.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
   if (!file) return file.error();
-  if ((*file)->find_node(sources.node) == nullptr) return unknown_node(sources.file, **file, sources.node);
+  if ((*file)->find_node(sources.options.node) == nullptr)
+    return unknown_node(sources.options.topology, **file, sources.options.node);
   // A single node needs nobody's consent to bootstrap a cluster.
   if (saved.accepted || (*file)->nodes.size() > 1) return ReportedTopology{*file};
   const auto address = listen_address(**file, (*file)->nodes.front(), sources.listen);
   if (!address) return address.error();
   const ReportedTopology grown = listen_for_cluster(sources.security, *file, *address);
   if (!grown.topology || saved.rejects(grown)) return ReportedTopology{*file};
-  sources.say(is_alone ? "this store has grown into a cluster; rejoining it"
-                       : "the cluster has grown since " + sources.file + " was written; rejoining it");
+  sources.say(is_alone
+                  ? "this store has grown into a cluster; rejoining it"
+                  : "the cluster has grown since " + sources.options.topology + " was written; rejoining it");
   return grown;
 }
 
 /// The topology to restart from if no other node answers. Null: the options decide.
 TopologyPtr restart_point(const TopologySources& sources, const SavedState& saved) {
   if (saved.chosen || !saved.accepted) return saved.chosen;
-  if (!sources.join.empty()) return saved.accepted;
+  if (!sources.options.join.empty()) return saved.accepted;
   if (!saved.accepted->is_changed()) return nullptr;
   // The file is the safer start, since `accepted` may never be chosen.
   const auto file = from_file(sources);
-  return file && (*file)->id == saved.accepted->id && (*file)->find_node(sources.node) != nullptr
+  return file && (*file)->id == saved.accepted->id && (*file)->find_node(sources.options.node) != nullptr
              ? *file
              : saved.accepted;
 }
@@ -74,22 +77,23 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
                                             const SavedState& saved) {
   const ClusterIdentity own = saved.identity(known->id);
   ReportedTopology told;
-  if (!sources.join.empty()) {
-    const auto asked = ask_for_topology(sources.security, sources.join, own);
+  if (!sources.options.join.empty()) {
+    const auto asked = ask_for_topology(sources.security, sources.options.join, own);
     if (asked) told = *asked;
     if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
   } else if (const auto file = from_file(sources)) {
     if ((*file)->id != known->id) return ReportedTopology{*file};
-    sources.say("ignoring " + sources.file + ": the cluster's layout has changed since it was created");
+    sources.say("ignoring " + sources.options.topology +
+                ": the cluster's layout has changed since it was created");
   }
-  const auto moved = with_new_hosts(known, sources.new_hosts);
+  const auto moved = with_new_hosts(known, sources.options.new_hosts);
   if (!moved) return moved.error();
   // A node that was wiped may be running a second cluster from the original file. It will be called back.
   if (told.topology && told.topology->id == known->id && told.topology->layout == 0 && known->layout != 0)
     told = {};
   const bool has_joined_stranger = told.topology && saved.rejects(told);
   if (!told.topology || has_joined_stranger)
-    told = ask_other_nodes(sources.security, **moved, sources.node, own);
+    told = ask_other_nodes(sources.security, **moved, sources.options.node, own);
   if (told.topology && saved.rejects(told)) told = {};
   if (has_joined_stranger) {
     if (!told.topology) return other_cluster(sources);
@@ -99,12 +103,12 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
 }
 
 Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
-  for (const auto& [node, host] : sources.new_hosts) {
+  for (const auto& [node, host] : sources.options.new_hosts) {
     if (topology->find_node(node) == nullptr)
       sources.listen.warn("--new-hosts: " + unknown_node("the cluster", *topology, node).message);
   }
-  auto moved = with_new_hosts(topology, sources.new_hosts);
-  if (moved && !sources.new_hosts.empty()) {
+  auto moved = with_new_hosts(topology, sources.options.new_hosts);
+  if (moved && !sources.options.new_hosts.empty()) {
     sources.listen.warn(std::string("--new-hosts overrides the registered addresses. ") +
                         (topology->is_changed()
                              ? "Remove the option once the cluster is healthy"
@@ -114,7 +118,7 @@ Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologyS
 }
 
 void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
-  const auto host = parse_host(sources.host);
+  const auto host = parse_host(sources.options.host);
   if (!host || parse_endpoint(self.peer)->host == *host) return;
   sources.listen.warn("node " + self.name + " is registered at " + self.peer +
                       ", and --host does not change that. To move it, run: distrikv node move " + self.name +
@@ -125,7 +129,7 @@ void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) 
 }  // namespace
 
 Result<FirstTopology> first_topology(const TopologySources& sources) {
-  const auto saved = read_saved_state(sources.data);
+  const auto saved = read_saved_state(sources.options.data);
   if (!saved) return saved.error();
   Result<ReportedTopology> found = sources.discovered;
   if (!sources.discovered.topology) {
@@ -137,8 +141,9 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   if (!moved) return moved.error();
   FirstTopology first{*moved};
   const Topology& topology = *first.topology;
-  if (auto ours = DataFolder::check(sources.data, sources.node, topology.id); !ours) return ours.error();
-  const NodeInfo* self = topology.find_node(sources.node);
+  if (auto ours = DataFolder::check(sources.options.data, sources.options.node, topology.id); !ours)
+    return ours.error();
+  const NodeInfo* self = topology.find_node(sources.options.node);
   const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
   // A folder that never took part has only guessed its id from the file.
   first.starts_empty =
@@ -149,7 +154,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
   if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
       saved->accepted->version > topology.version) {
-    const auto accepted = with_new_hosts(saved->accepted, sources.new_hosts);
+    const auto accepted = with_new_hosts(saved->accepted, sources.options.new_hosts);
     if (!accepted) return accepted.error();
     first.accepted = *accepted;
   }

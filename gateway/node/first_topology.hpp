@@ -4,10 +4,9 @@
 
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "gateway/node/addresses.hpp"
-#include "gateway/node/new_hosts.hpp"
+#include "gateway/node/options.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/identity.hpp"
@@ -16,17 +15,11 @@ namespace dkv {
 
 struct TopologySources {
   const NodeSecurity& security;
-  std::string node;               // that is to run
-  std::string data;               // its data folder
-  std::string file;               // may be empty
-  std::vector<std::string> join;  // rpc endpoints of nodes of the cluster; may be empty
-  std::string host;               // of this node, if it is to be added; may be empty
-  std::string clients;            // where clients reach it, if that is another host
-  std::string zone{};             // of a node that is to be added; may be empty
+  const DaemonOptions& options;  // with the name of the node
   std::function<void(const std::string&)> say;
-  ReportedTopology discovered{};  // by an earlier run of the node in this process; replaces `file` and `join`
+  /// By an earlier run of the node in this process. It replaces --topology and --join.
+  ReportedTopology discovered{};
   ListenOptions listen{};
-  NewHosts new_hosts{};
 };
 
 struct FirstTopology {

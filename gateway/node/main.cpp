@@ -120,19 +120,12 @@ Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecu
     signal(number, [](int) { _exit(kClean); });
   }
   pthread_sigmask(SIG_UNBLOCK, &stops, nullptr);
+  const auto warn = [](const std::string& text) { log_line(LogLevel::warning, text); };
   auto first = first_topology({.security = security,
-                               .node = options.node,
-                               .data = options.data,
-                               .file = options.topology,
-                               .join = options.join,
-                               .host = options.host,
-                               .clients = options.clients,
-                               .zone = options.zone,
+                               .options = options,
                                .say = [](const std::string& text) { log_line(LogLevel::info, text); },
                                .discovered = std::move(discovered),
-                               .listen = {options.listen, options.host,
-                                          [](const std::string& text) { log_line(LogLevel::warning, text); }},
-                               .new_hosts = options.new_hosts});
+                               .listen = {options.listen, options.host, warn}});
   pthread_sigmask(SIG_BLOCK, &stops, nullptr);
   return first;
 }
@@ -190,11 +183,7 @@ int run(DaemonOptions& options) {
     }
     Node::Failure failure;
     const auto node =
-        Node::start({*security, first->topology, options.node, options.data, options.limits, options.forwards,
-                     options.allowed_origins, log_line, [] { kill(getpid(), kWakeSignal); }, first->accepted,
-                     first->starts_empty, first->address, options.listen, options.new_hosts, options.memory,
-                     first->identity},
-                    failure);
+        Node::start({*security, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
     if (node == nullptr) return fail(failure.error, exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());

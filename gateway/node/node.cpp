@@ -60,20 +60,20 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   const auto endpoint = parse_endpoint(self.http);
   DKV_ASSERT(endpoint);  // the topology was checked
   HttpServerOptions options;
-  options.host = setup.address;
+  options.host = setup.first.address;
   options.port = endpoint->port;
   options.node_name = self.name;
-  options.max_value_bytes = setup.limits.primary.max_value_bytes;
+  options.max_value_bytes = setup.options.limits.primary.max_value_bytes;
   // However small the budget, the largest value must pass, also in base64.
-  const PortShares shares = port_shares(setup.memory.budget);
+  const PortShares shares = port_shares(setup.options.memory.budget);
   const std::size_t largest = options.max_value_bytes + kScanPageBytes;
   options.max_body_memory_bytes = std::max(shares.http_bodies, largest);
   options.max_answer_memory_bytes = std::max(shares.http_answers, largest / 2 * 3);
   options.max_stream_memory_bytes = std::max(shares.http_streams, largest / 2 * 3);
-  options.forwards = setup.forwards;
+  options.forwards = setup.options.forwards;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
-  options.allowed_origins = setup.allowed_origins;
+  options.allowed_origins = setup.options.allowed_origins;
   options.own_host = endpoint->host;
   return options;
 }
@@ -97,10 +97,10 @@ class Node::Impl {
  public:
   Impl(const NodeSetup& setup, DataFolder data)
       : setup_(setup),
-        self_(*setup.topology->find_node(setup.name)),
+        self_(*setup.first.topology->find_node(setup.options.node)),
         data_(std::move(data)),
-        identity_(data_.path(), setup.identity),
-        layout_(data_, self_.id, *setup.topology,
+        identity_(data_.path(), setup.first.identity),
+        layout_(data_, self_.id, *setup.first.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
@@ -108,18 +108,18 @@ class Node::Impl {
             data_,
             {.suspend = [this](ShardId id) { layout_.suspend(id); }, .log = setup.log, .wake = setup.wake}),
         world_({.self = self_.id,
-                .topology = setup.topology,
+                .topology = setup.first.topology,
                 .log = setup.log,
                 .on_news = [this](const WatchNews& news) { tell(news); },
                 .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                 .measures = options_.measures,
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
                 .on_introduction = [this](const ReportedTopology& reported) { take_introduction(reported); },
-                .accepted = setup.accepted,
+                .accepted = setup.first.accepted,
                 .access = setup.security.access(),
-                .listen = setup.address,
-                .queues = port_shares(setup.memory.budget).zmq,
-                .identity = setup.identity,
+                .listen = setup.first.address,
+                .queues = port_shares(setup.options.memory.budget).zmq,
+                .identity = setup.first.identity,
                 .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); }}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
@@ -129,11 +129,11 @@ class Node::Impl {
                       .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                       .credentials = setup.security.folder(),
                       .allow_open = setup.security.allows_open(),
-                      .memory_budget = setup.memory.budget}),
+                      .memory_budget = setup.options.memory.budget}),
         monitor_(coordinator_.node_client_options(), self_.name, setup.security.access()) {}
 
   Result<void> start() {
-    if (setup_.starts_empty) {
+    if (setup_.first.starts_empty) {
       const auto aside = data_.set_all_aside();
       if (!aside) return aside.error();
       setup_.log(LogLevel::error,
@@ -143,7 +143,7 @@ class Node::Impl {
     }
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
     save_identity();
-    layout_.save(*setup_.topology);
+    layout_.save(*setup_.first.topology);
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
     // In a secure cluster, another cluster's node fails the client's certificate check.
@@ -213,12 +213,13 @@ class Node::Impl {
 
   std::string description() const {
     std::string copies;
-    for (const ShardInfo& shard : setup_.topology->shards) {
+    for (const ShardInfo& shard : setup_.first.topology->shards) {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
     }
     return (setup_.security.has_secure_ports() ? "https://" : "http://") + self_.http + " (node " +
            self_.name + copies + "; rpc " + self_.rpc +
-           (setup_.address == listen_host(self_, "") ? "" : "; listening on " + setup_.address) + ")";
+           (setup_.first.address == listen_host(self_, "") ? "" : "; listening on " + setup_.first.address) +
+           ")";
   }
 
  private:
@@ -267,7 +268,7 @@ class Node::Impl {
 
   DiskHealth disk_health() const {
     DiskHealth health = repairs_.disk_health();
-    health.scrub_interval_ms = in_ms(setup_.limits.scrub.interval);
+    health.scrub_interval_ms = in_ms(setup_.options.limits.scrub.interval);
     return health;
   }
 
@@ -290,7 +291,7 @@ class Node::Impl {
 
   TopologyPtr known() {
     const TopologyPtr newest = layout_.newest();
-    return newest ? newest : setup_.topology;
+    return newest ? newest : setup_.first.topology;
   }
 
   void take_identity(const ClusterIdentity& identity) {
@@ -362,18 +363,18 @@ class Node::Impl {
     const auto now = std::chrono::steady_clock::now();
     if (now < resolves_own_name_at_) return false;
     resolves_own_name_at_ = now + kOwnNameInterval;
-    const std::string host = listen_host(self_, setup_.listen);
-    if (!has_name_moved_here(host, setup_.address)) return false;
+    const std::string host = listen_host(self_, setup_.options.listen);
+    if (!has_name_moved_here(host, setup_.first.address)) return false;
     setup_.log(LogLevel::warning,
-               host + " no longer resolves to " + setup_.address + "; restarting at its new address");
+               host + " no longer resolves to " + setup_.first.address + "; restarting at its new address");
     return true;
   }
 
   /// A node that had missed a change of the layout learns it with its first topology, at the old addresses.
   /// Later layouts already have the new ones, or a later move.
   void check_new_hosts(const TopologyPtr& first) {
-    if (first->layout == setup_.topology->layout) return;
-    const auto moved = with_new_hosts(first, setup_.new_hosts);
+    if (first->layout == setup_.first.topology->layout) return;
+    const auto moved = with_new_hosts(first, setup_.options.new_hosts);
     if (!moved || *moved == first) return;
     setup_.log(LogLevel::warning, "restarting to apply --new-hosts to a newer layout");
     has_lost_new_hosts_ = true;
@@ -460,7 +461,7 @@ class Node::Impl {
   Result<void> spawn() {
     NodeOptions& options = options_;
     options.process = random_number();
-    options.timing = timing_of(setup_.topology->failover);
+    options.timing = timing_of(setup_.first.topology->failover);
     options.machine = machine_time();
     options.copy.has_readers = true;
     options.user_policy = setup_.security.user_policy();
@@ -472,12 +473,12 @@ class Node::Impl {
                                         " consecutive crashes within a minute of startup; other nodes get "
                                         "priority as primary for this node's shards");
     }
-    for (const ShardInfo& shard : setup_.topology->shards) {
+    for (const ShardInfo& shard : setup_.first.topology->shards) {
       if (is_member(shard, self_.id)) memory_.add_copy(shard);
     }
     setup_.log(LogLevel::info, memory_.description());
-    if (const std::uint64_t available = setup_.memory.machine;
-        setup_.memory.is_explicit && setup_.memory.budget > available) {
+    if (const std::uint64_t available = setup_.options.memory.machine;
+        setup_.options.memory.is_explicit && setup_.options.memory.budget > available) {
       setup_.log(LogLevel::warning,
                  "--memory exceeds the " + std::to_string(available >> 20) +
                      " MiB of this machine or cgroup, so the node may be killed; lower it");
@@ -485,10 +486,11 @@ class Node::Impl {
     if (const auto works = check_mincore(); !works) setup_.log(LogLevel::warning, works.error().message);
     warn_if_over_budget();  // no refusal: the shards may have been added while it ran
     std::vector<std::string> clocks;
-    for (const ShardInfo& shard : setup_.topology->shards) clocks.push_back(clock_file(shard));
+    for (const ShardInfo& shard : setup_.first.topology->shards) clocks.push_back(clock_file(shard));
     hand_down_clock(data_.path() + "/clock", clocks);
     auto actors = assemble_node(
-        *setup_.topology, self_.id, options, [this](const ShardInfo& shard) { return open_storage(shard); },
+        *setup_.first.topology, self_.id, options,
+        [this](const ShardInfo& shard) { return open_storage(shard); },
         [this] { return open_keeper(data_); });
     if (!actors) return actors.error();
     for (PlacedActor& one : *actors) world_.spawn(one.thread, one.address, std::move(one.actor));
@@ -497,8 +499,8 @@ class Node::Impl {
 
   // In this order: whoever comes later uses what comes before.
   NodeSetup setup_;
-  NodeOptions options_ = setup_.limits;  // with what the node sets itself
-  MemoryBudget memory_{setup_.memory, options_};
+  NodeOptions options_ = setup_.options.limits;  // with what the node sets itself
+  MemoryBudget memory_{setup_.options.memory, options_};
   NodeInfo self_;
   DataFolder data_;
   KnownIdentity identity_;
@@ -528,30 +530,25 @@ class Node::Impl {
 };
 
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
-  const NodeInfo& self = *setup.topology->find_node(setup.name);
-  if (auto prepared = setup.security.prepare(*setup.topology, self, setup.address, setup.data); !prepared) {
-    failure = {prepared.error(), false};
+  const NodeInfo& self = *setup.first.topology->find_node(setup.options.node);
+  const auto fail = [&](const Error& error, bool of_data_folder = false) {
+    failure = {error, of_data_folder};
     return nullptr;
-  }
+  };
+  if (auto prepared =
+          setup.security.prepare(*setup.first.topology, self, setup.first.address, setup.options.data);
+      !prepared)
+    return fail(prepared.error());
   // A folder that is made for a node which cannot start would refuse another cluster's later.
-  if (!DataFolder::is_taken(setup.data)) {
-    if (auto free = check_addresses(self, setup.address); !free) {
-      failure = {free.error(), false};
-      return nullptr;
-    }
+  if (!DataFolder::is_taken(setup.options.data)) {
+    if (auto free = check_addresses(self, setup.first.address); !free) return fail(free.error());
   }
-  auto data = DataFolder::take(setup.data, setup.name, setup.topology->id);
-  if (!data) {
-    failure = {data.error(), true};
-    return nullptr;
-  }
+  auto data = DataFolder::take(setup.options.data, setup.options.node, setup.first.topology->id);
+  if (!data) return fail(data.error(), true);
   repair_small_files(*data, [&](const std::string& text) { setup.log(LogLevel::warning, text); });
-  route_own_rpc(self, setup.address);
+  route_own_rpc(self, setup.first.address);
   std::unique_ptr<Node> node(new Node(std::make_unique<Impl>(setup, std::move(*data))));
-  if (auto started = node->impl_->start(); !started) {
-    failure = {started.error(), false};
-    return nullptr;
-  }
+  if (auto started = node->impl_->start(); !started) return fail(started.error());
   return node;
 }
 

@@ -5,12 +5,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
-#include "actors/assembly.hpp"
 #include "actors/runtime/actor.hpp"
-#include "gateway/node/memory_shares.hpp"
-#include "gateway/node/new_hosts.hpp"
+#include "gateway/node/first_topology.hpp"
+#include "gateway/node/options.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
 #include "topology/identity.hpp"
@@ -19,21 +17,10 @@ namespace dkv {
 
 struct NodeSetup {
   NodeSecurity& security;  // outlives the node
-  TopologyPtr topology;
-  std::string name;                                     // of a node in `topology`
-  std::string data;                                     // the data folder's path
-  NodeOptions limits;                                   // what the node does not set itself
-  bool forwards = false;                                // HTTP requests for other nodes' keys
-  std::vector<std::string> allowed_origins{};           // of pages in browsers
+  DaemonOptions options;
+  FirstTopology first;                                  // has the node `options.node`
   std::function<void(LogLevel, std::string_view)> log;  // from any thread
   std::function<void()> wake{};                         // from any thread: Node::tend() should be called now
-  TopologyPtr accepted{};                               // see FirstTopology
-  bool starts_empty = false;                            // likewise
-  std::string address{};                                // likewise
-  std::string listen{};                                 // --listen
-  NewHosts new_hosts{};
-  MemoryOptions memory{};
-  ClusterIdentity identity{};  // see FirstTopology
 };
 
 class Node {

@@ -36,19 +36,20 @@ std::string toml_assignment(const std::string& key, const std::string& value) {
 }  // namespace
 
 Result<TopologyPtr> one_node_store(const TopologySources& sources, const TopologyPtr& saved) {
-  const std::string host = sources.host.empty() ? "127.0.0.1" : sources.host;
-  if (const auto valid = node_addresses(host, sources.clients); !valid) return valid.error();
-  const std::string name =
-      saved && saved->name.starts_with(kOneNodeStorePrefix) ? saved->name : new_store_name(sources.data);
-  const std::string text = "[cluster]\n" + toml_assignment("name", name) +  //
-                           "[[node]]\n" + toml_assignment("name", sources.node) +
-                           toml_assignment("host", host) + toml_assignment("clients", sources.clients) +  //
-                           "[[shard]]\n" + toml_assignment("name", "main") +
-                           toml_assignment("primary", sources.node);
+  const std::string host = sources.options.host.empty() ? "127.0.0.1" : sources.options.host;
+  if (const auto valid = node_addresses(host, sources.options.clients); !valid) return valid.error();
+  const std::string name = saved && saved->name.starts_with(kOneNodeStorePrefix)
+                               ? saved->name
+                               : new_store_name(sources.options.data);
+  const std::string text =
+      "[cluster]\n" + toml_assignment("name", name) +  //
+      "[[node]]\n" + toml_assignment("name", sources.options.node) + toml_assignment("host", host) +
+      toml_assignment("clients", sources.options.clients) +  //
+      "[[shard]]\n" + toml_assignment("name", "main") + toml_assignment("primary", sources.options.node);
   auto topology = parse_topology(text, "one-node store");
   if (!topology) return topology.error();
-  if (!DataFolder::check(sources.data, sources.node, topology->id)) {
-    return Error{Errc::bad_request, "the data folder " + sources.data +
+  if (!DataFolder::check(sources.options.data, sources.options.node, topology->id)) {
+    return Error{Errc::bad_request, "the data folder " + sources.options.data +
                                         " belongs to a cluster: specify --topology FILE, or --join HOST:PORT "
                                         "of a running node"};
   }
