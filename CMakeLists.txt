@@ -24,6 +24,9 @@ if(PROJECT_IS_TOP_LEVEL)
   # Invariants are checked by DKV_ASSERT in every build; the libraries' own assert()s are not needed in ours.
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
   set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g")
+  if(DKV_SANITIZE)
+    set(CMAKE_CXX_FLAGS_DEBUG "-Og -g") # instrumented code compiles in two thirds of the time
+  endif()
 endif()
 
 # GLOBAL: what the client is linked with must be known where a project links the client.
