@@ -42,8 +42,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
       next.keepers.push_back(keeper);
       continue;
     }
-    const auto at = std::find_if(next.keepers.begin(), next.keepers.end(),
-                                 [&](const Keeper& one) { return one.node == *seat.from; });
+    const auto at = std::ranges::find(next.keepers, *seat.from, &Keeper::node);
     if (at == next.keepers.end()) return impossible("the node to replace is not a keeper");
     *at = keeper;
   }

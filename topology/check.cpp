@@ -16,15 +16,9 @@ using Names = std::set<std::string_view>;
 
 Error broken(const std::string& rule) { return Error{Errc::bad_request, "topology: " + rule}; }
 
-/// Adds to `seen`; false when `item` was there.
-template <class Set, class Item>
-bool add(Set& seen, const Item& item) {
-  return seen.insert(item).second;
-}
-
 Result<void> check_name(const std::string& what, const std::string& name, Names& seen) {
   if (!is_name(name)) return broken(what + " has no valid name");
-  if (!add(seen, name)) return broken(what + " '" + name + "' appears twice");
+  if (!seen.insert(name).second) return broken(what + " '" + name + "' appears twice");
   return {};
 }
 
@@ -42,7 +36,7 @@ Result<void> check_nodes(const std::vector<NodeInfo>& nodes) {
     for (const std::string* endpoint : {&node.http, &node.rpc, &node.events, &node.peer, &node.watch}) {
       if (!parse_endpoint(*endpoint))
         return broken("node '" + node.name + "' has an endpoint that is not host:port");
-      if (!add(endpoints, *endpoint)) return broken("endpoint " + *endpoint + " appears twice");
+      if (!endpoints.insert(*endpoint).second) return broken("endpoint " + *endpoint + " appears twice");
     }
   }
   return {};
@@ -55,7 +49,7 @@ Result<void> check_members(const Topology& topology, const ShardInfo& shard) {
     return broken(who + " has fewer copies than min_in_sync");
   std::set<NodeId> members{shard.primary};
   for (const NodeId replica : shard.replicas) {
-    if (!add(members, replica)) return broken(who + " has a node twice");
+    if (!members.insert(replica).second) return broken(who + " has a node twice");
   }
   for (const NodeId member : members) {
     if (topology.find_node(member) == nullptr) return broken(who + " has an unknown node");
@@ -63,7 +57,7 @@ Result<void> check_members(const Topology& topology, const ShardInfo& shard) {
   std::set<NodeId> in_sync;
   for (const NodeId replica : shard.in_sync) {
     const bool known = replica != shard.primary && members.count(replica) == 1;
-    if (!known || !add(in_sync, replica))
+    if (!known || !in_sync.insert(replica).second)
       return broken(who + " has an unknown or duplicate replica in its in-sync set");
   }
   return {};
@@ -106,7 +100,7 @@ Result<void> check_keepers(const Topology& topology) {
   if (!of_the_register && topology.version != 1) return broken("a version above 1 requires a change id");
   for (const Keeper& keeper : topology.keepers) {
     if (topology.find_node(keeper.node) == nullptr) return broken("a keeper is an unknown node");
-    if (!add(seen, keeper.node)) return broken("a keeper appears twice");
+    if (!seen.insert(keeper.node).second) return broken("a keeper appears twice");
     if (of_the_register != (keeper.incarnation != 0)) return broken("a keeper's folder is not known");
     if (keeper.since < 1 || keeper.since > topology.version)
       return broken("a keeper's admission version is out of range");

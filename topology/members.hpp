@@ -18,8 +18,7 @@ inline bool contains(const std::vector<NodeId>& nodes, NodeId node) {
 
 /// nullptr when `node` is no keeper's.
 inline const Keeper* find_keeper(const Topology& topology, NodeId node) {
-  const auto at = std::find_if(topology.keepers.begin(), topology.keepers.end(),
-                               [&](const Keeper& keeper) { return keeper.node == node; });
+  const auto at = std::ranges::find(topology.keepers, node, &Keeper::node);
   return at == topology.keepers.end() ? nullptr : &*at;
 }
 
@@ -29,8 +28,7 @@ inline bool is_keeper(const Topology& topology, NodeId node) {
 
 /// The node's folder as the register knows it; nullptr when it knows none.
 inline const MemberFolder* folder_of(const ShardInfo& shard, NodeId node) {
-  const auto found = std::find_if(shard.folders.begin(), shard.folders.end(),
-                                  [&](const MemberFolder& folder) { return folder.node == node; });
+  const auto found = std::ranges::find(shard.folders, node, &MemberFolder::node);
   return found == shard.folders.end() ? nullptr : &*found;
 }
 
@@ -43,9 +41,7 @@ inline bool knows_folder(const ShardInfo& shard, NodeId node, std::uint64_t inca
 /// The register knows it from now on, and no other of that node. They are in the order of their nodes.
 inline void set_folder(ShardInfo& shard, NodeId node, std::uint64_t incarnation) {
   std::erase_if(shard.folders, [&](const MemberFolder& folder) { return folder.node == node; });
-  const auto place =
-      std::lower_bound(shard.folders.begin(), shard.folders.end(), node,
-                       [](const MemberFolder& folder, NodeId key) { return folder.node < key; });
+  const auto place = std::ranges::lower_bound(shard.folders, node, {}, &MemberFolder::node);
   shard.folders.insert(place, {node, incarnation});
 }
 

@@ -1,6 +1,5 @@
 // Commands that say which shards there are, and which of them has which slots.
 #include <algorithm>
-#include <array>
 #include <set>
 
 #include "messages/compat.hpp"

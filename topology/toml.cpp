@@ -5,14 +5,12 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <initializer_list>
 #include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <toml++/toml.h>
 #include <tuple>
-#include <xxhash.h>
 
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
@@ -133,20 +131,18 @@ class Mistakes {
   void add(Place place, const std::string& text) { add(false, place, text); }
   /// What is missing is often there, misspelt: reported only when there is no other mistake.
   void add_missing(Place place, const std::string& text) { add(true, place, text); }
-  bool any() const { return any_; }
+  bool any() const { return !text_.empty(); }
   Error error() const { return mistake_at(file_name_, place_, text_); }
 
  private:
   void add(bool missing, Place place, const std::string& text) {
-    if (any_ && !(std::tie(missing, place) < std::tie(missing_, place_))) return;
-    any_ = true;
+    if (any() && !(std::tie(missing, place) < std::tie(missing_, place_))) return;
     missing_ = missing;
     place_ = place;
     text_ = text;
   }
 
   const std::string& file_name_;
-  bool any_ = false;
   bool missing_ = false;
   Place place_{};
   std::string text_;
@@ -444,9 +440,7 @@ void check_keepers(const File& file, const Seen& nodes, Mistakes& mistakes) {
 // --- The topology that it comes to ---
 
 NodeInfo make_node(const FileNode& from, NodeId id) {
-  NodeInfo node{
-      .id = id, .name = from.name.value, .http = {}, .rpc = {}, .events = {}, .peer = {}, .watch = {}};
-  node.zone = from.zone;
+  NodeInfo node{id, from.name.value, {}, {}, {}, {}, {}, from.zone};
   for (std::size_t i = 0; i < kServices.size(); ++i) {
     const std::string& host = kServices[i].is_for_clients ? from.clients : from.host.value;
     node.*kServices[i].endpoint = to_string(Endpoint{host, from.ports[i].value});
@@ -471,8 +465,7 @@ std::vector<Keeper> make_keepers(const File& file, const Topology& topology,
   std::vector<Keeper> keepers;
   if (file.keepers) {
     for (const At<std::string>& keeper : *file.keepers) keepers.push_back({ids.at(keeper.value)});
-    std::sort(keepers.begin(), keepers.end(),
-              [](const Keeper& a, const Keeper& b) { return a.node < b.node; });
+    std::ranges::sort(keepers, {}, &Keeper::node);
   } else {
     for (const NodeId node : default_keepers(topology)) keepers.push_back({node});
   }
@@ -510,11 +503,6 @@ Topology make_topology(File file) {
   return topology;
 }
 
-Error too_large(const std::string& file_name) {
-  return Error{Errc::too_large, file_name + ": is larger than " + std::to_string(kMaxTopologyFileBytes) +
-                                    " bytes, the limit for a topology file"};
-}
-
 Result<Topology> understand(const toml::table& root, const std::string& file_name) {
   Mistakes mistakes(file_name);
   File file = read_file(root, mistakes);
@@ -532,7 +520,10 @@ Result<Topology> understand(const toml::table& root, const std::string& file_nam
 }  // namespace
 
 Result<Topology> parse_topology(std::string_view text, const std::string& file_name) {
-  if (text.size() > kMaxTopologyFileBytes) return too_large(file_name);
+  if (text.size() > kMaxTopologyFileBytes) {
+    return Error{Errc::too_large, file_name + ": is larger than " + std::to_string(kMaxTopologyFileBytes) +
+                                      " bytes, the limit for a topology file"};
+  }
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
     return mistake_at(file_name, {1, 1}, "the file is UTF-16; save it as UTF-8");
   }

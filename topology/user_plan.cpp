@@ -15,8 +15,7 @@ void add_grants(User& user, const std::vector<Grant>& grants) {
     std::erase_if(user.grants, [&](const Grant& old) { return old.prefix == grant.prefix; });
     user.grants.push_back(grant);
   }
-  std::sort(user.grants.begin(), user.grants.end(),
-            [](const Grant& a, const Grant& b) { return a.prefix < b.prefix; });
+  std::ranges::sort(user.grants, {}, &Grant::prefix);
 }
 
 /// Refuses a revocation that would report success while another grant still gives the same access.
@@ -42,8 +41,7 @@ Result<void> remove_grants(User& user, const User& revoked) {
 
 Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
   const User& given = command.user;
-  const auto at = std::lower_bound(users.begin(), users.end(), given.name,
-                                   [](const User& one, const std::string& name) { return one.name < name; });
+  const auto at = std::ranges::lower_bound(users, given.name, {}, &User::name);
   const bool exists = at != users.end() && at->name == given.name;
   if (command.action == rpc::ControlAction::add_user) {
     // The same token means that this command is being repeated.
