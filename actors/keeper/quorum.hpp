@@ -3,8 +3,6 @@
 // admitted again must not count by what it answered before.
 #pragma once
 
-#include <map>
-
 #include "actors/keeper/rules.hpp"
 #include "messages/peer/peer.hpp"
 #include "topology/members.hpp"

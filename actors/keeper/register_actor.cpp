@@ -87,8 +87,7 @@ void RegisterActor::handle(StatusQuery& message, const Address& from, TimePoint 
     const auto heard = heard_.find(keeper.node);
     const Duration silent = now - (heard == heard_.end() ? started_ : heard->second.at);
     report.keepers.push_back(
-        {seats_->find_node(keeper.node)->name, reaches(keeper.node, now),
-         static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(silent).count())});
+        {seats_->find_node(keeper.node)->name, reaches(keeper.node, now), in_ms(silent)});
   }
   out.send(from, std::move(report));
 }

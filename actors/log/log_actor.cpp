@@ -166,14 +166,10 @@ void LogActor::write_batches(TimePoint now, Effects& out) {
 }
 
 bool LogActor::reset_log(TimePoint now, Effects& out) {
-  if (auto reset = log_.reset(*reset_at_); !reset) {
-    stop_or_retry(reset.error(), now, out);
-    return false;
-  }
+  if (!has_succeeded(log_.reset(*reset_at_), now, out)) return false;
   store_reach_ = reset_at_->seq;
   reset_at_.reset();
   trimmed_upto_ = {};
-  go_on(out);
   out.send(member_, LogOpened{log_.head()});
   return true;
 }
@@ -184,26 +180,17 @@ bool LogActor::cut_log(Batch& batch, TimePoint now, Effects& out) {
   const Error below_store{Errc::bad_request, "log: cannot truncate at " + to_string(at) +
                                                  ": the store may have events up to " +
                                                  std::to_string(store_reach_.value)};
-  const auto cut = at.seq < store_reach_ ? Result<void>(below_store) : log_.cut(at);
-  if (!cut) {
-    stop_or_retry(cut.error(), now, out);
-    return false;
-  }
+  if (!has_succeeded(at.seq < store_reach_ ? below_store : log_.cut(at), now, out)) return false;
   batch.cut_at.reset();
-  go_on(out);
   out.send(member_, LogOpened{log_.head()});
   return true;
 }
 
 bool LogActor::write_batch(Batch& batch, TimePoint now, Effects& out) {
   const Position last = batch.ends.back();
-  if (auto appended = log_.append(batch.frames, last); !appended) {
-    stop_or_retry(appended.error(), now, out);
-    return false;
-  }
+  if (!has_succeeded(log_.append(batch.frames, last), now, out)) return false;
   batch.frames.clear();
   batch.ends.clear();
-  go_on(out);
   out.send(member_, Durable{last});
   return true;
 }
@@ -221,10 +208,14 @@ void LogActor::stop_or_retry(const Error& error, TimePoint now, Effects& out) {
   retry_at_ = now + kRetryInterval;
 }
 
-void LogActor::go_on(Effects& out) {
-  if (retry_at_ == kNever) return;
-  retry_at_ = kNever;
-  out.log(LogLevel::info, "log: disk space is available again; writes resume");
+/// Resumes after a full disk, or else stops or retries.
+bool LogActor::has_succeeded(const Result<void>& written, TimePoint now, Effects& out) {
+  if (!written) {
+    stop_or_retry(written.error(), now, out);
+  } else if (std::exchange(retry_at_, kNever) != kNever) {
+    out.log(LogLevel::info, "log: disk space is available again; writes resume");
+  }
+  return written.has_value();
 }
 
 void LogActor::fail(const Error& error, Effects& out) {

@@ -58,7 +58,7 @@ class LogActor : public Actor {
   bool cut_log(Batch& batch, TimePoint now, Effects& out);
   bool write_batch(Batch& batch, TimePoint now, Effects& out);
   void stop_or_retry(const Error& error, TimePoint now, Effects& out);
-  void go_on(Effects& out);
+  bool has_succeeded(const Result<void>& written, TimePoint now, Effects& out);
   void fail(const Error& error, Effects& out);
 
   Address member_;

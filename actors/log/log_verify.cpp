@@ -1,6 +1,4 @@
 // Log::verify(): what open() looks at, and the rest, without ending at the first thing that is wrong.
-#include <algorithm>
-
 #include "actors/log/log.hpp"
 
 namespace dkv {

@@ -33,8 +33,6 @@ class PosixFile final : public File {
   Result<std::string> read(std::uint64_t offset, std::size_t count) const override;
 
  private:
-  Result<void> write_all(std::uint64_t offset, std::vector<iovec>& rest);
-
   Descriptor descriptor_;
   std::string path_;
   std::uint64_t size_;
@@ -48,24 +46,21 @@ Result<void> PosixFile::write(std::uint64_t offset, const std::vector<std::strin
     // writev does not change what it is given; iovec has no const.
     if (!part.empty()) vectors_.push_back({const_cast<char*>(part.data()), part.size()});
   }
-  return write_all(offset, vectors_);
-}
-
-Result<void> PosixFile::write_all(std::uint64_t offset, std::vector<iovec>& rest) {
   std::size_t first = 0;
-  while (first < rest.size()) {
-    const std::size_t count = std::min<std::size_t>(rest.size() - first, IOV_MAX);
-    const ssize_t done = ::pwritev(descriptor_.get(), rest.data() + first, static_cast<int>(count),
+  while (first < vectors_.size()) {
+    const std::size_t count = std::min<std::size_t>(vectors_.size() - first, IOV_MAX);
+    const ssize_t done = ::pwritev(descriptor_.get(), vectors_.data() + first, static_cast<int>(count),
                                    static_cast<off_t>(offset));
     if (done < 0 && errno == EINTR) continue;
     if (done < 0) return system_error(errno, "cannot write to", path_);
     offset += static_cast<std::uint64_t>(done);
     size_ = std::max(size_, offset);
     auto written = static_cast<std::size_t>(done);
-    while (first < rest.size() && written >= rest[first].iov_len) written -= rest[first++].iov_len;
+    while (first < vectors_.size() && written >= vectors_[first].iov_len)
+      written -= vectors_[first++].iov_len;
     if (written > 0) {
-      rest[first].iov_base = static_cast<char*>(rest[first].iov_base) + written;
-      rest[first].iov_len -= written;
+      vectors_[first].iov_base = static_cast<char*>(vectors_[first].iov_base) + written;
+      vectors_[first].iov_len -= written;
     }
   }
   return {};

@@ -100,8 +100,6 @@ class ZmqWorld {
   explicit ZmqWorld(ZmqWorldOptions options);
   /// stop()
   ~ZmqWorld();
-  ZmqWorld(const ZmqWorld&) = delete;
-  ZmqWorld& operator=(const ZmqWorld&) = delete;
 
   /// Each `address.node` must be `self`, and no actor be there already. An actor starts, works and dies on
   /// the thread of its name. Before start(), or later from any thread but an actor's: then it returns once

@@ -35,9 +35,7 @@ constexpr Duration kTogether = 10ms;
 ActorThread::ActorThread(std::string name, Shared& shared) : name_(std::move(name)), shared_(shared) {}
 
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
-  const auto place =
-      std::lower_bound(residents_.begin(), residents_.end(), address,
-                       [](const Resident& one, const Address& key) { return one.address < key; });
+  const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
   residents_.insert(place, Resident{address, std::move(actor)});
 }
 
@@ -223,7 +221,7 @@ void ActorThread::carry_out(Resident& resident) {
   // Only members publish and subscribe, and they live on the main thread.
   DKV_ASSERT(ports_ != nullptr || (effects_.subscriptions.empty() && effects_.publications.empty()));
   for (const NodeId node : effects_.subscriptions) ports_->subscribe(resident.address, node);
-  if (!effects_.publications.empty()) ports_->publish(effects_.publications);
+  for (const FrameBytes& frame : effects_.publications) ports_->publish(frame);
   for (auto& [to, message] : effects_.sends) route(resident.address, to, std::move(message));
   effects_.clear();
 }
@@ -262,9 +260,7 @@ bool ActorThread::tell_watchers(const Message& message) {
 }
 
 ActorThread::Resident* ActorThread::find(const Address& address) {
-  const auto place =
-      std::lower_bound(residents_.begin(), residents_.end(), address,
-                       [](const Resident& one, const Address& key) { return one.address < key; });
+  const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
   return place != residents_.end() && place->address == address ? &*place : nullptr;
 }
 

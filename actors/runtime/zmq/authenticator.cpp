@@ -100,8 +100,7 @@ void Authenticator::run() {
 void Authenticator::answer(const std::vector<std::string>& request) {
   // libzmq writes the request, and only guarded sockets send one.
   DKV_ASSERT(request.size() == kZapKeyPart + 1 && request[kZapKeyPart].size() == kZapKeyBytes);
-  const auto port = std::find_if(guards_.begin(), guards_.end(),
-                                 [&](const PortGuard& one) { return one.name() == request[kZapDomainPart]; });
+  const auto port = std::ranges::find(guards_, request[kZapDomainPart], &PortGuard::name);
   DKV_ASSERT(port != guards_.end());
   const Verdict verdict = judge(*port, request[kZapAddressPart], to_z85(request[kZapKeyPart]));
   const std::array<std::string_view, 5> parts{request[kZapVersionPart], request[kZapRequestIdPart],

@@ -22,8 +22,6 @@ class Authenticator {
   Authenticator(zmq::context_t& context, Shared& shared);
   /// Shuts the context down. REQUIRES: all guarded sockets are closed.
   ~Authenticator();
-  Authenticator(const Authenticator&) = delete;
-  Authenticator& operator=(const Authenticator&) = delete;
 
   /// Secures a socket. Only before start(). The guard lives as long as this object.
   PortGuard& guard(zmq::socket_t& socket, std::string port_name, PortGuard::Admits admits);

@@ -80,8 +80,7 @@ bool Dialer::used_dropped_key() const {
   if (keys_.server_key.empty()) return false;
   const auto credentials = shared_->options.access->credentials();
   const auto is_listed = [&](const std::string& public_key) {
-    return std::any_of(credentials->keys.begin(), credentials->keys.end(),
-                       [&](const KeyPair& key) { return key.public_key == public_key; });
+    return std::ranges::count(credentials->keys, public_key, &KeyPair::public_key) > 0;
   };
   return !is_listed(keys_.server_key) || !is_listed(keys_.own.public_key);
 }

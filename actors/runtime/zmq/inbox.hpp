@@ -20,8 +20,6 @@ class Inbox {
 
   /// Throws std::system_error if there is no descriptor left.
   Inbox();
-  Inbox(const Inbox&) = delete;
-  Inbox& operator=(const Inbox&) = delete;
 
   // From any thread:
   void post(Envelope envelope);

@@ -1,26 +1,13 @@
 #include "actors/runtime/zmq/local_door.hpp"
 
-#include <cstring>
 #include <future>
 
+#include "messages/codec/little_endian.hpp"
 #include "messages/no_reply.hpp"
 
 namespace dkv::runtime {
 
 namespace {
-
-std::string to_connection(std::uint64_t number) {
-  std::string bytes(sizeof(number), '\0');
-  std::memcpy(bytes.data(), &number, sizeof(number));
-  return bytes;
-}
-
-std::uint64_t to_number(const std::string& connection) {
-  std::uint64_t number = 0;
-  DKV_ASSERT(connection.size() == sizeof(number));
-  std::memcpy(&number, connection.data(), sizeof(number));
-  return number;
-}
 
 Error not_running() { return {Errc::unavailable, "this node is not running; retry on another node"}; }
 
@@ -80,8 +67,9 @@ std::uint64_t LocalDoor::submit_in_order(std::vector<rpc::Request> requests, OnR
     return 0;
   }
   waiting_.emplace(++last_number_, Group{std::move(on_reply), requests.size()});
-  for (rpc::Request& request : requests)
-    inbox_->post(envelope_of(to_connection(last_number_), std::move(request)));
+  std::string connection;
+  append_little_endian(connection, last_number_);
+  for (rpc::Request& request : requests) inbox_->post(envelope_of(connection, std::move(request)));
   return last_number_;
 }
 
@@ -107,7 +95,7 @@ void LocalDoor::reply(ClientReply reply) {
     return;
   }
   const std::lock_guard lock(mutex_);
-  const auto found = waiting_.find(to_number(reply.origin.connection));
+  const auto found = waiting_.find(get_little_endian<std::uint64_t>(reply.origin.connection));
   if (found == waiting_.end()) {
     ++shared_.counters.late_replies;
     return;

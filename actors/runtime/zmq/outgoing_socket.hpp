@@ -38,8 +38,6 @@ class OutgoingSocket {
                                               const std::string& routing_id, TimePoint now);
   /// Lingers only if connected.
   ~OutgoingSocket();
-  OutgoingSocket(const OutgoingSocket&) = delete;
-  OutgoingSocket& operator=(const OutgoingSocket&) = delete;
 
   zmq::socket_t& socket() { return socket_; }
   /// As of the last refresh(). `connected` means that the handshake has finished.

@@ -52,8 +52,7 @@ std::optional<peer::Piece> PieceSender::next(TimePoint now) {
 }
 
 void PieceSender::got(const peer::PieceReceipt& receipt, TimePoint now) {
-  const auto piece = std::find_if(under_way_.begin(), under_way_.end(),
-                                  [&](const Sent& one) { return one.receipt == receipt; });
+  const auto piece = std::ranges::find(under_way_, receipt, &Sent::receipt);
   if (piece == under_way_.end()) return;
   // Pieces arrive in order: of those before it only the receipts were lost.
   for (auto one = under_way_.begin(); one <= piece; ++one) {

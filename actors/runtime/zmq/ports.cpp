@@ -65,10 +65,6 @@ void Ports::send(const Address& to, Message&& message) {
   }
 }
 
-void Ports::publish(const std::vector<FrameBytes>& frames) {
-  for (const FrameBytes& frame : frames) events_.publish(frame);
-}
-
 void Ports::reply(ClientReply&& reply) {
   Measures& measures = *shared_.options.measures;
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;

@@ -35,7 +35,7 @@ class Ports {
   /// Replies may have gathered, and messages.
   void end_turn();
   /// At once: the thread of the log, which is told next, may take this one's processor.
-  void publish(const std::vector<FrameBytes>& frames);
+  void publish(const FrameBytes& frame) { events_.publish(frame); }
   void subscribe(const Address& member, NodeId node) { events_.subscribe(member, node); }
   void end_subscriptions(const Address& member) { events_.end_subscriptions(member); }
 

@@ -1,7 +1,6 @@
 // What all parts of one ZmqWorld share: its options, its counters, its clock and its way to log.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <set>
 #include <string>

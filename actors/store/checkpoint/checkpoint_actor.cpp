@@ -22,46 +22,35 @@ void CheckpointActor::on_turn_end(TimePoint now, Effects& out) {
   scrubber_.tick(now, out);
 }
 
-void CheckpointActor::handle(const CompactStore&, TimePoint now, Effects&) {
-  if (compactor_) compactor_->on_request(now);
-}
-
-void CheckpointActor::handle(const ShardIdle&, TimePoint now, Effects&) {
-  if (compactor_) compactor_->on_idle(now);
-}
-
-void CheckpointActor::handle(const WriteCheckpoint& message, TimePoint, Effects& out) {
-  const auto written = store_->write(*message.memtable, message.applied);
-  if (compactor_) compactor_->on_written(message.memtable->bytes());
-  if (!written) {
-    out.log(LogLevel::error, written.error().message);
-    return out.send(member_, CheckpointFailed{written.error()});
+void CheckpointActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
+  const Message& message = envelope.message;
+  if (const auto* write = std::get_if<WriteCheckpoint>(&message)) {
+    const auto written = store_->write(*write->memtable, write->applied);
+    if (finish_write<CheckpointFailed>(written, write->memtable->bytes(), out))
+      out.send(member_, CheckpointWritten{write->applied});
+  } else if (const auto* begin = std::get_if<BeginImport>(&message)) {
+    if (finish_write<ImportFailed>(store_->begin_import(begin->at), 0, out))
+      out.send(member_, ImportBegun{begin->at});
+  } else if (const auto* chunk = std::get_if<ImportRecords>(&message)) {
+    const auto records = decode_records(chunk->records);
+    const auto imported = records ? store_->import(*records, chunk->next_key, chunk->at) : records.error();
+    if (finish_write<ImportFailed>(imported, 0, out)) out.send(member_, RecordsImported{store_->importing()});
+  } else if (const auto* scrub = std::get_if<ScrubStore>(&message)) {
+    scrubber_.on_request(scrub->token);
+  } else if (compactor_ && std::holds_alternative<CompactStore>(message)) {
+    compactor_->on_request(now);
+  } else if (compactor_ && std::holds_alternative<ShardIdle>(message)) {
+    compactor_->on_idle(now);
   }
-  out.send(member_, CheckpointWritten{message.applied});
 }
 
-void CheckpointActor::handle(const BeginImport& message, TimePoint, Effects& out) {
-  const auto begun = store_->begin_import(message.at);
-  if (compactor_) compactor_->on_written(0);
-  if (!begun) {
-    out.log(LogLevel::error, begun.error().message);
-    return out.send(member_, ImportFailed{begun.error()});
-  }
-  out.send(member_, ImportBegun{message.at});
-}
-
-void CheckpointActor::handle(const ImportRecords& message, TimePoint, Effects& out) {
-  const auto imported = [&]() -> Result<void> {
-    const auto records = decode_records(message.records);
-    if (!records) return records.error();
-    return store_->import(*records, message.next_key, message.at);
-  }();
-  if (compactor_) compactor_->on_written(0);
-  if (!imported) {
-    out.log(LogLevel::error, imported.error().message);
-    return out.send(member_, ImportFailed{imported.error()});
-  }
-  out.send(member_, RecordsImported{store_->importing()});
+template <class Failed>
+bool CheckpointActor::finish_write(const Result<void>& written, std::size_t bytes, Effects& out) {
+  if (compactor_) compactor_->on_written(bytes);
+  if (written) return true;
+  out.log(LogLevel::error, written.error().message);
+  out.send(member_, Failed{written.error()});
+  return false;
 }
 
 }  // namespace dkv

@@ -20,23 +20,16 @@ class CheckpointActor : public Actor {
                   ScrubOptions scrub_options = {});
 
   void on_start(TimePoint now, Effects&) override;
-  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override {
-    std::visit([&](const auto& message) { handle(message, now, out); }, envelope.message);
-  }
+  void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override {
     return std::min(scrubber_.wake_at(), compactor_ ? compactor_->wake_at() : kNever);
   }
 
  private:
-  void handle(const WriteCheckpoint& message, TimePoint now, Effects& out);
-  void handle(const BeginImport& message, TimePoint now, Effects& out);
-  void handle(const ImportRecords& message, TimePoint now, Effects& out);
-  void handle(const CompactStore& message, TimePoint now, Effects& out);
-  void handle(const ShardIdle& message, TimePoint now, Effects& out);
-  void handle(const ScrubStore& message, TimePoint, Effects&) { scrubber_.on_request(message.token); }
-  template <class Other>
-  void handle(const Other&, TimePoint, Effects&) {}
+  /// Tells the compactor of a write to the store. If it has failed, sends `Failed` and returns false.
+  template <class Failed>
+  bool finish_write(const Result<void>& written, std::size_t bytes, Effects& out);
 
   Address member_;
   std::shared_ptr<Store> store_;

@@ -20,8 +20,6 @@ class CommitView {
  public:
   /// Of the last commit. The writer's thread only. Errors: corrupt, io_error.
   static Result<std::shared_ptr<const CommitView>> of(MDB_env* env, const Trees& trees);
-  CommitView(const CommitView&) = delete;
-  CommitView& operator=(const CommitView&) = delete;
 
   /// A transaction belongs to one thread at a time, so each has its own.
   MDB_txn* for_reader() const { return for_reader_.get(); }

@@ -29,8 +29,6 @@ class Environment {
     end_reading();
     close();
   }
-  Environment(const Environment&) = delete;
-  Environment& operator=(const Environment&) = delete;
 
   /// Call once. Errors: io_error, disk_full, corrupt, and those of OnOpen.
   Result<void> open();

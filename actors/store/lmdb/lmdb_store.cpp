@@ -125,7 +125,7 @@ struct LmdbStore::Databases {
   Result<void> attempt(const std::function<Result<void>()>& write);
   lmdb::ReadAhead read_ahead_for(const Memtable& memtable) const;
   Result<void> purge_outcomes(const Memtable& memtable, std::size_t bytes);
-  int put_position(MDB_txn* txn, std::string_view name, Position position) const;
+  int put_meta(MDB_txn* txn, std::string_view name, std::string_view bytes) const;
   Result<void> commit(lmdb::WriteTransaction& txn, Position new_applied, std::optional<Import> new_import,
                       Position new_reached = {});
   Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes);
@@ -159,17 +159,12 @@ Result<void> LmdbStore::Databases::check_meta(MDB_txn* txn) {
     if (code == 0) out = to_view(value);
     return code;
   };
-  const auto insert = [&](std::string_view name, std::string_view bytes) {
-    MDB_val key = to_val(name);
-    MDB_val value = to_val(bytes);
-    return mdb_put(txn, meta, &key, &value, 0);
-  };
   const std::string own_shard = std::to_string(shard.value);
   std::string_view found;
   int code = lookup("format", found);
   if (code == MDB_NOTFOUND) {
-    code = insert("format", kStoreFormat);
-    if (code == 0) code = insert("shard", own_shard);
+    code = put_meta(txn, "format", kStoreFormat);
+    if (code == 0) code = put_meta(txn, "shard", own_shard);
     if (code != 0) return failure("cannot write metadata", code);
     return {};
   }
@@ -341,24 +336,20 @@ Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& 
   return {};
 }
 
-int LmdbStore::Databases::put_position(MDB_txn* txn, std::string_view name_bytes, Position position) const {
-  const std::string bytes = encode_position(position);
-  MDB_val name = to_val(name_bytes);
+int LmdbStore::Databases::put_meta(MDB_txn* txn, std::string_view name, std::string_view bytes) const {
+  MDB_val key = to_val(name);
   MDB_val value = to_val(bytes);
-  return mdb_put(txn, env.trees().meta, &name, &value, 0);
+  return mdb_put(txn, env.trees().meta, &key, &value, 0);
 }
 
 /// Ends a transaction of the writer: what it leaves in "meta" is what is remembered here.
 Result<void> LmdbStore::Databases::commit(lmdb::WriteTransaction& txn, Position new_applied,
                                           std::optional<Import> new_import, Position new_reached) {
-  const MDB_dbi meta = env.trees().meta;
   if (new_import && new_import->complete(new_applied)) new_import.reset();
-  int code = put_position(txn.get(), "applied", new_applied);
-  const std::string encoded = new_import ? encode_import(*new_import) : std::string{};
+  int code = put_meta(txn.get(), "applied", encode_position(new_applied));
+  if (code == 0 && new_import) code = put_meta(txn.get(), "import", encode_import(*new_import));
   MDB_val name = to_val("import");
-  MDB_val value = to_val(encoded);
-  if (code == 0 && new_import) code = mdb_put(txn.get(), meta, &name, &value, 0);
-  if (code == 0 && !new_import && import) code = mdb_del(txn.get(), meta, &name, nullptr);
+  if (code == 0 && !new_import && import) code = mdb_del(txn.get(), env.trees().meta, &name, nullptr);
   if (code != 0) return txn.failure("cannot commit", code);
   return txn.commit([&] {
     set_applied(new_applied);
@@ -403,7 +394,7 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     auto written = write_some(txn, at, expired, loader, std::min(bytes, fits));
     if (!written) return written;
     if (!at.at_end() && reached < upto) {
-      if (const int code = put_position(txn.get(), "reached", upto); code != 0)
+      if (const int code = put_meta(txn.get(), "reached", encode_position(upto)); code != 0)
         return txn.failure("cannot write a record", code);
     }
     if (auto committed = commit(txn, at.at_end() ? upto : applied(), import, upto); !committed)
@@ -460,7 +451,7 @@ Result<void> LmdbStore::Databases::begin_import(Position at) {
   for (const Tree tree : {Tree::records, Tree::expiry}) {
     if (const int code = txn.drop(tree); code != 0) return txn.failure("cannot delete all records", code);
   }
-  if (const int code = put_position(txn.get(), "reached", at); code != 0)
+  if (const int code = put_meta(txn.get(), "reached", encode_position(at)); code != 0)
     return txn.failure("cannot delete all records", code);
   reached = at;
   return commit(txn, at, Import::starting_at(at));

@@ -4,9 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
-#include <string_view>
 
 #include "actors/store/lmdb/environment.hpp"
 #include "actors/store/lmdb/scan_window.hpp"

@@ -4,8 +4,6 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <fstream>
-#include <utility>
-#include <vector>
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
