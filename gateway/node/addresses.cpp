@@ -4,7 +4,6 @@
 #include <chrono>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "actors/runtime/tcp.hpp"
 #include "topology/endpoint.hpp"

@@ -45,15 +45,10 @@ std::string single_line(std::string_view text) {
 }
 
 void log_line(LogLevel level, std::string_view text) {
-  const std::string line = log_message(text);
-  switch (level) {
-    case LogLevel::info:
-      return spdlog::info("{}", line);
-    case LogLevel::warning:
-      return spdlog::warn("{}", line);
-    case LogLevel::error:
-      return spdlog::error("{}", line);
-  }
+  // In the order of LogLevel.
+  constexpr spdlog::level::level_enum kLevels[] = {spdlog::level::info, spdlog::level::warn,
+                                                   spdlog::level::err};
+  spdlog::log(kLevels[static_cast<int>(level)], "{}", log_message(text));
 }
 
 void log_audit_line(std::string_view text) { audit_logger->info("{}", log_message(text)); }

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <filesystem>
 #include <fstream>
-#include <string_view>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>

@@ -91,11 +91,9 @@ void route_own_rpc(const NodeInfo& self, const std::string& address) {
   route_locally(endpoint, {host, parse_endpoint(endpoint)->port});
 }
 
-}  // namespace
-
-class Node::Impl {
+class RunningNode final : public Node {
  public:
-  Impl(const NodeSetup& setup, DataFolder data)
+  RunningNode(const NodeSetup& setup, DataFolder data)
       : setup_(setup),
         self_(*setup.first.topology->find_node(setup.options.node)),
         data_(std::move(data)),
@@ -132,7 +130,7 @@ class Node::Impl {
                       .memory_budget = setup.options.memory.budget}),
         monitor_(coordinator_.node_client_options(), self_.name, setup.security.access()) {}
 
-  Result<void> start() {
+  Result<void> serve() {
     if (setup_.first.starts_empty) {
       const auto aside = data_.set_all_aside();
       if (!aside) return aside.error();
@@ -156,7 +154,7 @@ class Node::Impl {
     return started;
   }
 
-  void drain() {
+  void drain() override {
     const TopologyPtr before = known();
     world_.announce_stop();
     const auto deadline = std::chrono::steady_clock::now() + kDrainTimeout;
@@ -171,7 +169,7 @@ class Node::Impl {
     if (handed_over) std::this_thread::sleep_for(kRedirectTime);
   }
 
-  void stop() {
+  ~RunningNode() override {
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
     // The world after HTTP, so that what came in through HTTP is still answered.
@@ -188,7 +186,7 @@ class Node::Impl {
     foreign_.reset();
   }
 
-  State tend() {
+  State tend() override {
     save_identity();
     if (is_outdated_by(introduced(), false)) return State::outdated;
     if (!setup_.security.reload()) {
@@ -209,9 +207,9 @@ class Node::Impl {
     return has_failed(status->members) ? State::failed : State::serves;
   }
 
-  ReportedTopology discovered() const { return discovered_; }
+  ReportedTopology discovered() const override { return discovered_; }
 
-  std::string description() const {
+  std::string description() const override {
     std::string copies;
     for (const ShardInfo& shard : setup_.first.topology->shards) {
       if (is_member(shard, self_.id)) copies += (copies.empty() ? "; shards " : ", ") + shard.name;
@@ -529,6 +527,8 @@ class Node::Impl {
   bool has_refused_to_leave_ = false;
 };
 
+}  // namespace
+
 std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
   const NodeInfo& self = *setup.first.topology->find_node(setup.options.node);
   const auto fail = [&](const Error& error, bool of_data_folder = false) {
@@ -547,16 +547,9 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
   if (!data) return fail(data.error(), true);
   repair_small_files(*data, [&](const std::string& text) { setup.log(LogLevel::warning, text); });
   route_own_rpc(self, setup.first.address);
-  std::unique_ptr<Node> node(new Node(std::make_unique<Impl>(setup, std::move(*data))));
-  if (auto started = node->impl_->start(); !started) return fail(started.error());
+  auto node = std::make_unique<RunningNode>(setup, std::move(*data));
+  if (auto started = node->serve(); !started) return fail(started.error());
   return node;
 }
-
-Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Node::~Node() { impl_->stop(); }
-Node::State Node::tend() { return impl_->tend(); }
-ReportedTopology Node::discovered() const { return impl_->discovered(); }
-void Node::drain() { impl_->drain(); }
-std::string Node::description() const { return impl_->description(); }
 
 }  // namespace dkv

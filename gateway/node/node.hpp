@@ -34,9 +34,7 @@ class Node {
   };
   static std::unique_ptr<Node> start(const NodeSetup& setup, Failure& failure);
   /// Answers what is under way, if that takes not long, and stops: first HTTP, then the actors.
-  ~Node();
-  Node(const Node&) = delete;
-  Node& operator=(const Node&) = delete;
+  virtual ~Node() = default;
 
   enum class State {
     serves,
@@ -47,18 +45,13 @@ class Node {
     moved,     ///< it must restart with other addresses, and has logged why
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
-  State tend();
-  ReportedTopology discovered() const;
+  virtual State tend() = 0;
+  virtual ReportedTopology discovered() const = 0;
   /// Before a planned stop: hands the node's shards over and takes its replicas out of the in-sync sets,
   /// where other nodes stay to take over. Returns within about 3 s.
-  void drain();
+  virtual void drain() = 0;
   /// For people.
-  std::string description() const;
-
- private:
-  class Impl;
-  explicit Node(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  virtual std::string description() const = 0;
 };
 
 }  // namespace dkv

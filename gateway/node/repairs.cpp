@@ -1,6 +1,5 @@
 #include "gateway/node/repairs.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"

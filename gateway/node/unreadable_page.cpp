@@ -3,7 +3,6 @@
 #include <cerrno>
 #include <charconv>
 #include <cstdint>
-#include <cstring>
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>

@@ -23,8 +23,7 @@ Answer missing_user(const std::string& name) {
 }
 
 const User* user_named(const std::vector<User>& users, std::string_view name) {
-  const auto found =
-      std::find_if(users.begin(), users.end(), [&](const User& one) { return one.name == name; });
+  const auto found = std::ranges::find(users, name, &User::name);
   return found == users.end() ? nullptr : &*found;
 }
 

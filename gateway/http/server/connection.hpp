@@ -102,8 +102,6 @@ class Connection {
   /// Owns the socket.
   Connection(int fd, Shared& shared);
   ~Connection();
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
 
   int fd() const { return transport_.fd(); }
   /// For an event stream, which writes to the client itself.

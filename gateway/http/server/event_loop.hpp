@@ -39,8 +39,6 @@ class EventLoop {
   EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend, ToWorker to_worker);
   /// end()
   ~EventLoop();
-  EventLoop(const EventLoop&) = delete;
-  EventLoop& operator=(const EventLoop&) = delete;
 
   /// From here on `to_worker` is called. Throws std::system_error when the system has no threads left.
   void start();

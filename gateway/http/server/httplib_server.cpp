@@ -10,16 +10,6 @@ namespace {
 /// Longer than any route. std::regex recurses once per character, and newer versions stop at 256.
 constexpr std::size_t kMaxLibraryPathBytes = 200;
 
-void append_escaped(std::string& output, std::string_view text, char special, std::string_view escape) {
-  for (const char c : text) {
-    if (c == special) {
-      output += escape;
-    } else {
-      output += c;
-    }
-  }
-}
-
 /// The library gets only the method and the path: its parsers for queries and headers lose bytes.
 std::string library_head(std::string_view method, std::string_view path) {
   return std::string(method)
@@ -98,7 +88,7 @@ class RouteServer final : public httplib::Server {
 
   void add(const Route& route) {
     std::string pattern;
-    append_escaped(pattern, route.path, '.', "\\.");
+    for (const char c : route.path) pattern += c == '.' ? "\\." : std::string(1, c);
     pattern += route.is_prefix() ? "([\\s\\S]*)" : "()";
     const Handler handler = [&route](const httplib::Request& parsed, httplib::Response& response) {
       // The library matches the decoded path, but the access rule was chosen for the path as it was sent.

@@ -3,7 +3,6 @@
 #include <cerrno>
 #include <sys/eventfd.h>
 #include <system_error>
-#include <unistd.h>
 
 namespace dkv::http {
 
@@ -58,8 +57,7 @@ void Mailbox::read(Mail& mail) {
 void Mailbox::ring() {
   is_new_ = true;
   if (!std::exchange(sleeps_, false)) return;
-  const std::uint64_t once = 1;
-  static_cast<void>(!::write(bell_.get(), &once, sizeof once));
+  static_cast<void>(::eventfd_write(bell_.get(), 1));
 }
 
 }  // namespace dkv::http

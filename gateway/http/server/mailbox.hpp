@@ -22,8 +22,6 @@ class Mailbox {
 
   /// Throws std::system_error when the system has no descriptors left.
   Mailbox();
-  Mailbox(const Mailbox&) = delete;
-  Mailbox& operator=(const Mailbox&) = delete;
 
   // Any thread:
   void add(std::vector<rpc::Reply> replies);

@@ -12,7 +12,6 @@
 #include "gateway/http/server/event_loop.hpp"
 #include "gateway/http/server/streams.hpp"
 #include "gateway/http/server/workers.hpp"
-#include "topology/endpoint.hpp"
 
 namespace dkv {
 
@@ -105,34 +104,14 @@ class HttpServer::Impl {
     return {};
   }
 
-  void stop() {
-    close();
-    // Now each connection that is left has a request under way, and closes after its answer.
-    const auto end = http::Clock::now() + options_.stop_grace;
-    while (shared_.open > 0 && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
-  }
-
-  void take(std::vector<rpc::Reply> replies) {
-    if (loop_) loop_->take(std::move(replies));
-  }
-
-  void tell(const WatchNews& news) {
-    if (streams_) streams_->tell(news);
-  }
-
-  void announce(const Topology& topology) {
-    if (streams_) streams_->announce(topology);
-  }
-
-  std::uint16_t port() const { return port_; }
-  HttpServer::Open open() const { return {shared_.open, shared_.streams}; }
-
- private:
   void close() {
     shared_.stopping = true;
     if (loop_) loop_->stop();
     if (streams_) streams_->stop();
   }
+
+ private:
+  friend class HttpServer;
 
   std::unique_ptr<http::Workers> start_threads(std::size_t count, http::ThreadKind kind) {
     return std::make_unique<http::Workers>(count,
@@ -180,16 +159,27 @@ HttpServer::~HttpServer() = default;
 
 Result<void> HttpServer::start() { return impl_->start(); }
 
-void HttpServer::stop() { impl_->stop(); }
+void HttpServer::stop() {
+  impl_->close();
+  // Now each connection that is left has a request under way, and closes after its answer.
+  const auto end = http::Clock::now() + impl_->options_.stop_grace;
+  while (impl_->shared_.open > 0 && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
+}
 
-void HttpServer::tell(const WatchNews& news) { impl_->tell(news); }
+void HttpServer::tell(const WatchNews& news) {
+  if (impl_->streams_) impl_->streams_->tell(news);
+}
 
-void HttpServer::announce(const Topology& topology) { impl_->announce(topology); }
+void HttpServer::announce(const Topology& topology) {
+  if (impl_->streams_) impl_->streams_->announce(topology);
+}
 
-void HttpServer::take(std::vector<rpc::Reply> replies) { impl_->take(std::move(replies)); }
+void HttpServer::take(std::vector<rpc::Reply> replies) {
+  if (impl_->loop_) impl_->loop_->take(std::move(replies));
+}
 
-std::uint16_t HttpServer::port() const { return impl_->port(); }
+std::uint16_t HttpServer::port() const { return impl_->port_; }
 
-HttpServer::Open HttpServer::open() const { return impl_->open(); }
+HttpServer::Open HttpServer::open() const { return {impl_->shared_.open, impl_->shared_.streams}; }
 
 }  // namespace dkv

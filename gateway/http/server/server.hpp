@@ -63,8 +63,6 @@ class HttpServer {
   /// stop() without its grace. Who still waits for a reply to a key or a batch is told that there is
   /// none; calls of the backend are waited for.
   ~HttpServer();
-  HttpServer(const HttpServer&) = delete;
-  HttpServer& operator=(const HttpServer&) = delete;
 
   /// Binds and serves; call it once. Errors: in_use when the address belongs to somebody else, bad_request
   /// for a host that is none or not this machine's, or for an unusable certificate, io_error for what the

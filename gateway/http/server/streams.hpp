@@ -27,8 +27,6 @@ class Streams {
   /// are told more. Throws std::system_error when the system has no descriptors left.
   Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher);
   ~Streams();
-  Streams(const Streams&) = delete;
-  Streams& operator=(const Streams&) = delete;
 
   /// Throws std::system_error when the system has no threads left.
   void start();

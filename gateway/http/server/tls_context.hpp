@@ -3,7 +3,6 @@
 
 #include <memory>
 #include <mutex>
-#include <string>
 
 #include "topology/access/access_control.hpp"
 #include "topology/access/tls.hpp"

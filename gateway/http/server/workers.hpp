@@ -20,8 +20,6 @@ class Workers {
   Workers(std::size_t count, Serve serve);
   /// end()
   ~Workers();
-  Workers(const Workers&) = delete;
-  Workers& operator=(const Workers&) = delete;
 
   /// Any thread. After end() the connection is closed instead.
   void add(ConnectionPtr connection, bool timed_out);
