@@ -12,33 +12,15 @@ namespace {
 constexpr CommandGroup kCredentialsGroup{"credentials",
                                          "Create and rotate the certificates and keys of a secure cluster"};
 
-class CredentialsCommand : public Command {
- public:
-  Help help() const final {
-    Help described = describe();
-    described.group = &kCredentialsGroup;
-    described.exit_codes = "0 success, 2 usage error, or a file is invalid or cannot be written";
-    described.globals = Globals::json;
-    return described;
-  }
-
-  void declare(Usage& usage) final {
-    usage.argument("DIR", path_, "The folder with the cluster's credentials").not_empty();
-    declare_options(usage);
-  }
-
-  Result<int> run(const GlobalOptions& options) final {
-    const auto instructions = change_files(path_);
-    if (!instructions) return instructions.error();
-    return print_message(*instructions, options.json);
-  }
-
- private:
-  virtual Help describe() const = 0;
-  virtual void declare_options(Usage& usage) = 0;
-  virtual Result<std::string> change_files(const Path& path) = 0;
-
-  std::string path_;
+/// What a command line gives. Each command declares some of the fields.
+struct CredentialsInput : NewCredentials {
+  std::string path;
+  std::string topology_file;
+  std::string node;
+  std::vector<std::string> hosts;
+  bool is_ca = false;
+  RotationStep step = RotationStep::add;
+  std::vector<std::string> files;
 };
 
 void declare_source(Usage& usage, CertificateSource& source) {
@@ -52,137 +34,137 @@ void declare_source(Usage& usage, CertificateSource& source) {
            .not_empty()});
 }
 
-class CredentialsNewCommand final : public CredentialsCommand {
-  void declare_options(Usage& usage) override {
-    usage.option("--topology", "FILE", topology_file_, "The cluster's topology file").required().not_empty();
-    usage
-        .option("--token-file", "FILE", wanted_.token_file,
-                "Use the random token in this file for the first admin")
-        .not_empty();
-    declare_source(usage, wanted_.certificates);
-    usage.option("--ca", "FILE", wanted_.ca_file, "The CA of --certificates (default: the system's CAs)")
-        .not_empty();
-  }
+void declare_new(Usage& usage, CredentialsInput& input) {
+  usage.option("--topology", "FILE", input.topology_file, "The cluster's topology file")
+      .required()
+      .not_empty();
+  usage
+      .option("--token-file", "FILE", input.token_file,
+              "Use the random token in this file for the first admin")
+      .not_empty();
+  declare_source(usage, input.certificates);
+  usage.option("--ca", "FILE", input.ca_file, "The CA of --certificates (default: the system's CAs)")
+      .not_empty();
+}
 
-  Help describe() const override {
-    return {
-        .name = "new",
-        .summary = "Create all credentials of a cluster",
-        .details =
-            "Creates a CA, the first admin's token and a folder for each node, and says which file goes "
-            "where. Never overwrites a file.",
-        .examples =
-            "distrikv credentials new secrets --topology cluster.toml\n"
-            "distrikv credentials new secrets --topology cluster.toml --certificates certs --ca root.pem\n"};
-  }
+Result<std::string> run_new(const CredentialsInput& input) {
+  const auto topology = load_topology(input.topology_file);
+  if (!topology) return Error{Errc::bad_request, topology.error().message};
+  return create_credentials(input.path, *topology, input);
+}
 
-  Result<std::string> change_files(const Path& path) override {
-    const auto topology = load_topology(topology_file_);
-    if (!topology) return Error{Errc::bad_request, topology.error().message};
-    return create_credentials(path, *topology, wanted_);
-  }
+void declare_issue(Usage& usage, CredentialsInput& input) {
+  usage.option("--node", "NAME", input.node, "The node's name").required();
+  usage.option("--host", "ADDRESS", input.hosts,
+               "An address or host name to add to the certificate (repeatable)");
+  declare_source(usage, input.certificates);
+}
 
-  std::string topology_file_;
-  NewCredentials wanted_;
+Result<std::string> run_issue(const CredentialsInput& input) {
+  const auto folder = CredentialsFolder::open(input.path);
+  if (!folder) return folder.error();
+  return issue_node(*folder, input.node, input.hosts, input.certificates);
+}
+
+void declare_rotate(Usage& usage, CredentialsInput& input) {
+  usage.choice("WHAT", input.is_ca, {{"ca", true}, {"node-key", false}}, "What to replace").required();
+  usage
+      .choice("STEP", input.step,
+              {{"add", RotationStep::add},
+               {"switch", RotationStep::switch_to},
+               {"drop", RotationStep::drop},
+               {"cancel", RotationStep::cancel}},
+              "Trust the new one too; use it; trust only the new one; undo add")
+      .required();
+  usage.option("--ca", "FILE", input.ca_file, "With ca add: your own new CA (default: create one)")
+      .not_empty();
+  declare_source(usage, input.certificates);
+}
+
+Result<std::string> run_rotate(const CredentialsInput& input) {
+  const CertificateSource& source = input.certificates;
+  if (!input.ca_file.empty() && !(input.is_ca && input.step == RotationStep::add))
+    return Error{Errc::bad_request, "--ca applies only to ca add"};
+  const bool has_source = !source.own_folder.empty() || source.days != kDefaultCertificateDays;
+  if (has_source && !(input.is_ca && input.step == RotationStep::switch_to))
+    return Error{Errc::bad_request, "--certificates and --days apply only to ca switch"};
+  const auto folder = CredentialsFolder::open(input.path);
+  if (!folder) return folder.error();
+  return input.is_ca ? rotate_ca(*folder, input.step, input.ca_file, source)
+                     : rotate_node_key(*folder, input.step);
+}
+
+void declare_refresh(Usage& usage, CredentialsInput& input) {
+  usage.argument("FILE", input.files, "Credentials files");
+}
+
+Result<std::string> run_refresh(const CredentialsInput& input) {
+  const auto folder = CredentialsFolder::open(input.path);
+  if (!folder) return folder.error();
+  return refresh_client_files(*folder, input.files);
+}
+
+struct CredentialsKind {
+  const char* name;
+  void (*declare)(Usage&, CredentialsInput&);
+  Result<std::string> (*run)(const CredentialsInput&);  // returns instructions for the operator
+  const char* summary;
+  const char* details;
+  const char* examples;
 };
 
-class CredentialsIssueCommand final : public CredentialsCommand {
-  void declare_options(Usage& usage) override {
-    usage.option("--node", "NAME", node_, "The node's name").required();
-    usage.option("--host", "ADDRESS", hosts_,
-                 "An address or host name to add to the certificate (repeatable)");
-    declare_source(usage, source_);
-  }
-
-  Help describe() const override {
-    return {.name = "issue",
-            .summary = "Create the folder of a new node, or renew a node's certificate",
-            .details = "A new node needs --host. A renewed certificate keeps its names and gets a new key.",
-            .examples =
-                "distrikv credentials issue secrets --node pune --host 10.0.0.9 --host pune.example.com\n"
-                "distrikv credentials issue secrets --node delhi\n"};
-  }
-
-  Result<std::string> change_files(const Path& path) override {
-    const auto folder = CredentialsFolder::open(path);
-    if (!folder) return folder.error();
-    return issue_node(*folder, node_, hosts_, source_);
-  }
-
-  std::string node_;
-  std::vector<std::string> hosts_;
-  CertificateSource source_;
+constexpr CredentialsKind kCredentialsKinds[] = {
+    {"new", declare_new, run_new, "Create all credentials of a cluster",
+     "Creates a CA, the first admin's token and a folder for each node, and says which file goes where. "
+     "Never overwrites a file.",
+     "distrikv credentials new secrets --topology cluster.toml\n"
+     "distrikv credentials new secrets --topology cluster.toml --certificates certs --ca root.pem\n"},
+    {"issue", declare_issue, run_issue, "Create the folder of a new node, or renew a node's certificate",
+     "A new node needs --host. A renewed certificate keeps its names and gets a new key.",
+     "distrikv credentials issue secrets --node pune --host 10.0.0.9 --host pune.example.com\n"
+     "distrikv credentials issue secrets --node delhi\n"},
+    {"rotate", declare_rotate, run_rotate, "Replace the CA or the node key while the cluster serves",
+     "Run the steps add, switch and drop in this order. Each updates the node folders and the "
+     "credentials files in DIR, and prints what to copy and restart before the next. A step is safe "
+     "to repeat. Until switch, cancel ends the rotation.",
+     "distrikv credentials rotate secrets ca add\n"
+     "distrikv credentials rotate secrets node-key switch\n"},
+    {"refresh", declare_refresh, run_refresh, "Update credentials files after a step of a rotation",
+     "Replaces the fields ca and server_keys with those of DIR, and keeps the token.",
+     "distrikv credentials refresh secrets /etc/shop/distrikv.json\n"},
 };
 
-class CredentialsRotateCommand final : public CredentialsCommand {
-  void declare_options(Usage& usage) override {
-    usage.choice("WHAT", is_ca_, {{"ca", true}, {"node-key", false}}, "What to replace").required();
-    usage
-        .choice("STEP", step_,
-                {{"add", RotationStep::add},
-                 {"switch", RotationStep::switch_to},
-                 {"drop", RotationStep::drop},
-                 {"cancel", RotationStep::cancel}},
-                "Trust the new one too; use it; trust only the new one; undo add")
-        .required();
-    usage.option("--ca", "FILE", ca_file_, "With ca add: your own new CA (default: create one)").not_empty();
-    declare_source(usage, source_);
+class CredentialsCommand final : public Command {
+ public:
+  explicit CredentialsCommand(const CredentialsKind& kind) : kind_(kind) {}
+
+  Help help() const override {
+    constexpr const char* kCodes = "0 success, 2 usage error, or a file is invalid or cannot be written";
+    return {&kCredentialsGroup, kind_.name, kind_.summary, kind_.details,
+            kind_.examples,     kCodes,     Globals::json};
   }
 
-  Help describe() const override {
-    return {
-        .name = "rotate",
-        .summary = "Replace the CA or the node key while the cluster serves",
-        .details =
-            "Run the steps add, switch and drop in this order. Each updates the node folders and the "
-            "credentials files in DIR, and prints what to copy and restart before the next. A step is safe "
-            "to repeat. Until switch, cancel ends the rotation.",
-        .examples =
-            "distrikv credentials rotate secrets ca add\n"
-            "distrikv credentials rotate secrets node-key switch\n"};
+  void declare(Usage& usage) override {
+    usage.argument("DIR", input_.path, "The folder with the cluster's credentials").not_empty();
+    kind_.declare(usage, input_);
   }
 
-  Result<std::string> change_files(const Path& path) override {
-    if (!ca_file_.empty() && !(is_ca_ && step_ == RotationStep::add))
-      return Error{Errc::bad_request, "--ca applies only to ca add"};
-    const bool has_source = !source_.own_folder.empty() || source_.days != kDefaultCertificateDays;
-    if (has_source && !(is_ca_ && step_ == RotationStep::switch_to))
-      return Error{Errc::bad_request, "--certificates and --days apply only to ca switch"};
-    const auto folder = CredentialsFolder::open(path);
-    if (!folder) return folder.error();
-    return is_ca_ ? rotate_ca(*folder, step_, ca_file_, source_) : rotate_node_key(*folder, step_);
+  Result<int> run(const GlobalOptions& options) override {
+    const auto instructions = kind_.run(input_);
+    if (!instructions) return instructions.error();
+    return print_message(*instructions, options.json);
   }
 
-  bool is_ca_ = false;
-  RotationStep step_ = RotationStep::add;
-  std::string ca_file_;
-  CertificateSource source_;
-};
-
-class CredentialsRefreshCommand final : public CredentialsCommand {
-  void declare_options(Usage& usage) override { usage.argument("FILE", files_, "Credentials files"); }
-
-  Help describe() const override {
-    return {.name = "refresh",
-            .summary = "Update credentials files after a step of a rotation",
-            .details = "Replaces the fields ca and server_keys with those of DIR, and keeps the token.",
-            .examples = "distrikv credentials refresh secrets /etc/shop/distrikv.json\n"};
-  }
-
-  Result<std::string> change_files(const Path& path) override {
-    const auto folder = CredentialsFolder::open(path);
-    if (!folder) return folder.error();
-    return refresh_client_files(*folder, files_);
-  }
-
-  std::vector<std::string> files_;
+ private:
+  const CredentialsKind& kind_;
+  CredentialsInput input_;
 };
 
 }  // namespace
 
 void add_credentials_commands(Commands& commands) {
-  add<CredentialsNewCommand, CredentialsIssueCommand, CredentialsRotateCommand, CredentialsRefreshCommand>(
-      commands);
+  for (const CredentialsKind& kind : kCredentialsKinds)
+    commands.push_back(std::make_unique<CredentialsCommand>(kind));
 }
 
 }  // namespace dkv::cli

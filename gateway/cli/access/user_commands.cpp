@@ -23,14 +23,6 @@ Result<std::string> parse_user_name(const std::string& text) {
   return Error{Errc::bad_request, "must have 1 to 63 characters of a-z, 0-9 and -, and not start with -"};
 }
 
-Option declare_role(Usage& usage, UserRole& role, const char* help) {
-  return usage.choice("--role", role, {{"monitor", UserRole::monitor}, {"admin", UserRole::admin}}, help);
-}
-
-void declare_out(Usage& usage, std::string& path) {
-  usage.option("--out", "FILE", path, "Write a credentials file instead of printing the token").not_empty();
-}
-
 /// An unset shell variable must not stand for all keys: only `all`, the option `all_option`, does.
 Result<void> append_grants(User& user, Access access, const std::vector<std::string>& prefixes, bool all,
                            const std::string& all_option) {
@@ -42,87 +34,152 @@ Result<void> append_grants(User& user, Access access, const std::vector<std::str
   return {};
 }
 
-/// The options of `add` and `grant`.
-struct GrantOptions {
+/// What a command line gives. Each command declares some of the fields.
+struct UserInput {
+  rpc::Control command{};
   std::vector<std::string> read;
   std::vector<std::string> write;
   bool read_all = false;
   bool write_all = false;
+  std::vector<std::string> revoked;
+  bool revokes_all = false;
+  std::string out;
+};
 
-  void declare(Usage& usage, User& user) {
-    usage.option("--read", "PREFIX", read, "Allow reading keys with this prefix (repeatable)");
-    usage.option("--write", "PREFIX", write, "Allow reading and writing keys with this prefix (repeatable)");
-    usage.flag("--read-all", read_all, "Allow reading all keys");
-    usage.flag("--write-all", write_all, "Allow reading and writing all keys");
-    declare_role(usage, user.role, "A monitor sees status and metrics; an admin may do everything");
-  }
+void declare_role(Usage& usage, UserInput& input, const char* help) {
+  usage.choice("--role", input.command.user.role,
+               {{"monitor", UserRole::monitor}, {"admin", UserRole::admin}}, help);
+}
 
-  /// Writes come last, so that they win on the same prefix.
-  Result<void> append_to(User& user) const {
-    if (auto added = append_grants(user, Access::read, read, read_all, "--read-all"); !added) return added;
-    return append_grants(user, Access::write, write, write_all, "--write-all");
+void declare_out(Usage& usage, UserInput& input) {
+  usage.option("--out", "FILE", input.out, "Write a credentials file instead of printing the token")
+      .not_empty();
+}
+
+void declare_grants(Usage& usage, UserInput& input) {
+  usage.option("--read", "PREFIX", input.read, "Allow reading keys with this prefix (repeatable)");
+  usage.option("--write", "PREFIX", input.write,
+               "Allow reading and writing keys with this prefix (repeatable)");
+  usage.flag("--read-all", input.read_all, "Allow reading all keys");
+  usage.flag("--write-all", input.write_all, "Allow reading and writing all keys");
+  declare_role(usage, input, "A monitor sees status and metrics; an admin may do everything");
+}
+
+void declare_new_user(Usage& usage, UserInput& input) {
+  declare_grants(usage, input);
+  declare_out(usage, input);
+}
+
+void declare_revocation(Usage& usage, UserInput& input) {
+  usage.option("--prefix", "PREFIX", input.revoked,
+               "Remove all grants that start with this prefix (repeatable)");
+  usage.flag("--all-prefixes", input.revokes_all, "Remove all grants");
+  declare_role(usage, input, "Remove this role");
+}
+
+/// Writes come after reads, so that they win on the same prefix.
+Result<void> complete_grants(UserInput& input) {
+  User& user = input.command.user;
+  auto added = append_grants(user, Access::read, input.read, input.read_all, "--read-all");
+  if (added) added = append_grants(user, Access::write, input.write, input.write_all, "--write-all");
+  return added ? append_grants(user, Access::read, input.revoked, input.revokes_all, "--all-prefixes")
+               : added;
+}
+
+void warn_of_surprises(const UserInput& input, const User& before) {
+  const rpc::ControlAction action = input.command.action;
+  const UserRole role = input.command.user.role;
+  if (action == rpc::ControlAction::grant && before.role == UserRole::admin && role != UserRole::admin)
+    warn("user " + before.name + " is still an admin and may do everything, until you revoke that role");
+  // A misspelt prefix would leave the access in place.
+  for (const std::string& prefix : input.revoked) {
+    const auto matches = [&](const Grant& grant) { return grant.prefix.starts_with(prefix); };
+    if (std::none_of(before.grants.begin(), before.grants.end(), matches))
+      warn("user " + before.name + " had no grant that starts with " + printable(prefix));
   }
+  if (action == rpc::ControlAction::revoke && role > before.role)
+    warn("user " + before.name + " did not have the role " + std::string(name_of(role)));
+}
+
+/// Sends the command about an existing user, and prints `message` when it is done.
+Result<int> change_user(const GlobalOptions& options, const UserInput& input, const std::string& message) {
+  auto registry = UserRegistry::open(options);
+  if (!registry) return registry.error();
+  const auto before = registry->find(input.command.user.name);
+  if (!before) return before.error();
+  if (const auto changed = registry->change(input.command); !changed) return changed.error();
+  warn_of_surprises(input, *before);
+  return print_message(message, options.json);
+}
+
+Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
+  if (const auto valid = complete_grants(input); !valid) return valid.error();
+  const User& user = input.command.user;
+  const bool names_rights = !user.grants.empty() || user.role != UserRole::user;
+  switch (input.command.action) {
+    case rpc::ControlAction::grant:
+      if (!names_rights) return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
+      return change_user(options, input, "updated user " + user.name);
+    case rpc::ControlAction::revoke:
+      if (!names_rights)
+        return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
+      return change_user(options, input, "user " + user.name + " does not have these rights now");
+    case rpc::ControlAction::remove_user:
+      return change_user(options, input, "removed user " + user.name);
+    default:
+      return issue_token(options, input.command, input.out);
+  }
+}
+
+struct UserKind {
+  const char* name;
+  rpc::ControlAction action;
+  void (*declare)(Usage&, UserInput&);  // may be null
+  const char* summary;
+  const char* details;
+  const char* examples;
+};
+
+constexpr UserKind kUserKinds[] = {
+    {"add", rpc::ControlAction::add_user, declare_new_user, "Add a user and print its token",
+     "The cluster stores only a hash of the token, so it cannot be shown again.",
+     "distrikv user add shop --write cart/ --read price/ --out shop.json\n"
+     "distrikv user add prometheus --role monitor\n"},
+    {"grant", rpc::ControlAction::grant, declare_grants, "Give a user access to prefixes, or a role",
+     "A grant replaces an earlier one on the same prefix.", "distrikv user grant shop --read stock/\n"},
+    {"revoke", rpc::ControlAction::revoke, declare_revocation, "Take grants or a role from a user",
+     "The command is rejected if a shorter prefix or the admin role would keep the access.",
+     "distrikv user revoke shop --prefix stock/\n"
+     "distrikv user revoke asha --role admin\n"},
+    {"rotate", rpc::ControlAction::rotate_token, declare_out, "Replace a user's token and print the new one",
+     "The old token stops working at once. To replace a lost admin token, pass a node's folder to "
+     "--credentials.",
+     "distrikv user rotate shop --out shop.json\n"
+     "distrikv --credentials secrets/nodes/delhi user rotate admin --out secrets/admin.json\n"},
+    {"remove", rpc::ControlAction::remove_user, nullptr, "Remove a user",
+     "Its token stops working. The keys that it wrote stay. The last admin cannot be removed.",
+     "distrikv user remove shop\n"},
 };
 
 /// A command about one user.
-class UserCommand : public Command {
+class UserCommand final : public Command {
  public:
-  void declare(Usage& usage) final {
-    usage.parsed("NAME", "", command_.user.name, parse_user_name, "The user's name").required();
-    declare_options(usage);
-  }
-
- protected:
-  explicit UserCommand(rpc::ControlAction action) { command_.action = action; }
-  rpc::Control& command() { return command_; }
-  User& user() { return command_.user; }
-
-  /// Sends the command about an existing user, and prints `message` when it is done.
-  Result<int> change(const GlobalOptions& options, const std::string& message) {
-    auto registry = UserRegistry::open(options);
-    if (!registry) return registry.error();
-    const auto before = registry->find(user().name);
-    if (!before) return before.error();
-    if (const auto changed = registry->change(command_); !changed) return changed.error();
-    warn_of_surprises(*before);
-    return print_message(message, options.json);
-  }
-
- private:
-  virtual void declare_options(Usage& /*usage*/) {}
-  virtual void warn_of_surprises(const User& /*before*/) {}
-
-  rpc::Control command_{};
-};
-
-class UserAddCommand final : public UserCommand {
- public:
-  UserAddCommand() : UserCommand(rpc::ControlAction::add_user) {}
+  explicit UserCommand(const UserKind& kind) : kind_(kind) { input_.command.action = kind.action; }
 
   Help help() const override {
-    return {.group = &kUserGroup,
-            .name = "add",
-            .summary = "Add a user and print its token",
-            .details = "The cluster stores only a hash of the token, so it cannot be shown again.",
-            .examples =
-                "distrikv user add shop --write cart/ --read price/ --out shop.json\n"
-                "distrikv user add prometheus --role monitor\n",
-            .exit_codes = kUserExitCodes};
+    return {&kUserGroup, kind_.name, kind_.summary, kind_.details, kind_.examples, kUserExitCodes};
   }
 
-  Result<int> run(const GlobalOptions& options) override {
-    if (const auto valid = grants_.append_to(user()); !valid) return valid.error();
-    return issue_token(options, command(), out_);
+  void declare(Usage& usage) override {
+    usage.parsed("NAME", "", input_.command.user.name, parse_user_name, "The user's name").required();
+    if (kind_.declare != nullptr) kind_.declare(usage, input_);
   }
+
+  Result<int> run(const GlobalOptions& options) override { return run_user_command(options, input_); }
 
  private:
-  void declare_options(Usage& usage) override {
-    grants_.declare(usage, user());
-    declare_out(usage, out_);
-  }
-
-  GrantOptions grants_;
-  std::string out_;
+  const UserKind& kind_;
+  UserInput input_;
 };
 
 /// One row per grant.
@@ -165,132 +222,14 @@ class UserListCommand final : public Command {
   }
 };
 
-class UserGrantCommand final : public UserCommand {
- public:
-  UserGrantCommand() : UserCommand(rpc::ControlAction::grant) {}
-
-  Help help() const override {
-    return {.group = &kUserGroup,
-            .name = "grant",
-            .summary = "Give a user access to prefixes, or a role",
-            .details = "A grant replaces an earlier one on the same prefix.",
-            .examples = "distrikv user grant shop --read stock/\n",
-            .exit_codes = kUserExitCodes};
-  }
-
-  Result<int> run(const GlobalOptions& options) override {
-    if (const auto valid = grants_.append_to(user()); !valid) return valid.error();
-    if (user().grants.empty() && user().role == UserRole::user)
-      return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
-    return change(options, "updated user " + user().name);
-  }
-
- private:
-  void declare_options(Usage& usage) override { grants_.declare(usage, user()); }
-
-  void warn_of_surprises(const User& before) override {
-    if (before.role == UserRole::admin && user().role != UserRole::admin)
-      warn("user " + before.name + " is still an admin and may do everything, until you revoke that role");
-  }
-
-  GrantOptions grants_;
-};
-
-class UserRevokeCommand final : public UserCommand {
- public:
-  UserRevokeCommand() : UserCommand(rpc::ControlAction::revoke) {}
-
-  Help help() const override {
-    return {.group = &kUserGroup,
-            .name = "revoke",
-            .summary = "Take grants or a role from a user",
-            .details = "The command is rejected if a shorter prefix or the admin role would keep the access.",
-            .examples =
-                "distrikv user revoke shop --prefix stock/\n"
-                "distrikv user revoke asha --role admin\n",
-            .exit_codes = kUserExitCodes};
-  }
-
-  Result<int> run(const GlobalOptions& options) override {
-    if (const auto valid = append_grants(user(), Access::read, prefixes_, all_, "--all-prefixes"); !valid)
-      return valid.error();
-    if (user().grants.empty() && user().role == UserRole::user)
-      return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
-    return change(options, "user " + user().name + " does not have these rights now");
-  }
-
- private:
-  void declare_options(Usage& usage) override {
-    usage.option("--prefix", "PREFIX", prefixes_,
-                 "Remove all grants that start with this prefix (repeatable)");
-    usage.flag("--all-prefixes", all_, "Remove all grants");
-    declare_role(usage, user().role, "Remove this role");
-  }
-
-  /// A misspelt prefix would leave the access in place.
-  void warn_of_surprises(const User& before) override {
-    for (const std::string& prefix : prefixes_) {
-      const auto matches = [&](const Grant& grant) { return grant.prefix.starts_with(prefix); };
-      if (std::none_of(before.grants.begin(), before.grants.end(), matches))
-        warn("user " + before.name + " had no grant that starts with " + printable(prefix));
-    }
-    if (user().role > before.role)
-      warn("user " + before.name + " did not have the role " + std::string(name_of(user().role)));
-  }
-
-  std::vector<std::string> prefixes_;
-  bool all_ = false;
-};
-
-class UserRotateCommand final : public UserCommand {
- public:
-  UserRotateCommand() : UserCommand(rpc::ControlAction::rotate_token) {}
-
-  Help help() const override {
-    return {.group = &kUserGroup,
-            .name = "rotate",
-            .summary = "Replace a user's token and print the new one",
-            .details =
-                "The old token stops working at once. To replace a lost admin token, pass a node's folder to "
-                "--credentials.",
-            .examples =
-                "distrikv user rotate shop --out shop.json\n"
-                "distrikv --credentials secrets/nodes/delhi user rotate admin --out secrets/admin.json\n",
-            .exit_codes = kUserExitCodes};
-  }
-
-  Result<int> run(const GlobalOptions& options) override { return issue_token(options, command(), out_); }
-
- private:
-  void declare_options(Usage& usage) override { declare_out(usage, out_); }
-
-  std::string out_;
-};
-
-class UserRemoveCommand final : public UserCommand {
- public:
-  UserRemoveCommand() : UserCommand(rpc::ControlAction::remove_user) {}
-
-  Help help() const override {
-    return {
-        .group = &kUserGroup,
-        .name = "remove",
-        .summary = "Remove a user",
-        .details = "Its token stops working. The keys that it wrote stay. The last admin cannot be removed.",
-        .examples = "distrikv user remove shop\n",
-        .exit_codes = kUserExitCodes};
-  }
-
-  Result<int> run(const GlobalOptions& options) override {
-    return change(options, "removed user " + user().name);
-  }
-};
-
 }  // namespace
 
 void add_user_commands(Commands& commands) {
-  add<UserAddCommand, UserListCommand, UserGrantCommand, UserRevokeCommand, UserRotateCommand,
-      UserRemoveCommand>(commands);
+  for (const UserKind& kind : kUserKinds) {
+    commands.push_back(std::make_unique<UserCommand>(kind));
+    // The help lists it second.
+    if (kind.action == rpc::ControlAction::add_user) add<UserListCommand>(commands);
+  }
 }
 
 }  // namespace dkv::cli

@@ -100,18 +100,15 @@ void print_words(const ShardReport& report, const std::string& data) {
 
 // ---- for scripts
 
-Json json_of(const Problem& problem) {
-  Json json = Json::object();
-  if (!problem.file.empty()) json["file"] = problem.file;
-  if (problem.offset) json["offset"] = *problem.offset;
-  json["what"] = problem.what;
-  return json;
-}
-
 Json json_of(const Problems& problems) {
-  Json json = Json::array();
-  for (const Problem& problem : problems.first) json.push_back(json_of(problem));
-  return json;
+  Json all = Json::array();
+  for (const Problem& problem : problems.first) {
+    Json& json = all.emplace_back(Json::object());
+    if (!problem.file.empty()) json["file"] = problem.file;
+    if (problem.offset) json["offset"] = *problem.offset;
+    json["what"] = problem.what;
+  }
+  return all;
 }
 
 Json json_of(const ShardReport& report) {

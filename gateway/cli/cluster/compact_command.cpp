@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <optional>
-#include <random>
 #include <set>
 #include <string>
 #include <thread>
@@ -16,6 +15,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/node/data_folder.hpp"
 #include "messages/compact.hpp"
 #include "topology/members.hpp"
 
@@ -36,6 +36,15 @@ struct CompactedCopy {
 
   bool is_over() const { return progress.is_done || error; }
 };
+
+/// Accepts an empty name, or that of one of the cluster's shards or nodes.
+Result<void> check_named(const std::string& kind, const auto& all, const std::string& name) {
+  std::vector<std::string> names;
+  for (const auto& one : all) names.push_back(one.name);
+  if (name.empty() || std::ranges::count(names, name) > 0) return {};
+  return Error{Errc::bad_request,
+               "there is no " + kind + " \"" + name + "\"; the cluster has " + list(names)};
+}
 
 class CompactCommand final : public Command {
  public:
@@ -79,21 +88,9 @@ class CompactCommand final : public Command {
     return error.code == Errc::forbidden ? Error{Errc::forbidden, "compact needs the role admin"} : error;
   }
 
-  Result<void> check_names(const Topology& topology) const {
-    std::vector<std::string> shards;
-    for (const ShardInfo& shard : topology.shards) shards.push_back(shard.name);
-    if (!shard_name_.empty() && std::ranges::count(shards, shard_name_) == 0)
-      return Error{Errc::bad_request,
-                   "there is no shard \"" + shard_name_ + "\"; the cluster has " + list(shards)};
-    if (node_name_.empty() || topology.find_node(node_name_) != nullptr) return {};
-    std::vector<std::string> nodes;
-    for (const NodeInfo& node : topology.nodes) nodes.push_back(node.name);
-    return Error{Errc::bad_request,
-                 "there is no node \"" + node_name_ + "\"; the cluster has " + list(nodes)};
-  }
-
   Result<void> choose_copies(const ClusterView& view) {
-    if (auto checked = check_names(*view.topology); !checked) return checked;
+    if (auto known = check_named("shard", view.topology->shards, shard_name_); !known) return known;
+    if (auto known = check_named("node", view.topology->nodes, node_name_); !known) return known;
     bool has_volatile = false;
     for (const Answer& node : view.answers) {
       if (!node_name_.empty() && node.node->name != node_name_) continue;
@@ -128,8 +125,7 @@ class CompactCommand final : public Command {
 
   /// Errors: forbidden, unauthenticated. Others concern one copy.
   Result<void> compact_all(Observer& client) {
-    std::random_device random;
-    const std::string query = encode(compact::Query{(std::uint64_t{random()} << 32U) | random()});
+    const std::string query = encode(compact::Query{random_number()});
     ProgressMeter meter("Compacting", ProgressMeter::Unit::bytes);
     for (auto active = active_copies(); !active.empty(); active = active_copies()) {
       std::vector<MaintenanceCall> calls;

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <map>
-#include <random>
 #include <thread>
 #include <utility>
 
+#include "gateway/node/data_folder.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -15,11 +15,6 @@ namespace {
 constexpr std::chrono::milliseconds kComparisonRetryPause{100};
 constexpr std::chrono::milliseconds kMaxCatchUpPause{50};
 constexpr int kMaxComparisonRestarts = 5;
-
-std::uint64_t random_run_id() {
-  std::random_device random;
-  return (std::uint64_t{random()} << 32U) | random();
-}
 
 /// A key that is damaged on either side cannot be compared, and is reported as damaged only.
 void note_differences(const verify::Answer& expected, const verify::Answer& actual,
@@ -42,7 +37,7 @@ void note_differences(const verify::Answer& expected, const verify::Answer& actu
 }  // namespace
 
 Comparison::Comparison(Observer& client, ClusterView view, Options options)
-    : client_(client), view_(std::move(view)), options_(std::move(options)), run_(random_run_id()) {}
+    : client_(client), view_(std::move(view)), options_(std::move(options)), run_(random_number()) {}
 
 std::uint64_t Comparison::estimate_keys(const std::vector<ShardId>& shards) {
   std::vector<std::string> endpoints;

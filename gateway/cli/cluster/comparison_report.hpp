@@ -1,7 +1,6 @@
 // Presents what `distrikv verify` has found, and chooses the commands that repair it.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "gateway/cli/cluster/comparison.hpp"

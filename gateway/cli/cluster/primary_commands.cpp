@@ -60,31 +60,22 @@ class Attempt {
   Clock::time_point ends_;
 };
 
-std::string names_of_shards(const Topology& topology) {
-  std::string names;
-  for (const ShardInfo& shard : topology.shards) names += (names.empty() ? "" : ", ") + shard.name;
-  return names;
-}
-
-std::string names_of_members(const ClusterView& view, const ShardInfo& shard) {
-  std::string names = view.name_of(shard.primary);
-  for (const NodeId node : shard.replicas) names += ", " + view.name_of(node);
-  return names;
-}
-
 /// The shard and, where one is named, the node of it that is to lead. Errors: bad_request.
 Result<const ShardInfo*> find(const ClusterView& view, const std::string& shard_name,
                               const std::string& node_name) {
   const ShardInfo* shard = view.topology->find_shard(shard_name);
   if (shard == nullptr) {
-    return Error{Errc::bad_request, "there is no shard \"" + shard_name + "\"; the shards are " +
-                                        names_of_shards(*view.topology)};
+    std::string names;
+    for (const ShardInfo& one : view.topology->shards) names += (names.empty() ? "" : ", ") + one.name;
+    return Error{Errc::bad_request, "there is no shard \"" + shard_name + "\"; the shards are " + names};
   }
   if (node_name.empty()) return shard;
   const NodeInfo* node = view.topology->find_node(node_name);
   if (node == nullptr || !is_member(*shard, node->id)) {
+    std::string names = view.name_of(shard->primary);
+    for (const NodeId replica : shard->replicas) names += ", " + view.name_of(replica);
     return Error{Errc::bad_request, "node \"" + node_name + "\" has no replica of shard " + shard_name +
-                                        "; the shard's nodes are " + names_of_members(view, *shard)};
+                                        "; the shard's nodes are " + names};
   }
   return shard;
 }

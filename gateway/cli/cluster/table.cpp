@@ -16,19 +16,8 @@ bool wants_colour() {
   return isatty(STDOUT_FILENO) != 0 && (refused == nullptr || *refused == '\0');
 }
 
-const char* escape_of(Tone tone) {
-  switch (tone) {
-    case Tone::plain:
-      return "";
-    case Tone::good:
-      return "\033[32m";
-    case Tone::warning:
-      return "\033[33m";
-    case Tone::bad:
-      return "\033[31m";
-  }
-  return "";
-}
+/// In the order of Tone.
+constexpr const char* kToneEscapes[] = {"", "\033[32m", "\033[33m", "\033[31m"};
 
 }  // namespace
 
@@ -55,7 +44,9 @@ void Table::print() const {
 void Table::print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold) const {
   std::string line;
   for (std::size_t i = 0; i < row.size(); ++i) {
-    const std::string start = !coloured_ ? "" : bold ? "\033[1m" : escape_of(row[i].tone);
+    const std::string start = !coloured_ ? ""
+                              : bold     ? "\033[1m"
+                                         : kToneEscapes[static_cast<int>(row[i].tone)];
     line += start + row[i].text + (start.empty() ? "" : "\033[0m");
     // Nothing trails behind the last column.
     if (i + 1 < row.size()) line += std::string(widths[i] - row[i].text.size() + 2, ' ');

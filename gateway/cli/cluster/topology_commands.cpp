@@ -11,6 +11,7 @@
 #include "topology/generate.hpp"
 #include "topology/lineage.hpp"
 #include "topology/toml.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv::cli {
 
@@ -78,13 +79,11 @@ void print_tables(const Topology& topology) {
               static_cast<unsigned long long>(topology.version), keepers_of(topology).c_str(),
               settings.c_str());
   std::vector<std::string> headings{"NODE", "HTTP", "RPC", "ROLES"};
-  const bool has_zones = std::any_of(topology.nodes.begin(), topology.nodes.end(),
-                                     [](const NodeInfo& node) { return !node.zone.empty(); });
-  if (has_zones) headings.emplace_back("ZONE");
+  if (has_zones(topology)) headings.emplace_back("ZONE");
   Table nodes(std::move(headings));
   for (const NodeInfo& node : topology.nodes) {
     std::vector<Cell> row{{node.name}, {node.http}, {node.rpc}, {roles_of(topology, node.id)}};
-    if (has_zones) row.push_back({node.zone.empty() ? "-" : node.zone});
+    if (has_zones(topology)) row.push_back({node.zone.empty() ? "-" : node.zone});
     nodes.add(std::move(row));
   }
   nodes.print();

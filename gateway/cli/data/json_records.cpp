@@ -1,10 +1,10 @@
-#include "gateway/cli/data/json_records.hpp"
-
+// Import of JSON.
 #include <algorithm>
 #include <istream>
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "gateway/cli/data/record_sink.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
 

@@ -1,5 +1,4 @@
-#include "gateway/cli/data/packed_records.hpp"
-
+// Import of msgpack.
 #include <optional>
 #include <span>
 
@@ -9,6 +8,7 @@
 #include <msgpack/unpack.hpp>
 #pragma GCC diagnostic pop
 
+#include "gateway/cli/data/record_sink.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {

@@ -4,9 +4,7 @@
 #include <string_view>
 
 #include "gateway/cli/data/foreign_formats.hpp"
-#include "gateway/cli/data/json_records.hpp"
-#include "gateway/cli/data/packed_records.hpp"
-#include "gateway/cli/data/table_records.hpp"
+#include "gateway/cli/data/record_sink.hpp"
 
 namespace dkv::cli {
 

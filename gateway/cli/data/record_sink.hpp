@@ -1,4 +1,4 @@
-// What the readers of all import formats share: positions, warnings, validation and repeated keys.
+// The readers of all import formats, and what they share: positions, warnings, validation and repeated keys.
 #pragma once
 
 #include <cstdint>
@@ -49,6 +49,17 @@ class RecordSink {
   bool is_sorted_ = true;  // so far, which rules out repeats
   bool has_repeats_ = false;
 };
+
+// Each reader holds one record in memory at a time. Errors: bad_request; those of the sink.
+
+/// Our own records, and the exports of Consul and etcd: any sequence of records, arrays of records, and
+/// objects with such an array in "kvs". `format` is detect, json, consul or etcd.
+Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink);
+/// CSV as in RFC 4180 with a comma, semicolon or tab, and TSV, which has no quoting but may have backslash
+/// escapes. The first line names the columns. `format` is detect, csv, tsv or escaped_tsv.
+Result<void> read_table_records(TextInput& text, Format format, RecordSink& sink);
+/// What `export --format msgpack` writes. `input` must not be decoded.
+Result<void> read_packed_records(TextInput& input, RecordSink& sink);
 
 /// A name from the input, for a message: printable, in quotes, and cut if it is long.
 std::string quoted_name(std::string_view name);

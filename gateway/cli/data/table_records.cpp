@@ -1,10 +1,10 @@
-#include "gateway/cli/data/table_records.hpp"
-
+// Import of CSV and TSV.
 #include <algorithm>
 #include <array>
 #include <cctype>
 #include <vector>
 
+#include "gateway/cli/data/record_sink.hpp"
 #include "gateway/cli/data/tsv_escapes.hpp"
 #include "messages/limits.hpp"
 

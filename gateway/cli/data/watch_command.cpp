@@ -23,17 +23,8 @@ Result<TopologyPtr> watched_topology(const GlobalOptions& options) {
 }
 
 const char* name_of(WatchEvent::Kind kind) {
-  switch (kind) {
-    case WatchEvent::Kind::open:
-      return "open";
-    case WatchEvent::Kind::put:
-      return "put";
-    case WatchEvent::Kind::remove:
-      return "delete";
-    case WatchEvent::Kind::gap:
-      return "gap";
-  }
-  return "";
+  constexpr const char* kNames[] = {"open", "put", "delete", "gap"};  // in the order of Kind
+  return kNames[static_cast<int>(kind)];
 }
 
 void print_json(const WatchEvent& event, bool keys_only, const std::string& place) {
