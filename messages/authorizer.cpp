@@ -27,7 +27,8 @@ Result<void> authorize(const Caller& caller, UserRole role) {
 }
 
 Result<void> authorize(const Caller& caller, const Operation& operation) {
-  return require_grant(caller, writes(operation) ? Access::write : Access::read, "this key",
+  return require_grant(caller, writes(operation) ? Access::write : Access::read,
+                       operation.is_prefix ? "this whole prefix" : "this key",
                        [&](const std::string& prefix) { return operation.key.starts_with(prefix); });
 }
 

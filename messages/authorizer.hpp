@@ -16,7 +16,7 @@ namespace dkv {
 /// The user's role must be at least `role`.
 Result<void> authorize(const Caller& caller, UserRole role);
 
-/// The operation table says whether the key needs read or write access.
+/// The operation table says whether the key needs read or write access. One grant must contain a prefix.
 Result<void> authorize(const Caller& caller, const Operation& operation);
 
 /// One grant must contain the whole range. For scans, counts and range deletes.

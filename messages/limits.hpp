@@ -25,6 +25,12 @@ inline constexpr std::size_t kOperationOverhead = 64;
 inline constexpr std::size_t kRequestOverhead = 64;
 /// The values in one reply, which must fit into a message.
 inline constexpr std::size_t kMaxReplyValueBytes = kMaxRequestBytes;
+/// What an atomic batch over several slots may read, and what it may write. Also the size of one prefix.
+inline constexpr std::size_t kMaxTransactionBytes = std::size_t{4} << 20;
+/// The keys under a prefix that an atomic batch gets or checks.
+inline constexpr std::size_t kMaxPrefixKeys = 1000;
+/// Prefixes in one batch. A primary scans all of them in one turn.
+inline constexpr std::size_t kMaxPrefixes = 64;
 /// Records in one page of a scan, and about their bytes: one larger record has a page of its own.
 inline constexpr std::size_t kMaxScanItems = 1000;
 inline constexpr std::size_t kScanPageBytes = std::size_t{1} << 20;

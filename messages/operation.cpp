@@ -31,7 +31,8 @@ OperationResult too_large_for_one_reply() {
 }
 
 Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
-  if (operation.key.empty()) return Error{Errc::bad_request, "the key is empty: it must have 1 to 480 bytes"};
+  if (operation.key.empty() && !operation.is_prefix)
+    return Error{Errc::bad_request, "the key is empty: it must have 1 to 480 bytes"};
   if (operation.key.size() > kMaxKeyBytes) {
     return Error{Errc::too_large,
                  "the key has " + std::to_string(operation.key.size()) + " bytes: at most 480 are allowed"};
@@ -56,6 +57,17 @@ Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
     return Error{Errc::bad_request, "the TTL must be between 1 ms and 100 years"};
   if (kind_of(operation.code).needs_ttl && operation.ttl.kind == Ttl::Kind::keep)
     return Error{Errc::bad_request, "touch requires a new TTL, or 'forever'"};
+  if (operation.condition.value.size() > max_value_bytes) {
+    return Error{Errc::too_large, "if_value has " + std::to_string(operation.condition.value.size()) +
+                                      " bytes: at most " + std::to_string(max_value_bytes) + " are allowed"};
+  }
+  if (operation.bounds.min > operation.bounds.max) return Error{Errc::bad_request, "min is greater than max"};
+  if (operation.code == OpCode::check && operation.condition.kind == Condition::Kind::none)
+    return Error{Errc::bad_request, "a check needs a condition"};
+  if (!operation.is_prefix) return {};
+  if (writes(operation)) return Error{Errc::bad_request, "only get and check take a prefix"};
+  if (operation.code == OpCode::check && operation.condition.kind != Condition::Kind::version)
+    return Error{Errc::bad_request, "the condition of a prefix must be if_match, with the ETag of a get"};
   return {};
 }
 

@@ -19,6 +19,7 @@ enum class OpCode : std::uint8_t {
   remove = 3,
   increment = 4,
   touch = 5,  ///< gives the record that is there another time to live
+  check = 6,  ///< tests its condition, and writes nothing
 };
 
 /// How long a record is to live. When its time is over it is removed, as if by a delete.
@@ -46,7 +47,7 @@ struct OperationKind {
   bool needs_record = false;  // and so cannot have the condition that there is none
   bool answers_value = false;
   bool needs_ttl = false;  // the TTL is required, and cannot be "keep"
-  /// The route is `http_method /v1/kv/{key}http_suffix`.
+  /// The route is `http_method /v1/kv/{key}http_suffix`. An empty method: only in batches.
   std::string_view http_method = "POST";
   std::string_view http_suffix{};
 };
@@ -60,13 +61,19 @@ constexpr OperationKind kind_of(OpCode code) {
     case OpCode::remove:
       return {.name = "delete", .needs_record = true, .http_method = "DELETE"};
     case OpCode::increment:
-      return {.name = "increment", .takes_amount = true, .answers_value = true, .http_suffix = "/incr"};
+      return {.name = "increment",
+              .takes_amount = true,
+              .takes_ttl = true,
+              .answers_value = true,
+              .http_suffix = "/incr"};
     case OpCode::touch:
       return {.name = "touch",
               .takes_ttl = true,
               .needs_record = true,
               .needs_ttl = true,
               .http_suffix = "/touch"};
+    case OpCode::check:
+      return {.name = "check", .writes = false, .http_method = ""};
   }
   return {};
 }
@@ -81,17 +88,26 @@ inline constexpr std::size_t kOperationCount = [] {
 /// Each of them, in the order of their numbers.
 const std::vector<OpCode>& all_operations();
 
-/// What a key must hold for a write to be done.
+/// What a key must hold for a write to be done, or for a check to pass.
 struct Condition {
   enum class Kind : std::uint8_t {
     none = 0,
-    version = 1,  ///< a record of exactly this version
+    version = 1,  ///< a record of exactly this version; for a prefix, this ETag
     exists = 2,   ///< any record
     missing = 3,  ///< none
+    value = 4,    ///< a record with exactly this value
   };
   Kind kind = Kind::none;
   Position version{};
+  std::string_view value{};  // a view, like Operation::value
   bool operator==(const Condition&) const = default;
+};
+
+/// The range that an increment's sum must be in. Both ends belong to it.
+struct Bounds {
+  std::int64_t min = INT64_MIN;
+  std::int64_t max = INT64_MAX;
+  bool operator==(const Bounds&) const = default;
 };
 
 /// Which copy may answer a read. `replica`: any copy of the shard, with a prefix of its committed history.
@@ -108,14 +124,33 @@ struct Operation {
   /// put only: say in the result whether the key was missing before. It costs a look-up, in the store too
   /// for a key that no memtable has.
   bool report_created = false;
-  Condition condition{};    // of a write
+  Condition condition{};    // of a write or a check
   std::int64_t amount = 0;  // increment: what is added, to 0 where the key is missing
-  Ttl ttl{};                // put and touch
+  Ttl ttl{};                // put and touch; increment: only if it creates the counter
   /// Of a write that is to be done once, however often it is sent: its number at Request::client_id. 0: none.
   std::uint64_t number = 0;
   std::string_view content_type{};  // put: of the value (messages/content_type.hpp); empty: none
   bool tells_type = false;          // get: the result is to have it too
+  /// Get and check, in an atomic batch: `key` is a prefix, and may be empty. The result's version is the
+  /// prefix's ETag, and a get's value holds its records: see rpc::decode_items().
+  bool is_prefix = false;
+  Bounds bounds{};  // increment
 };
+
+/// What it takes in a request beyond kOperationOverhead and its content type.
+inline std::size_t payload_bytes(const Operation& operation) {
+  constexpr std::size_t kBoundsBytes = 24;
+  return operation.key.size() + operation.value.size() + operation.condition.value.size() +
+         (operation.bounds == Bounds{} ? 0 : kBoundsBytes);
+}
+
+/// Releases before 0.2.0 cannot decode it, so it requires Topology::transactions.
+inline bool needs_transactions(const Operation& operation) {
+  return operation.code == OpCode::check || operation.is_prefix ||
+         operation.condition.kind == Condition::Kind::value ||
+         (operation.code == OpCode::increment &&
+          (operation.bounds != Bounds{} || operation.ttl.kind == Ttl::Kind::limited));
+}
 
 /// The position that to_string() writes so; leading zeros pass. Nothing for any other text.
 std::optional<Position> parse_position(std::string_view text);
@@ -175,7 +210,8 @@ Result<Ttl> parse_ttl(std::string_view text);
 
 /// Checks the limits that every door shares: Errc::bad_request for an empty key or a reserved one
 /// (is_reserved()), Errc::too_large for a key over kMaxKeyBytes or a value over `max_value_bytes`. Also
-/// bad_request: a remove or touch of what must be missing, a time to live out of range.
+/// bad_request: a remove or touch of what must be missing, a time to live out of range, a check without a
+/// condition, bounds that no sum can meet, a prefix on anything but a get or a check of its ETag.
 Result<void> check(const Operation& operation, std::size_t max_value_bytes);
 
 /// The longest number that parse_counter() takes.

@@ -42,9 +42,8 @@ constexpr std::size_t kReplyFields = 4;
 // What a session may name; each takes a token for its array and three for its numbers.
 constexpr std::size_t kMaxSessionShards = 4096;
 constexpr std::size_t kMaxSessionTokens = 3 + 4 * kMaxSessionShards;
-// Envelope, body head, and per operation an array of at most six, with a condition of three and a time to
-// live of two in it, and the offset of its number.
-constexpr std::size_t kMaxRequestTokens = 16 + 13 * kMaxOperations + kMaxSessionTokens;
+// Envelope, body head, and each operation with the offset of its number.
+constexpr std::size_t kMaxRequestTokens = 16 + (kMaxOperationTokens + 1) * kMaxOperations + kMaxSessionTokens;
 constexpr std::size_t kMaxReplyTokens = 64 + 8 * kMaxOperations + kMaxSessionTokens;
 static_assert(kMaxScanItems <= kMaxOperations);
 // What an envelope takes, and the numbers beside an operation's or a result's bytes: to ask for memory once.
@@ -199,17 +198,21 @@ void read_operations(Unpacker& in, Request& request) {
   request.operations.reserve(count);
   for (std::size_t i = 0; i < count && in.ok(); ++i) request.operations.push_back(read_operation(in));
   if (fields > 3) request.atomic = in.boolean();
-  read_numbers(in, request, fields == 5);
+  request.answers_early = request.atomic && fields == 5;
+  if (request.answers_early && !in.boolean()) in.fail();
+  read_numbers(in, request, fields == 5 && !request.atomic);
 }
 
 /// `first`: the least of their numbers.
 void pack_operations(Packer& out, const Request& request, std::uint64_t first) {
   const bool are_listed = first != 0 && !are_in_a_row(request.operations);
-  out.array(are_listed ? 5 : request.atomic ? 4 : 3);
+  const bool is_early = request.atomic && request.answers_early;
+  out.array(are_listed || is_early ? 5 : request.atomic ? 4 : 3);
   out.uint(static_cast<std::uint64_t>(request.read)).uint(static_cast<std::uint64_t>(request.ack));
   out.array(request.operations.size());
   for (const Operation& operation : request.operations) pack_operation(out, operation);
   if (request.atomic || are_listed) out.boolean(request.atomic);
+  if (is_early) out.boolean(true);
   if (!are_listed) return;
   out.array(request.operations.size());
   for (const Operation& operation : request.operations) out.uint(operation.number - first);
@@ -246,6 +249,7 @@ bool is_complete(const Control& control) {
     case ControlAction::stop_moves:
     case ControlAction::raise_epochs:
     case ControlAction::set_min_in_sync:
+    case ControlAction::enable_transactions:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:
@@ -291,20 +295,22 @@ void list_maintenance(auto& io, Is<ReadMode> auto& read, Is<Maintenance> auto& m
 
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
 std::size_t detail_fields(bool whole, bool second, bool third, bool fourth) {
-  return !whole ? 0 : third && fourth ? 4 : third ? 3 : second ? 2 : 1;
+  return !whole ? 0 : fourth ? 4 : third ? 3 : second ? 2 : 1;
 }
 
 void list_detail(auto& io, Is<Request> auto& m) {
   const bool is_status = m.type == Type::status;
   auto& second = is_status ? m.with_usage : m.reads_extended_format;
   auto& third = is_status ? m.with_disk : m.with_founders;
+  auto& fourth = is_status ? m.with_trust : m.reads_transactions_format;
+  const auto& required_by_fourth = is_status ? third : second;
   const std::size_t count =
-      io.varying_array(detail_fields(m.whole, second, third, is_status && m.with_trust));
+      io.varying_array(detail_fields(m.whole, second, third, fourth && required_by_fourth));
   if (count >= 1) io.elements(m.whole);
   if (count >= 2) io.elements(second);
   if (count >= 3) io.elements(third);
-  if (count >= 4 && is_status) io.elements(m.with_trust);
-  io.require(count == detail_fields(m.whole, second, third, m.with_trust));
+  if (count >= 4) io.elements(fourth);
+  io.require(count == detail_fields(m.whole, second, third, fourth && required_by_fourth));
 }
 
 /// The part of a request that its type requires. The reader creates it.
@@ -350,8 +356,7 @@ void list_body(auto& io, Is<Request> auto& m) {
 std::string encode(const Request& request) {
   std::string bytes;
   std::size_t most = kMostEnvelopeBytes;
-  for (const Operation& operation : request.operations)
-    most += kMostNumbersBytes + operation.key.size() + operation.value.size();
+  for (const Operation& operation : request.operations) most += kMostNumbersBytes + payload_bytes(operation);
   bytes.reserve(most);
   Packer out(bytes);
   const bool has_session = request.session != nullptr && may_have_session(request.type);
@@ -386,6 +391,19 @@ Result<Request> decode_request(std::string_view bytes, std::uint64_t& request_id
         Errc::bad_request,
         "the rpc request is malformed, or has an operation that this release lacks: see messages/README.md"};
   return request;
+}
+
+std::string encode_items(const std::vector<ScanItem>& items) {
+  return encode_fields(at_most(items, kMaxPrefixKeys));
+}
+
+Result<std::vector<ScanItem>> decode_items(std::string_view value) {
+  Unpacker in;
+  in.parse(value, 1 + 7 * kMaxPrefixKeys);
+  std::vector<ScanItem> items;
+  FieldReader(in).elements(at_most(items, kMaxPrefixKeys));
+  if (!in.done()) return Error{Errc::bad_request, "the value is not the result of a prefix get"};
+  return items;
 }
 
 std::string encode(const Reply& reply) {

@@ -91,11 +91,12 @@ enum class ControlAction : std::uint8_t {
   revoke = 19,        ///< removes the role of `user`, and all grants that start with its grants' prefixes
   rotate_token = 20,  ///< replaces the token hash and public key of `user`
   remove_user = 21,
-  raise_epochs = 22,     ///< raises the topology version to at least `amount`, and starts new epochs
-  set_zone = 23,         ///< `node` is in the zone that `names` holds, or in none if that is empty
-  set_min_in_sync = 24,  ///< a write needs `amount` in-sync copies, the primary's included
+  raise_epochs = 22,         ///< raises the topology version to at least `amount`, and starts new epochs
+  set_zone = 23,             ///< `node` is in the zone that `names` holds, or in none if that is empty
+  set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included
+  enable_transactions = 25,  ///< sets Topology::transactions, for good
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::set_min_in_sync;
+inline constexpr ControlAction kLastControlAction = ControlAction::enable_transactions;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -155,8 +156,11 @@ struct Request {
   std::uint64_t number = 0;  // of an atomic batch
   ReadMode read = ReadMode::linearizable;
   AckMode ack = AckMode::committed;
-  /// All of the operations are done, as one step, or none. Their keys share a slot.
+  /// All of the operations are done, as one step, or none.
   bool atomic = false;
+  /// Of an atomic batch: it may be answered at its commit point, and the versions of its writes may be zero.
+  /// Ignored with a session. Requires Topology::transactions.
+  bool answers_early = false;
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
   /// Of the status: with its `security`. Older releases refuse such a status request.
   bool whole = false;
@@ -171,6 +175,10 @@ struct Request {
   bool reads_extended_format = false;
   /// Of the topology: with the cluster's founders. Requires `whole`. Older releases refuse such a request.
   bool with_founders = false;
+  /// Of the topology: the caller reads format 6. Requires `reads_extended_format`. Older releases refuse it.
+  bool reads_transactions_format = false;
+  /// Not on the wire: the router notes an atomic batch's home, so that its outcome can be prefetched.
+  std::optional<SlotId> home{};
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;
@@ -219,6 +227,11 @@ struct ScanItem {
   bool is_group() const { return version == Position{}; }
   bool operator==(const ScanItem&) const = default;
 };
+
+/// The value of a prefix get's result: its records in key order, with their content types.
+std::string encode_items(const std::vector<ScanItem>& items);
+/// Errors: bad_request.
+Result<std::vector<ScanItem>> decode_items(std::string_view value);
 
 /// A page may be shorter than was asked for: it has an end in time and in bytes.
 struct ScanReply {

@@ -36,6 +36,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   next.leaving = edit.leaving;
   if (edit.users) next.users = *edit.users;
   if (edit.min_in_sync) next.min_in_sync = *edit.min_in_sync;
+  if (edit.enables_transactions) next.transactions = true;
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};
     if (!seat.from) {

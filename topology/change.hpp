@@ -41,6 +41,7 @@ struct LayoutEdit {
   std::vector<NodeId> leaving{};  // all of them, ordered
   std::optional<std::vector<User>> users{};  // all of them, if they change
   std::optional<std::uint32_t> min_in_sync{};
+  bool enables_transactions = false;
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

@@ -20,6 +20,8 @@ constexpr std::uint64_t kChangedFormat = 3;
 constexpr std::uint64_t kUsersFormat = 4;
 /// With zones or min_in_sync, from a command or from the file.
 constexpr std::uint64_t kExtendedFormat = 5;
+/// With transactions. It has the fields of format 5.
+constexpr std::uint64_t kTransactionsFormat = 6;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxUserTokens = 6 + 3 * kMaxGrants;
@@ -100,6 +102,7 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
 }
 
 std::uint64_t format_of(const Topology& topology) {
+  if (topology.transactions) return kTransactionsFormat;
   if (needs_extended_format(topology)) return kExtendedFormat;
   if (!topology.users.empty()) return kUsersFormat;
   return topology.is_changed() ? kChangedFormat : kFormatVersion;
@@ -184,13 +187,14 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kExtendedFormat) {
+  if (format < kFormatVersion || format > kTransactionsFormat) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 5"};
+                                          " is not supported; this release reads formats 2 to 6"};
   }
   if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
   Topology topology;
+  topology.transactions = format == kTransactionsFormat;
   FieldReader reader(in);
   list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

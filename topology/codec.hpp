@@ -11,7 +11,8 @@
 namespace dkv {
 
 /// For nodes. Equal topologies have equal bytes. Format version 2, which every release reads, until the
-/// layout or the placement has been changed; then 3, or 4 with users. 5 with zones or min_in_sync.
+/// layout or the placement has been changed; then 3, or 4 with users. 5 with zones or min_in_sync. 6 with
+/// transactions.
 std::string encode(const Topology& topology);
 
 /// For clients: format version 2, without what concerns only nodes.

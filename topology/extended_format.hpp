@@ -13,6 +13,7 @@ inline bool needs_extended_format(const Topology& topology) {
 
 /// What an older release can read of it.
 inline void strip_extensions(Topology& topology) {
+  topology.transactions = false;
   topology.min_in_sync = 1;
   for (NodeInfo& node : topology.nodes) node.zone.clear();
 }

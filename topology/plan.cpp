@@ -397,6 +397,13 @@ bool displaces(const Topology& topology, const LayoutEdit& edit, const NodeInfo&
          (contains(edit.leaving, node.id) && !contains(topology.leaving, node.id));
 }
 
+Planned enable_transactions(const Topology& topology) {
+  if (topology.transactions) return Step{};
+  TopologyChange change = layout_of(topology);
+  change.layout->enables_transactions = true;
+  return checked(topology, std::move(change));
+}
+
 /// Always 0 for a command that has a single step.
 std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
   if (command.action == rpc::ControlAction::remove_node) {
@@ -478,6 +485,8 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (change.placement) return describe(topology, *change.placement, weight);
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
+  if (change.layout->enables_transactions)
+    return "transactions are enabled, after which no node can be downgraded";
   if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
   std::string text;
   const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
@@ -532,6 +541,8 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return set_zone(topology, command);
     case rpc::ControlAction::set_min_in_sync:
       return set_min_in_sync(topology, command);
+    case rpc::ControlAction::enable_transactions:
+      return enable_transactions(topology);
     default:
       return next_slots_step(topology, command, folders);
   }

@@ -55,6 +55,10 @@ SlotId slot_of(std::string_view key) {
   return SlotId{static_cast<std::uint16_t>(XXH3_64bits(part.data(), part.size()) % kSlotCount)};
 }
 
+std::optional<SlotId> slot_of_prefix(std::string_view prefix) {
+  return hash_part(prefix).size() < prefix.size() ? std::optional(slot_of(prefix)) : std::nullopt;
+}
+
 SlotId slot_of_record(std::string_view key) { return is_reserved(key) ? SlotId{slot_in(key)} : slot_of(key); }
 
 }  // namespace dkv

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -112,6 +113,8 @@ struct Topology {
   std::vector<User> users{};
   /// A shard accepts writes only while this many copies are in sync, the primary's included. Part of the layout.
   std::uint32_t min_in_sync = 1;
+  /// Format 6: every node knows transactions and the operations that came with them. Never cleared.
+  bool transactions = false;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }
@@ -136,6 +139,9 @@ using TopologyPtr = std::shared_ptr<const Topology>;
 /// first '{' and the next '}', or the whole key where that is absent or empty (Redis Cluster's rule:
 /// https://redis.io/docs/reference/cluster-spec/, "Hash tags").
 SlotId slot_of(std::string_view key);
+
+/// The slot of all keys with this prefix, if it contains a hash tag.
+std::optional<SlotId> slot_of_prefix(std::string_view prefix);
 
 /// The slot that a record belongs to: its key's, or, of a write's outcome, that of what was written.
 SlotId slot_of_record(std::string_view key);

@@ -2,15 +2,19 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
+#include <set>
 #include <string>
 
 #include "actors/execution/idempotent_write.hpp"
 #include "actors/execution/operations.hpp"
+#include "actors/execution/prefix_read.hpp"
 #include "actors/reply.hpp"
 #include "actors/store/scan_page.hpp"
 #include "messages/limits.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/read_charge.hpp"
+#include "topology/atomic_batch.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -22,11 +26,7 @@ constexpr std::size_t kResultBytes = 128;
 // The longest delay of a write's reply during a checkpoint. Clients wait longer than this.
 constexpr Duration kMaxPacing = 1s;
 
-/// The write changed nothing, but its failure says something about the key, as a read does.
-bool reveals_state(Errc code) {
-  return code == Errc::not_found || code == Errc::condition_failed || code == Errc::not_a_counter ||
-         code == Errc::reused;
-}
+bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
 OnceId batch_id(const rpc::Request& request) { return {request.client_id, request.number}; }
 OnceId operation_id(const rpc::Request& request, const Operation& operation) {
@@ -37,7 +37,7 @@ OnceId operation_id(const rpc::Request& request, const Operation& operation) {
 std::optional<rpc::Reply> Executor::refuse_batch(const rpc::Request& request, TimePoint now) {
   if (request.type == rpc::Type::scan) return std::nullopt;
   const auto& operations = request.operations;
-  if (const std::string_view key = operations.front().key; !state_.owns(key))
+  if (const std::string_view key = home_key(*state_.topology, operations); !state_.owns(key))
     return rpc::Reply{request.request_id, Results(operations.size(), moved_result(*state_.topology, key))};
   if (!rpc::has_writes(request)) return std::nullopt;
   std::size_t value_bytes = 0;
@@ -54,7 +54,7 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
   std::vector<std::string> expired;
   auto page = scan_page(state_.copy, *request.scan, now, &expired,
                         records_of(*state_.topology, state_.self.shard), wait);
-  if (wait != nullptr && wait->is_pending()) return {};
+  if (awaits_disk(wait)) return {};
   if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
   Response response{.reply = {request.request_id, {}}, .bytes = kReplyBytes};
   if (page) {
@@ -70,20 +70,36 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
   return response;
 }
 
-Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out) {
+Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait) {
   if (request.read_charge && request.read_charge->is_exhausted())
     return {.reply = {request.request_id, ReadCharge::refusal()}};
   const Seq head_before = state_.head.seq;
-  records_.begin(now);
-  state_.copy.highest_numbers().advance(now,
-                                        options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
+  begin(now);
   Results executed;
   executed.reserve(request.operations.size());
   if (request.atomic) {
-    run_atomically(request.operations, batch_id(request), now, executed, out);
+    // Checks alone leave no outcome.
+    const OnceId id = rpc::has_writes(request) ? batch_id(request) : OnceId{};
+    run_atomically(request.operations, id, now, executed, out, wait);
+    if (awaits_disk(wait)) return {};
   } else {
     run_each(request, now, executed, out);
   }
+  Response response = make_response(request, std::move(executed));
+  if (state_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
+  if (state_.head.seq != head_before)
+    response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+  return response;
+}
+
+WorkingSet& Executor::begin(TimePoint now) {
+  records_.begin(now);
+  state_.copy.highest_numbers().advance(now,
+                                        options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
+  return records_;
+}
+
+Response Executor::make_response(const rpc::Request& request, Results executed) {
   if (request.read_charge) request.read_charge->add(executed);
   Response response{.reply = {request.request_id, std::move(executed)},
                     .depends_on = records_.depends_on(),
@@ -99,10 +115,7 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
     if (!is_read || is_idempotent) response.has_writes = true;
     response.bytes += kResultBytes + results[i].value.size();
   }
-  if (state_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
   if (request.session) response.reply.session = session_at(response.depends_on);
-  if (state_.head.seq != head_before)
-    response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
   return response;
 }
 
@@ -121,11 +134,11 @@ void Executor::run_each(const rpc::Request& request, TimePoint now, Results& res
   }
 }
 
-void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Results& results,
-                              Effects& out) {
+void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out,
+                              DiskWait* wait) {
   if (!id) {
     remove_expired(operations, now, out);
-    plan(operations, false, results);
+    run_all(operations, {.now = now, .wait = wait}, results, out);
     return records_.flush_atomically(out);
   }
   const IdempotentWrite write(state_, id, operations, now);
@@ -134,32 +147,42 @@ void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, R
     return;
   }
   remove_expired(operations, now, out);
-  const Errc failure = plan(operations, true, results);
+  const Errc failure = run_all(operations, {.report_created = true, .now = now, .wait = wait}, results, out);
   const auto own = std::span(results).last(operations.size());
   // A failed condition is recorded too, so that a delayed duplicate cannot succeed after the client saw the
   // failure. A refusal is not: the next attempt may succeed.
   if (failure == Errc::ok || (reveals_state(failure) && options_.outcomes_of_all))
     write.record(own, options_.keep_outcomes, outcome_, records_);
   records_.flush_atomically(out);
-  write.hide_unrequested(own);
+  hide_unrequested(operations, own);
 }
 
 /// These deletes precede a batch, because its results depend on them even if it aborts.
 void Executor::remove_expired(Operations operations, TimePoint now, Effects& out) {
   if (now < state_.copy.expiries().next_record() || journal_.backpressure()) return;
   for (const Operation& operation : operations) {
-    if (!records_.look_up(operation.key, Store::Check::header)) break;
+    if (!operation.is_prefix && !records_.look_up(operation.key, Store::Check::header)) break;
   }
   records_.flush(out);
 }
 
 /// Leaves the writes of all operations pending, or none if one of them fails. Returns that failure.
-Errc Executor::plan(Operations operations, bool report_created, Results& results) {
+Errc Executor::run_all(Operations operations, const Run& run, Results& results, Effects& out) {
   const std::size_t first = results.size();
   std::size_t room = kMaxReplyValueBytes;
+  bool has_written = false;
+  bool may_span_slots = true;
   for (Operation operation : operations) {
-    if (report_created) operation.report_created = operation.code == OpCode::put;
-    OperationResult result = run_operation(operation, records_, options_.max_value_bytes, room);
+    if (run.report_created) operation.report_created = operation.code == OpCode::put;
+    has_written = has_written || writes(operation);
+    OperationResult result = operation.is_prefix && !has_written
+                                 ? run_prefix(operation, run, room, out)
+                                 : run_operation(operation, records_, options_.max_value_bytes, room);
+    if (may_span_slots && is_answer(result.code) &&
+        std::max(kMaxReplyValueBytes - room, records_.batch().bytes()) > kMaxTransactionBytes) {
+      may_span_slots = run.is_part || spans_slots(operations);
+      if (may_span_slots) result = failed_result(transaction_too_large());
+    }
     // The request's size is no bound, since a touch logs a value that the request does not contain.
     if (is_answer(result.code) && records_.batch().frame_bytes() > kMaxRequestBytes)
       result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB; split it");
@@ -174,6 +197,101 @@ Errc Executor::plan(Operations operations, bool report_created, Results& results
     results.push_back(std::move(result));
   }
   return Errc::ok;
+}
+
+/// A prefix also shows which keys are missing, so it depends on every earlier event.
+OperationResult Executor::run_prefix(const Operation& operation, const Run& run, std::size_t& room,
+                                     Effects& out) {
+  if (const auto valid = check(operation, options_.max_value_bytes); !valid)
+    return failed_result(valid.error());
+  records_.flush(out);  // no write precedes a prefix, so these are deletes of expired records
+  OperationResult result = read_prefix(operation, state_, journal_, run.now, run.wait, out);
+  if (options_.scans_wait) records_.depend_on(state_.head.seq);
+  if (result.value.size() > room) return too_large_for_one_reply();
+  room -= result.value.size();
+  return run.is_part ? result : compare_etag(operation, std::move(result));
+}
+
+// ---- batches over several shards
+
+std::optional<Response> Executor::recall(const rpc::Request& request, TimePoint now) {
+  const OnceId id = batch_id(request);
+  if (!id || !rpc::has_writes(request)) return std::nullopt;
+  begin(now);
+  auto first = IdempotentWrite(state_, id, request.operations, now).recall(records_);
+  if (!first) return std::nullopt;
+  Response response = make_response(request, std::move(*first));
+  response.ack = AckMode::committed;
+  if (state_.lacks_copies()) response.has_writes = false;  // its results are errors
+  return response;
+}
+
+Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, TimePoint now, Effects& out,
+                    DiskWait* wait) {
+  DKV_ASSERT(part.size() == indexes.size());
+  if (wait != nullptr) {
+    rpc::Request reads;
+    reads.atomic = true;
+    reads.operations.assign(part.begin(), part.end());
+    if (!state_.copy.prepare(reads, *wait)) return {};
+  }
+  begin(now);
+  remove_expired(part, now, out);
+  Plan plan;
+  plan.failure =
+      run_all(part, {.report_created = true, .is_part = true, .now = now, .wait = wait}, plan.results, out);
+  if (plan.failure != Errc::ok) return plan;
+  std::map<Position, std::uint32_t> writer_of;
+  std::set<std::uint64_t> new_expiries;  // an expiry time that is not among them was kept from a record
+  for (std::size_t i = 0; i < part.size(); ++i) {
+    OperationResult& result = plan.results[i];
+    if (writes(part[i]) && result.code == Errc::ok) {
+      writer_of[result.version] = indexes[i];
+      if (part[i].ttl.kind == Ttl::Kind::limited) new_expiries.insert(records_.expiry_of(part[i].ttl));
+      PlannedWrite& write = plan.writes.emplace_back(records_.pending_write(result.version));
+      write.operation = indexes[i];
+      if (new_expiries.contains(write.expires_ms))
+        write.ttl_ms = std::exchange(write.expires_ms, 0) - state_.copy.wall_ms(now);
+    }
+    if (const auto writer = writer_of.find(result.version); writer != writer_of.end())
+      result.version = planned_version(writer->second);
+  }
+  records_.discard();
+  return plan;
+}
+
+/// A write looks up nothing but the content type that it replaces.
+bool Executor::prepare(std::span<const PlannedWrite> writes, DiskWait& wait) {
+  if (!state_.copy.has_types()) return true;
+  std::vector<std::string> keys;
+  keys.reserve(writes.size());
+  for (const PlannedWrite& write : writes) keys.push_back(type_key(slot_of(write.key).value, write.key));
+  return state_.copy.prepare({}, std::vector<HashedKey>(keys.begin(), keys.end()), wait);
+}
+
+void Executor::stage(std::span<const PlannedWrite> writes, std::vector<WrittenVersion>& versions) {
+  for (const PlannedWrite& write : writes) {
+    const std::uint64_t expires_ms =
+        write.ttl_ms != 0 ? records_.expiry_of({Ttl::Kind::limited, write.ttl_ms}) : write.expires_ms;
+    const Position version = write.removes
+                                 ? records_.remove(write.key)
+                                 : records_.put({write.key, write.value, expires_ms, write.content_type});
+    versions.push_back({write.operation, version});
+  }
+}
+
+void Executor::stage_outcome(SlotId home, OnceId id, const Outcome& outcome, TimePoint now) {
+  records_.put_reserved(records_.copy(OutcomeKey(home.value, id).view()), records_.keep(encode(outcome)),
+                        outcome_expiry(state_, options_.keep_outcomes, now));
+}
+
+Response Executor::respond(const rpc::Request& request, Results results, TimePoint now) {
+  records_.depend_on(state_.head.seq);
+  hide_unrequested(request.operations, results);
+  Response response = make_response(request, std::move(results));
+  response.ack = AckMode::committed;
+  if (response.has_writes) response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+  return response;
 }
 
 /// A key that is in no memtable has no dependency, but its last change may be as new as the last checkpoint.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actors/execution/journal.hpp"
+#include "actors/execution/plan.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/working_set.hpp"
 #include "actors/safety_rule.hpp"
@@ -39,29 +40,61 @@ struct Response {
 
 class Executor {
  public:
-  Executor(PrimaryState& state, Journal& journal, const ExecutorOptions& options)
-      : state_(state), journal_(journal), options_(options), records_(state, journal) {}
-
-  /// The reply to an atomic batch that is refused as a whole: another shard owns it, or there is no room for
-  /// its writes. That reply reveals no data, so it can be sent at once. Requires request.atomic.
-  std::optional<rpc::Reply> refuse_batch(const rpc::Request& request, TimePoint now);
-  /// Executes a scan, a list of independent operations, or an atomic batch that was not refused. If a scan
-  /// leaves `wait` pending, it has had no effect and its response is void.
-  Response execute(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait = nullptr) {
-    return request.type == rpc::Type::scan ? scan(request, now, out, wait)
-                                           : run_operations(request, now, out);
-  }
-
- private:
   using Results = std::vector<OperationResult>;
   using Operations = std::span<const Operation>;
 
+  Executor(PrimaryState& state, Journal& journal, const ExecutorOptions& options)
+      : state_(state), journal_(journal), options_(options), records_(state, journal) {}
+
+  /// The reply to an atomic batch that is refused as a whole: another shard owns its home, or there is no
+  /// room for its writes. That reply reveals no data, so it can be sent at once.
+  /// Requires request.atomic.
+  std::optional<rpc::Reply> refuse_batch(const rpc::Request& request, TimePoint now);
+  /// Executes a scan, a list of independent operations, or an atomic batch that was not refused and is within
+  /// this shard. If it leaves `wait` pending, it has had no effect and its response is void.
+  Response execute(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait = nullptr) {
+    return request.type == rpc::Type::scan ? scan(request, now, out, wait)
+                                           : run_operations(request, now, out, wait);
+  }
+
+  // The steps of a batch over several shards.
+
+  /// The response to an idempotent batch that has an outcome already.
+  std::optional<Response> recall(const rpc::Request& request, TimePoint now);
+  /// Executes this shard's part, and logs nothing but the deletes of expired records. `indexes` has the
+  /// position of each operation in the whole batch. If it leaves `wait` pending, the plan is void.
+  Plan plan(Operations part, std::span<const std::uint32_t> indexes, TimePoint now, Effects& out,
+            DiskWait* wait = nullptr);
+  /// Whether stage() can run without the disk. If not, `wait` is pending.
+  bool prepare(std::span<const PlannedWrite> writes, DiskWait& wait);
+  /// Starts a frame. Fill it with the two functions below and with reserved records, then flush the returned
+  /// set atomically.
+  WorkingSet& begin(TimePoint now);
+  /// Adds the writes, which must outlive the flush, and appends their versions. It never fails.
+  void stage(std::span<const PlannedWrite> writes, std::vector<WrittenVersion>& versions);
+  /// Adds the outcome of an idempotent batch. Its results must hold no planned versions.
+  void stage_outcome(SlotId home, OnceId id, const Outcome& outcome, TimePoint now);
+  /// The response with these results, which depends on the head.
+  Response respond(const rpc::Request& request, Results results, TimePoint now);
+
+ private:
+  /// How run_all() treats its operations.
+  struct Run {
+    bool report_created = false;
+    bool is_part = false;  // of a batch over several shards
+    TimePoint now{};
+    DiskWait* wait = nullptr;
+  };
+
   Response scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
-  Response run_operations(const rpc::Request& request, TimePoint now, Effects& out);
+  Response run_operations(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
+  Response make_response(const rpc::Request& request, Results executed);
   // These append one result for each operation.
   void run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out);
-  void run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out);
-  Errc plan(Operations operations, bool report_created, Results& results);
+  void run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out,
+                      DiskWait* wait = nullptr);
+  Errc run_all(Operations operations, const Run& run, Results& results, Effects& out);
+  OperationResult run_prefix(const Operation& operation, const Run& run, std::size_t& room, Effects& out);
 
   void remove_expired(Operations operations, TimePoint now, Effects& out);
   std::shared_ptr<const Session> session_at(Seq depends_on) const;

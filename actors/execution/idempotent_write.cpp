@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "messages/limits.hpp"
+#include "topology/atomic_batch.hpp"
 
 namespace dkv {
 
@@ -17,7 +18,9 @@ IdempotentWrite::IdempotentWrite(PrimaryState& state, OnceId id, std::span<const
     : state_(state),
       operations_(operations),
       now_(now),
-      key_(slot_of(operations.front().key).value, id),
+      key_((operations.size() == 1 ? slot_of(operations.front().key) : home_slot(*state.topology, operations))
+               .value,
+           id),
       may_exist_(state.copy.highest_numbers().may_have(id)) {}
 
 bool IdempotentWrite::has_outcome() const {
@@ -49,22 +52,26 @@ std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& reco
                      "this Idempotency-Key (or client id and number) was already used for a different write; "
                      "use a new one"});
   }
-  hide_unrequested(outcome->results);
+  hide_unrequested(operations_, outcome->results);
   return std::move(outcome->results);
 }
 
 void IdempotentWrite::record(std::span<const OperationResult> results, Duration retention,
                              std::string& buffer, WorkingSet& records) const {
-  const std::uint64_t step_ms = std::max<std::uint64_t>(1, in_ms(retention) / kExpiryStepsPerRetention);
-  const std::uint64_t steps = (state_.copy.wall_ms(now_) + in_ms(retention) + step_ms - 1) / step_ms;
   buffer.clear();
   append_outcome(buffer, fingerprint(operations_), results);
-  records.put_reserved(key_.view(), buffer, std::min(steps * step_ms, kMaxTimeMs));
+  records.put_reserved(key_.view(), buffer, outcome_expiry(state_, retention, now_));
 }
 
-void IdempotentWrite::hide_unrequested(std::span<OperationResult> results) const {
+std::uint64_t outcome_expiry(const PrimaryState& state, Duration retention, TimePoint now) {
+  const std::uint64_t step_ms = std::max<std::uint64_t>(1, in_ms(retention) / kExpiryStepsPerRetention);
+  const std::uint64_t steps = (state.copy.wall_ms(now) + in_ms(retention) + step_ms - 1) / step_ms;
+  return std::min(steps * step_ms, kMaxTimeMs);
+}
+
+void hide_unrequested(std::span<const Operation> operations, std::span<OperationResult> results) {
   for (std::size_t i = 0; i < results.size(); ++i)
-    results[i].created = results[i].created && operations_[i].report_created;
+    results[i].created = results[i].created && operations[i].report_created;
 }
 
 }  // namespace dkv

@@ -17,7 +17,7 @@ class IdempotentWrite {
  public:
   using Results = std::vector<OperationResult>;
 
-  /// `operations` must not be empty, must share a slot, and must outlive this object.
+  /// `operations` must not be empty, and must outlive this object. The outcome is in their home slot.
   IdempotentWrite(PrimaryState& state, OnceId id, std::span<const Operation> operations, TimePoint now);
 
   /// Whether an earlier attempt left an outcome, or one that cannot be read.
@@ -30,8 +30,6 @@ class IdempotentWrite {
   /// their flush. Each put must report whether it created its key, as a retry may ask for that.
   void record(std::span<const OperationResult> results, Duration retention, std::string& buffer,
               WorkingSet& records) const;
-  /// Removes from `results` what this attempt did not ask for.
-  void hide_unrequested(std::span<OperationResult> results) const;
 
  private:
   PrimaryState& state_;
@@ -40,5 +38,11 @@ class IdempotentWrite {
   OutcomeKey key_;
   bool may_exist_;  // the outcome
 };
+
+/// When an outcome that is recorded now expires, on the shard's clock.
+std::uint64_t outcome_expiry(const PrimaryState& state, Duration retention, TimePoint now);
+
+/// Removes from `results` what the operations did not ask for.
+void hide_unrequested(std::span<const Operation> operations, std::span<OperationResult> results);
 
 }  // namespace dkv

@@ -4,6 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "topology/atomic_batch.hpp"
+
 namespace dkv {
 
 namespace {
@@ -17,6 +19,7 @@ bool is_met(const Condition& condition, const std::optional<Position>& current) 
     case Condition::Kind::version:
       return current == condition.version;
     case Condition::Kind::exists:
+    case Condition::Kind::value:  // test_condition() compares it
       return current.has_value();
     case Condition::Kind::missing:
       return !current.has_value();
@@ -40,12 +43,41 @@ OperationResult key_missing(const ShardCopy::Presence& current, WorkingSet& reco
 }
 
 /// The result of the operation if its condition fails or cannot be checked.
+std::optional<OperationResult> test_condition(const Operation& operation, const ShardCopy::Presence& current,
+                                              WorkingSet& records) {
+  const Condition& condition = operation.condition;
+  if (!is_met(condition, current.version)) return condition_failed(current, records);
+  if (condition.kind != Condition::Kind::value) return std::nullopt;
+  const auto found = records.find(operation.key, condition.value.size());
+  if (!found) return failed_result(found.error());
+  if (*found && (*found)->size == condition.value.size() && (*found)->value == condition.value)
+    return std::nullopt;
+  OperationResult result = condition_failed(current, records);
+  result.message = "the key has another value";
+  return result;
+}
+
 std::optional<OperationResult> check_condition(const Operation& operation, WorkingSet& records) {
   if (!is_conditional(operation)) return std::nullopt;
   const auto current = records.look_up(operation.key, Store::Check::record);
   if (!current) return failed_result(current.error());
-  if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
-  return std::nullopt;
+  return test_condition(operation, *current, records);
+}
+
+OperationResult run_check(const Operation& operation, WorkingSet& records) {
+  const std::size_t events = records.batch().events().size();
+  const auto current = records.look_up(operation.key, Store::Check::record);
+  if (!current) return failed_result(current.error());
+  const bool has_expired = records.batch().events().size() != events;
+  if (const auto error = has_expired ? records.backpressure() : std::nullopt) {
+    records.discard();
+    return failed_result(*error);
+  }
+  if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
+  records.depend_on(current->changed);
+  OperationResult result;
+  result.version = current->version.value_or(Position{});
+  return result;
 }
 
 /// A write that ignores the old record does not need its value.
@@ -61,7 +93,7 @@ OperationResult run_put(const Operation& operation, WorkingSet& records) {
   if (!is_blind_put(operation)) {
     const auto current = look_up_replaced(operation, records);
     if (!current) return failed_result(current.error());
-    if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
+    if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
     created = operation.report_created && !current->version;
     if (operation.ttl.kind == Ttl::Kind::keep) record.expires_ms = current->expires_ms;
   }
@@ -74,11 +106,21 @@ OperationResult run_put(const Operation& operation, WorkingSet& records) {
 OperationResult run_remove(const Operation& operation, WorkingSet& records) {
   const auto current = look_up_replaced(operation, records);
   if (!current) return failed_result(current.error());
-  if (!is_met(operation.condition, current->version)) return condition_failed(*current, records);
+  if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
   if (!current->version) return key_missing(*current, records);
   OperationResult result;
   result.version = records.remove(operation.key);
   return result;
+}
+
+/// The bound that a sum violates, as a message; else empty. A sum beyond 64 bits violates any on its side.
+std::string violated_bound(const Operation& increment, std::int64_t sum, bool overflows) {
+  const Bounds& bounds = increment.bounds;
+  if (overflows ? increment.amount < 0 && bounds.min != Bounds{}.min : sum < bounds.min)
+    return "the sum would be less than min, " + std::to_string(bounds.min);
+  if (overflows ? increment.amount > 0 && bounds.max != Bounds{}.max : sum > bounds.max)
+    return "the sum would be greater than max, " + std::to_string(bounds.max);
+  return {};
 }
 
 /// Keeps the record's expiry time, and drops its content type.
@@ -90,7 +132,17 @@ OperationResult run_increment(const Operation& operation, WorkingSet& records) {
   // A longer value is left out, and the empty string is not a number.
   const auto number = current ? parse_counter(current->value) : std::optional<std::int64_t>(0);
   std::int64_t sum = 0;
-  if (!number || __builtin_add_overflow(*number, operation.amount, &sum)) {
+  const bool overflows = number && __builtin_add_overflow(*number, operation.amount, &sum);
+  if (number && operation.bounds != Bounds{}) {
+    if (std::string violated = violated_bound(operation, sum, overflows); !violated.empty()) {
+      const auto presence = records.look_up(operation.key, Store::Check::header);
+      if (!presence) return failed_result(presence.error());
+      OperationResult result = condition_failed(*presence, records);
+      result.message = std::move(violated);
+      return result;
+    }
+  }
+  if (!number || overflows) {
     records.depend_on(current->version);
     return OperationResult::failed(Errc::not_a_counter,
                                    number ? "the sum would not fit into a signed 64-bit integer"
@@ -98,8 +150,8 @@ OperationResult run_increment(const Operation& operation, WorkingSet& records) {
   }
   OperationResult result;
   result.value = std::to_string(sum);
-  result.version =
-      records.put({operation.key, records.copy(result.value), current ? current->expires_ms : 0});
+  result.version = records.put({operation.key, records.copy(result.value),
+                                current ? current->expires_ms : records.expiry_of(operation.ttl)});
   return result;
 }
 
@@ -124,7 +176,7 @@ OperationResult run_touch(const Operation& operation, WorkingSet& records) {
 
 OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
                               std::size_t& room) {
-  if (const auto valid = check(operation, max_value_bytes); !valid) return failed_result(valid.error());
+  if (const auto valid = check_alone(operation, max_value_bytes); !valid) return failed_result(valid.error());
   if (writes(operation)) {
     if (const auto error = records.refusal(adds_data(operation), operation.value.size()))
       return failed_result(*error);
@@ -140,6 +192,8 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
       return run_increment(operation, records);
     case OpCode::touch:
       return run_touch(operation, records);
+    case OpCode::check:
+      return run_check(operation, records);
   }
   return OperationResult::failed(Errc::bad_request, "unknown operation");
 }

@@ -14,8 +14,14 @@ inline bool adds_data(const Operation& operation) {
   return writes(operation) && operation.code != OpCode::remove;
 }
 
-/// Validates and runs one operation. Its writes stay pending in `records`; a failed operation may still have
-/// deleted an expired record. `room` is the space left for values in the reply, and is reduced.
+/// The write changed nothing, but its failure says something about the key, as a read does.
+inline bool reveals_state(Errc code) {
+  return code == Errc::not_found || code == Errc::condition_failed || code == Errc::not_a_counter ||
+         code == Errc::reused;
+}
+
+/// Validates and runs one operation on a key. Its writes stay pending in `records`; a failed operation may
+/// still have deleted an expired record. `room` is the space left for values in the reply, and is reduced.
 OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
                               std::size_t& room);
 

@@ -138,6 +138,12 @@ Position WorkingSet::put_reserved(std::string_view key, std::string_view value, 
   return version;
 }
 
+Position WorkingSet::remove_reserved(std::string_view key) {
+  const Position version = add({EventType::remove, key, {}});
+  depend_on(version.seq);
+  return version;
+}
+
 /// The type of an older version is ignored, but would stay on disk for ever.
 void WorkingSet::remove_content_type(std::string_view key) {
   const std::string_view stale = keep(type_key(slot_of(key).value, key));
@@ -158,6 +164,17 @@ Position WorkingSet::add(const Event& event) {
 
 Position WorkingSet::version_at(std::size_t index) const {
   return {state_.epoch, Seq{state_.head.seq.value + index + 1}};
+}
+
+PlannedWrite WorkingSet::pending_write(Position version) const {
+  const std::size_t index = version.seq.value - state_.head.seq.value - 1;
+  const Event& event = batch_.events()[index];
+  const auto type = pending_type(index);
+  return {.removes = event.type == EventType::remove,
+          .key = std::string(event.key),
+          .value = std::string(event.value),
+          .content_type = type ? *type : std::string(),
+          .expires_ms = event.expires_ms};
 }
 
 void WorkingSet::append_each(Effects& out) {

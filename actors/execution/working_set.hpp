@@ -20,6 +20,7 @@
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/write_batch.hpp"
 #include "messages/operation.hpp"
+#include "messages/planned_write.hpp"
 
 namespace dkv {
 
@@ -52,6 +53,9 @@ class WorkingSet {
   /// The whole record, with its content type.
   Result<std::optional<TypedRecord>> find_typed(std::string_view key);
 
+  /// Why no event can be logged now, not even the delete of an expired record.
+  std::optional<Error> backpressure() const { return journal_.backpressure(); }
+
   // Writes. Each returns the new version, and makes the reply depend on it.
 
   /// Why a write is refused now: unavailable, disk_full or overloaded. Deletes are accepted for longer than
@@ -61,6 +65,7 @@ class WorkingSet {
   Position remove(std::string_view key);
   /// Writes one of the store's own records, which have no content type. Key and value are not copied.
   Position put_reserved(std::string_view key, std::string_view value, std::uint64_t expires_ms);
+  Position remove_reserved(std::string_view key);
   /// Both return a view that is valid until the flush.
   std::string_view keep(std::string bytes) { return batch_.keep(std::move(bytes)); }
   std::string_view copy(std::string_view bytes) { return batch_.copy(bytes); }
@@ -75,6 +80,8 @@ class WorkingSet {
 
   // The pending writes.
 
+  /// The pending put or delete that has this version, with its absolute expiry time.
+  PlannedWrite pending_write(Position version) const;
   const WriteBatch& batch() const { return batch_; }
   /// Appends them to the journal. A crash may keep only a prefix, but never half of a record.
   void flush(Effects& out) {

@@ -37,6 +37,8 @@ class WriteBatch {
   std::optional<std::size_t> find(std::string_view key) const;
   std::span<const Event> events() const { return events_; }
   bool empty() const { return events_.empty(); }
+  /// The size of the keys and values.
+  std::size_t bytes() const { return bytes_; }
   /// An upper bound on the size of the events in a frame.
   std::size_t frame_bytes() const;
 

@@ -111,6 +111,7 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
+  if (!request.reads_transactions_format) visible.transactions = false;
   if (!request.reads_extended_format) strip_extensions(visible);
   return encode(visible);
 }
@@ -119,7 +120,8 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
   if (request.caller) {
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
   }
-  return check(operation, max_value_bytes_);
+  if (auto enabled = check_enabled(*topology_, operation); !enabled) return enabled;
+  return check_alone(operation, max_value_bytes_);
 }
 
 /// Whole to one member when that serves every operation; otherwise in parts.
@@ -139,13 +141,20 @@ void RouterActor::route(ClientRequest&& message, Effects& out) {
   out.send(member(only->moved->shard), std::move(message));
 }
 
-/// Whole to the primary, or not at all.
+/// Whole to the primary of its home, or not at all.
 void RouterActor::route_atomic(ClientRequest message, Effects& out) {
   const rpc::Request& request = message.request;
   auto results = refuse_batch(request.operations, max_value_bytes_,
                               static_cast<bool>(OnceId{request.client_id, request.number}));
   if (results.empty() && !request.operations.empty()) {
-    const Place& place = place_of(request.operations.front());
+    if (const auto enabled = check_enabled(*topology_, request); !enabled) {
+      results.assign(request.operations.size(),
+                     OperationResult::failed(enabled.error().code, enabled.error().message));
+      return reply(std::move(message.origin), {request.request_id, std::move(results)}, out);
+    }
+    const SlotId home = home_slot(*topology_, request.operations);
+    message.request.home = home;
+    const Place& place = *place_of_slot_[home];
     if (place.local == Place::Local::primary) return out.send(member(place.moved->shard), std::move(message));
     return reply(std::move(message.origin), moved_reply(request, place.moved), out);
   }

@@ -13,7 +13,9 @@ bool is_server_failure(Errc code) {
 }
 
 /// A request that mixes operations counts as writes, since there is only one operation that reads.
-bool counts_as_read(Asked asked) { return asked == Asked::scan || asked == asked_by(OpCode::get); }
+bool counts_as_read(Asked asked) {
+  return asked == Asked::scan || asked == asked_by(OpCode::get) || asked == asked_by(OpCode::check);
+}
 
 void add_requests(Asked asked, const RequestMeasures& requests, NodeUsage& usage) {
   for (std::size_t i = 0; i < kOutcomes; ++i) {

@@ -16,12 +16,14 @@ void ReadSet::clear() {
 
 void ReadSet::add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
   const auto add_outcome = [&](const Operation& operation, OnceId id) {
-    if (id && numbers.may_have(id))
-      records.emplace_back(outcome_keys_.emplace_back(slot_of(operation.key).value, id).view());
+    if (!id || !numbers.may_have(id)) return;
+    const SlotId slot = request.home ? *request.home : slot_of(operation.key);
+    records.emplace_back(outcome_keys_.emplace_back(slot.value, id).view());
   };
   if (request.atomic && !request.operations.empty())
     add_outcome(request.operations.front(), {request.client_id, request.number});
   for (const Operation& operation : request.operations) {
+    if (operation.is_prefix) continue;  // its scan waits for the disk itself
     const OnceId id{request.client_id, request.atomic || !writes(operation) ? 0 : operation.number};
     add_outcome(operation, id);
     if (is_blind_put(operation) && !request.atomic && !id) {

@@ -31,7 +31,7 @@ std::vector<std::string_view> operation_methods() {
   std::vector<std::string_view> methods;
   for (const OpCode code : all_operations()) {
     const std::string_view method = kind_of(code).http_method;
-    if (has_method(methods, method)) continue;
+    if (method.empty() || has_method(methods, method)) continue;
     methods.push_back(method);
     if (method == "GET") methods.emplace_back("HEAD");
   }

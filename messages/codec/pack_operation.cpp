@@ -10,18 +10,21 @@ namespace {
 Condition read_condition(Unpacker& in) {
   Condition condition;
   const std::size_t fields = in.array();
-  condition.kind =
-      static_cast<Condition::Kind>(in.uint(static_cast<std::uint64_t>(Condition::Kind::missing)));
+  condition.kind = static_cast<Condition::Kind>(in.uint(static_cast<std::uint64_t>(Condition::Kind::value)));
   const bool has_version = condition.kind == Condition::Kind::version;
-  if (fields != (has_version ? 3 : 1)) in.fail();
+  const bool has_value = condition.kind == Condition::Kind::value;
+  if (fields != (has_version ? 3 : has_value ? 2 : 1)) in.fail();
   if (has_version) condition.version = read_position(in);
+  if (has_value) condition.value = in.bytes(kMaxRequestBytes);
   return condition;
 }
 
 void pack_condition(Packer& out, const Condition& condition) {
   const bool has_version = condition.kind == Condition::Kind::version;
-  out.array(has_version ? 3 : 1).uint(static_cast<std::uint64_t>(condition.kind));
+  const bool has_value = condition.kind == Condition::Kind::value;
+  out.array(has_version ? 3 : has_value ? 2 : 1).uint(static_cast<std::uint64_t>(condition.kind));
   if (has_version) pack_position(out, condition.version);
+  if (has_value) out.bytes(condition.value);
 }
 
 Ttl read_ttl(Unpacker& in) {
@@ -53,10 +56,35 @@ void pack_amount(Packer& out, std::int64_t amount) {
   out.boolean(amount < 0).uint(amount < 0 ? 0 - bits : bits);
 }
 
-/// Every operation but put is [code, key, value?, sign and amount?, ttl?], as its row in the table says.
-/// A write may add a condition.
-std::size_t required_fields(const OperationKind& kind) {
-  return 2U + (kind.takes_value ? 1U : 0U) + (kind.takes_amount ? 2U : 0U) + (kind.takes_ttl ? 1U : 0U);
+/// The other operations are [code, key, value?, ttl?], as their row in the table says. A check adds its
+/// condition, and a write may. A get or check of a prefix ends with `true`.
+std::size_t required_fields(OpCode code, const OperationKind& kind) {
+  return 2U + (kind.takes_value ? 1U : 0U) + (kind.takes_ttl ? 1U : 0U) + (code == OpCode::check ? 1U : 0U);
+}
+
+/// An increment is [code, key, sign, amount, condition, ttl, bounds], without the defaults at its end.
+void read_increment(Unpacker& in, std::size_t fields, Operation& increment) {
+  if (fields < 4 || fields > 7) in.fail();
+  increment.amount = read_amount(in);
+  if (fields > 4) increment.condition = read_condition(in);
+  if (fields > 5) increment.ttl = read_ttl(in);
+  if (fields < 7) return;
+  in.array(4);
+  increment.bounds.min = read_amount(in);
+  increment.bounds.max = read_amount(in);
+}
+
+void pack_increment(Packer& out, const Operation& increment) {
+  const bool is_conditional = increment.condition.kind != Condition::Kind::none;
+  const bool has_ttl = increment.ttl.kind == Ttl::Kind::limited;
+  const std::size_t fields = increment.bounds != Bounds{} ? 7 : has_ttl ? 6 : is_conditional ? 5 : 4;
+  out.array(fields).uint(static_cast<std::uint64_t>(increment.code)).bytes(increment.key);
+  pack_amount(out, increment.amount);
+  if (fields > 4) pack_condition(out, increment.condition);
+  if (fields > 5) pack_ttl(out, has_ttl ? increment.ttl : Ttl{});
+  if (fields < 7) return;
+  pack_amount(out.array(4), increment.bounds.min);
+  pack_amount(out, increment.bounds.max);
 }
 
 /// A put is [code, key, value, report_created, condition, ttl], without the defaults at its end.
@@ -96,26 +124,33 @@ Operation read_operation(Unpacker& in) {
     read_put(in, fields, operation);
     return operation;
   }
+  if (operation.code == OpCode::increment) {
+    read_increment(in, fields, operation);
+    return operation;
+  }
   const OperationKind kind = kind_of(operation.code);
-  const bool is_conditional = kind.writes && fields == required_fields(kind) + 1;
-  if (kind.name.empty() || (fields != required_fields(kind) && !is_conditional)) in.fail();
+  const bool has_extra = fields == required_fields(operation.code, kind) + 1;
+  if (kind.name.empty() || (fields != required_fields(operation.code, kind) && !has_extra)) in.fail();
   if (kind.takes_value) operation.value = in.bytes(kMaxRequestBytes);
-  if (kind.takes_amount) operation.amount = read_amount(in);
   if (kind.takes_ttl) operation.ttl = read_ttl(in);
-  if (is_conditional) operation.condition = read_condition(in);
+  if (kind.writes ? has_extra : operation.code == OpCode::check) operation.condition = read_condition(in);
+  operation.is_prefix = has_extra && !kind.writes;
+  if (operation.is_prefix && !in.boolean()) in.fail();
   return operation;
 }
 
 void pack_operation(Packer& out, const Operation& operation) {
   if (operation.code == OpCode::put) return pack_put(out, operation);
+  if (operation.code == OpCode::increment) return pack_increment(out, operation);
   const OperationKind kind = kind_of(operation.code);
-  const bool is_conditional = kind.writes && operation.condition.kind != Condition::Kind::none;
-  out.array(required_fields(kind) + (is_conditional ? 1 : 0));
+  const bool has_extra =
+      kind.writes ? operation.condition.kind != Condition::Kind::none : operation.is_prefix;
+  out.array(required_fields(operation.code, kind) + (has_extra ? 1 : 0));
   out.uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
   if (kind.takes_value) out.bytes(operation.value);
-  if (kind.takes_amount) pack_amount(out, operation.amount);
   if (kind.takes_ttl) pack_ttl(out, operation.ttl);
-  if (is_conditional) pack_condition(out, operation.condition);
+  if (kind.writes ? has_extra : operation.code == OpCode::check) pack_condition(out, operation.condition);
+  if (has_extra && !kind.writes) out.boolean(true);
 }
 
 void pack_moved(Packer& out, const std::shared_ptr<const Moved>& to) {

@@ -10,6 +10,9 @@
 
 namespace dkv {
 
+/// The most tokens that an operation unpacks to: an increment with a condition, a TTL and bounds.
+inline constexpr std::size_t kMaxOperationTokens = 17;
+
 void pack_operation(Packer& out, const Operation& operation);
 /// Views into what is read. Its limits are checked by those who answer it.
 Operation read_operation(Unpacker& in);

@@ -84,6 +84,7 @@ class Explanation {
   static std::string condition(const Condition& condition) {
     switch (condition.kind) {
       case Condition::Kind::none:
+      case Condition::Kind::value:  // no history has any
         break;
       case Condition::Kind::version:
         return " if version " + to_string(condition.version);

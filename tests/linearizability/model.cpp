@@ -134,6 +134,7 @@ Obstacle apply(const Step& step, State& state, Numbers& numbers) {
     case OpCode::increment:
       return increment(step, state, numbers);
     case OpCode::touch:  // no history has any
+    case OpCode::check:
       break;
   }
   return Obstacle::impossible_told;
