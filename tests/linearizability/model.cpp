@@ -56,6 +56,8 @@ Obstacle meet(const Condition& condition, State& state) {
       return is_there ? Obstacle::none : Obstacle::is_missing;
     case Condition::Kind::missing:
       return is_there ? Obstacle::is_present : Obstacle::none;
+    case Condition::Kind::value:  // no history has any
+      break;
   }
   return Obstacle::impossible_told;
 }

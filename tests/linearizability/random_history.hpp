@@ -125,6 +125,8 @@ class RandomHistory {
         return record.has_value();
       case Condition::Kind::missing:
         return !record;
+      case Condition::Kind::value:  // no history has any
+        break;
     }
     return false;
   }
