@@ -150,7 +150,8 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
   actors.push_back(
       {"main", registrar,
        std::make_unique<RegisterActor>(registrar, std::make_shared<const Topology>(file),
-                                       RegisterOptions{options.process, options.register_rules, listeners})});
+                                       RegisterOptions{options.process, options.register_rules, listeners,
+                                                       options.starts_with_transactions})});
   auto disk = open_keeper();
   if (!disk) return disk.error();
   const Address keeper{node, Role::keeper, {}};

@@ -43,6 +43,7 @@ struct NodeOptions {
   std::uint64_t process = 0;
   ReplicaRules replica_rules;
   RegisterRules register_rules;
+  bool starts_with_transactions = false;  // see RegisterOptions
   LeaseTiming timing;
   MemberRules member_rules;
   /// This process comes after kCrashLoop others that have crashed.

@@ -87,7 +87,8 @@ inline void add_zone(rpc::Control& command, const std::string& name) {
 inline constexpr std::uint64_t kAsksForUsers = std::uint64_t{1} << 61;
 /// A node that reads topology format 5 clears it in its answer. Older releases echo it.
 inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
-/// The same for format 6.
+/// The same for format 6. It has this meaning in peer::RegisterPoll::request too, which every release
+/// answers.
 inline constexpr std::uint64_t kAsksForTransactions = std::uint64_t{1} << 59;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.

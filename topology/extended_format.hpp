@@ -1,5 +1,5 @@
-// Zones and min_in_sync need topology format 5, which older releases cannot read. This file says when it is
-// needed.
+// Zones and min_in_sync need topology format 5, which older releases cannot read. Format 6 includes it. This
+// file says when either is needed.
 #pragma once
 
 #include "topology/topology.hpp"
@@ -8,7 +8,7 @@
 namespace dkv {
 
 inline bool needs_extended_format(const Topology& topology) {
-  return topology.min_in_sync > 1 || has_zones(topology);
+  return topology.transactions || topology.min_in_sync > 1 || has_zones(topology);
 }
 
 /// What an older release can read of it.

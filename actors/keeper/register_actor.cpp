@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/compat.hpp"
 #include "topology/codec.hpp"
 #include "topology/lineage.hpp"
 
@@ -32,6 +33,8 @@ constexpr unsigned kUntoldRounds = 8;
 constexpr std::size_t kMaxReads = 1024;
 /// Who is to be given up has so long to answer.
 constexpr Duration kAnswersWithin = 1s;
+/// The request of a poll that asks for a node's release. Ordinary polls never count this far.
+constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
 
 bool introduces_keeper(const Topology& topology) {
   return topology.version > 1 &&
@@ -111,6 +114,9 @@ void RegisterActor::begin_round(TimePoint now, Effects& out) {
 
 void RegisterActor::ask_again(TimePoint now, Effects& out) {
   ask_again_at_ = now + kAskAgainInterval;
+  for (const NodeId node : of_unknown_release())
+    out.send(keeper_at(node),
+             peer::RegisterPoll{options_.process, kReleasePoll | compat::kAsksForTransactions, {}});
   for (const NodeId keeper : round_->silent()) {
     if (round_->accepting()) {
       out.send(keeper_at(keeper), peer::RegisterAccept{round_->ballot(), round_->proposed_bytes()});
@@ -187,6 +193,10 @@ Topology RegisterActor::begun_anew(Effects& out) const {
   const std::uint64_t change = SplitMix64(options_.process ^ round_->ballot().counter).next() | 1;
   Topology first = *file_;
   first.change = change;
+  first.transactions = first.transactions || std::ranges::all_of(first.nodes, [&](const NodeInfo& node) {
+                         const auto reads = reads_format_6_.find(node.id);
+                         return reads != reads_format_6_.end() && reads->second;
+                       });
   const TopologyPtr& newest = round_->newest() || file_->change == 0 ? round_->newest() : file_;
   if (newest) {
     first = successor_of(*newest, change);
@@ -317,9 +327,21 @@ void RegisterActor::give_up_silent(Effects& out) {
 
 // ---- what nodes remember
 
+/// The nodes that must still say whether they read format 6. None, unless this round may bootstrap the
+/// cluster.
+std::vector<NodeId> RegisterActor::of_unknown_release() const {
+  std::vector<NodeId> nodes;
+  if (!options_.starts_with_transactions || file_->change != 0 || round_->newest()) return nodes;
+  for (const NodeInfo& node : file_->nodes) {
+    if (!reads_format_6_.contains(node.id) && !given_up_.contains(node.id)) nodes.push_back(node.id);
+  }
+  return nodes;
+}
+
 /// Keepers that this node has only heard of since the round began are asked by the next one.
 bool RegisterActor::may_begin_anew() const {
   if (!round_ || !round_->may_begin_anew(failures_ >= kUntoldRounds) || !is_remembered_by_all()) return false;
+  if (!of_unknown_release().empty()) return false;
   return std::all_of(seats_->keepers.begin(), seats_->keepers.end(),
                      [&](const Keeper& keeper) { return round_->folders().contains(keeper.node); });
 }
@@ -454,6 +476,11 @@ void RegisterActor::begin_poll(TimePoint now, Effects& out) {
 
 void RegisterActor::handle(peer::RegisterState& message, const Address& from, TimePoint now, Effects& out) {
   if (message.process != options_.process) return;
+  if ((message.request & kReleasePoll) != 0) {
+    reads_format_6_[from.node] = message.request == kReleasePoll;
+    if (may_begin_anew()) propose(now, out);
+    return;
+  }
   answered_.insert(from.node);
   if (!take_in(message, from, now, out)) return;
   if (find_keeper(*seats_, from.node) == nullptr) {

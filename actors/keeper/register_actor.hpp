@@ -32,6 +32,8 @@ struct RegisterOptions {
   std::uint64_t process = 0;  // different in every run: makes its ballots its own
   RegisterRules rules;
   std::vector<Address> listeners;  // local: get TopologyChanged and RegisterReach; others ask by Listen
+  /// A cluster that this node bootstraps has Topology::transactions, unless one of its nodes is too old.
+  bool starts_with_transactions = false;
 };
 
 class RegisterActor final : public Actor {
@@ -77,6 +79,7 @@ class RegisterActor final : public Actor {
   void propose(TimePoint now, Effects& out);
   bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }
   std::vector<NodeId> unasked(const std::set<NodeId>& told) const;
+  std::vector<NodeId> of_unknown_release() const;
   bool may_begin_anew() const;
   Topology begun_anew(Effects& out) const;
   bool admit(Topology& next, const Topology& from, Effects& out) const;
@@ -116,6 +119,7 @@ class RegisterActor final : public Actor {
   Balloted known_;  // the newest that is known to be chosen
   /// Nodes without a keeper's seat that have told what they remember, since a round was last through.
   std::set<NodeId> recalled_;
+  std::map<NodeId, bool> reads_format_6_;  // asked only before a bootstrap
   bool seeks_all_ = true;      // R21: no majority of the keepers has its folders
   std::set<NodeId> answered_;  // what an operator wants to know who is there
   std::set<NodeId> given_up_;  // by an operator: they are not waited for

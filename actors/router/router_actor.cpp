@@ -33,6 +33,7 @@ void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
 void RouterActor::handle(TopologyChanged message, Effects&) {
   if (topology_ && message.topology->version < topology_->version) return;
   const bool is_first = !topology_;
+  is_confirmed_ = !is_first;
   topology_ = std::move(message.topology);
   if (const NodeInfo* node = topology_->find_node(self_.node)) name_ = node->name;
   for (const ShardInfo& shard : topology_->shards) {
@@ -116,11 +117,18 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   return encode(visible);
 }
 
+/// A node starts from the topology file or from an old topology, so its cluster may have transactions after
+/// all.
+Error RouterActor::not_enabled(const Error& error) const {
+  if (is_confirmed_) return error;
+  return {Errc::unavailable, "this node has not reached a majority of the cluster's keepers yet"};
+}
+
 Result<void> RouterActor::admit(const rpc::Request& request, const Operation& operation) const {
   if (request.caller) {
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
   }
-  if (auto enabled = check_enabled(*topology_, operation); !enabled) return enabled;
+  if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
   return check_alone(operation, max_value_bytes_);
 }
 
@@ -148,8 +156,8 @@ void RouterActor::route_atomic(ClientRequest message, Effects& out) {
                               static_cast<bool>(OnceId{request.client_id, request.number}));
   if (results.empty() && !request.operations.empty()) {
     if (const auto enabled = check_enabled(*topology_, request); !enabled) {
-      results.assign(request.operations.size(),
-                     OperationResult::failed(enabled.error().code, enabled.error().message));
+      const Error error = not_enabled(enabled.error());
+      results.assign(request.operations.size(), OperationResult::failed(error.code, error.message));
       return reply(std::move(message.origin), {request.request_id, std::move(results)}, out);
     }
     const SlotId home = home_slot(*topology_, request.operations);

@@ -69,6 +69,7 @@ class RouterActor : public Actor {
   void handle(const Other&, Effects&) {}
 
   void learn_places();
+  Error not_enabled(const Error& error) const;
   Result<void> admit(const rpc::Request& request, const Operation& operation) const;
   std::string encoded_topology_for(const rpc::Request& request) const;
   void route(ClientRequest&& message, Effects& out);
@@ -89,6 +90,7 @@ class RouterActor : public Actor {
   std::string name_;  // of this node; the topology no longer has it once the node is removed
   std::size_t max_value_bytes_;
   std::function<DiskHealth()> disk_health_;
+  bool is_confirmed_ = false;  // the topology is the register's, not the one that the node started with
   TopologyPtr topology_;
   std::string encoded_topology_;
   std::map<ShardId, Place> places_;

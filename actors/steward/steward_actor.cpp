@@ -89,7 +89,8 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  if (message.process != process_ || (message.request & compat::kAsksForExtendedFormat) != 0) return;
+  constexpr std::uint64_t kFormatQuestions = compat::kAsksForExtendedFormat | compat::kAsksForTransactions;
+  if (message.process != process_ || (message.request & kFormatQuestions) != 0) return;
   upgraded_.insert(from.node);
   for (Command& command : commands_) {
     if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
@@ -190,16 +191,15 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
   const Survey& survey = command.survey;
   const auto& nodes = topology_->nodes;
-  const bool needs_all = needs_zone_support(command.wanted);
+  const std::uint64_t format = needed_format(command.wanted);
   const bool is_complete =
       !survey.answers.empty() && std::all_of(nodes.begin(), nodes.end(), [&](const NodeInfo& node) {
         const bool is_subject = node.name == compat::subject_node(command.wanted);
-        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed() && !needs_all);
+        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed() && format == 0);
       });
   if (is_complete || now >= survey.began + kSurveyTimeout) return true;
   if (!may_ask(command, now)) return false;
-  const std::uint64_t request =
-      survey.request | (needs_all ? compat::kAsksForExtendedFormat : format_question());
+  const std::uint64_t request = survey.request | format | format_question();
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
       out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});
@@ -226,31 +226,41 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
 
 /// Whether every node must first show that it can read a topology with users.
 bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
-  return rpc::concerns_users(wanted.action) && users_.may_have_older_nodes && topology_->users.empty();
+  return rpc::concerns_users(wanted.action) && users_.may_have_older_nodes && topology_->users.empty() &&
+         !topology_->transactions;
 }
 
-/// Whether every node must first show that it can read zones and min_in_sync.
-bool StewardActor::needs_zone_support(const rpc::Control& wanted) const {
-  return uses_extended_format(wanted) && !needs_extended_format(*topology_);
+/// The question that every node must answer first, if the command raises the format to 5 or 6. Else 0.
+std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
+  if (wanted.action == rpc::ControlAction::enable_transactions)
+    return topology_->transactions ? 0 : compat::kAsksForTransactions;
+  return uses_extended_format(wanted) && !needs_extended_format(*topology_) ? compat::kAsksForExtendedFormat
+                                                                            : 0;
 }
 
-/// Zones that were added to the topology file reach the register with the first change.
+/// A node that cannot read the topology counts as down. Zones that were added to the topology file reach the
+/// register with the first change.
 std::uint64_t StewardActor::format_question() const {
+  if (topology_->transactions) return compat::kAsksForTransactions;
   return !topology_->is_changed() && has_zones(*topology_) ? compat::kAsksForExtendedFormat : 0;
 }
 
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
   if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
+  if (topology_->transactions) return {};  // no older release can be a member
   std::vector<NodeId> unknown;
-  if (const bool users = needs_user_support(command.wanted); users || needs_zone_support(command.wanted)) {
+  const std::uint64_t format = needed_format(command.wanted);
+  if (const bool users = needs_user_support(command.wanted); users || format != 0) {
     for (const NodeInfo& node : topology_->nodes) {
       if (!command.survey.answers.contains(node.id)) unknown.push_back(node.id);
     }
     if (unknown.empty()) return {};
+    const std::string what = users                                    ? "users can be changed"
+                             : format == compat::kAsksForTransactions ? "transactions can be enabled"
+                                                                      : "zones and min_in_sync can be set";
     return Error{Errc::unavailable,
-                 std::string(users ? "users can be changed" : "zones and min_in_sync can be set") +
-                     " once every node runs a release that supports them; no answer from " +
+                 what + " once every node runs a release that supports them; no answer from " +
                      node_names(*topology_, unknown) + ". Start, upgrade or remove them"};
   }
   if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};
@@ -280,7 +290,7 @@ Result<void> StewardActor::check_releases(const Command& command) const {
 /// Asks ahead of time, so that a node that dies later does not block the first change.
 void StewardActor::probe_releases(TimePoint now, Effects& out) {
   probe_at_ = kNever;
-  if (topology_->is_changed()) return;
+  if (topology_->is_changed() || topology_->transactions) return;
   for (const NodeInfo& node : topology_->nodes) {
     if (upgraded_.contains(node.id)) continue;
     out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, format_question()});

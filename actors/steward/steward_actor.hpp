@@ -75,7 +75,7 @@ class StewardActor final : public Actor {
   static bool may_ask(Command& command, TimePoint now);
   Result<void> check_releases(const Command& command) const;
   bool needs_user_support(const rpc::Control& wanted) const;
-  bool needs_zone_support(const rpc::Control& wanted) const;
+  std::uint64_t needed_format(const rpc::Control& wanted) const;
   std::uint64_t format_question() const;
   void probe_releases(TimePoint now, Effects& out);
   Error no_majority(const rpc::Control& wanted) const;

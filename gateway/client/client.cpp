@@ -279,7 +279,7 @@ Result<ReportedTopology> Client::reported_topology_of(const std::string& endpoin
 Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpoint, bool with_founders) {
   rpc::Request request;
   request.type = rpc::Type::topology;
-  request.whole = request.reads_extended_format = true;
+  request.whole = request.reads_extended_format = request.reads_transactions_format = true;
   request.with_founders = with_founders;
   const auto send = [&, until = Clock::now() + deadline_] {
     return body_of<rpc::TopologyReply>(
@@ -287,7 +287,8 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   };
   auto reply = send();
   // An older release refuses the details that it lacks.
-  for (bool* detail : {&request.with_founders, &request.reads_extended_format}) {
+  for (bool* detail :
+       {&request.reads_transactions_format, &request.with_founders, &request.reads_extended_format}) {
     if (!reply && reply.error().code == Errc::bad_request && std::exchange(*detail, false)) reply = send();
   }
   if (!reply) return reply.error();

@@ -71,6 +71,7 @@ const std::vector<Route>& routes() {
       {kCopiesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kKeepersPath, {"PUT"}, kAdmins, handle_layout},
       {kMinInSyncPath, {"PUT"}, kAdmins, handle_layout},
+      {kEnableTransactionsPath, {"PUT"}, kAdmins, handle_layout},
       {kShardsPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kRebalancePath, {"POST"}, kAdmins, handle_layout},
       {"/v1/users", {"GET", "HEAD"}, kAdmins, handle_show_users},

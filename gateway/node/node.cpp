@@ -462,6 +462,7 @@ class RunningNode final : public Node {
     options.timing = timing_of(setup_.first.topology->failover);
     options.machine = machine_time();
     options.copy.has_readers = true;
+    options.starts_with_transactions = true;
     options.user_policy = setup_.security.user_policy();
     options.track_health = [this](const ShardInfo& shard) { return repairs_.track(shard); };
     options.disk_health = [this] { return disk_health(); };

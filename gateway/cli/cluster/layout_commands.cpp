@@ -1,4 +1,4 @@
-// `distrikv node`, `shard`, `rebalance` and `min-in-sync`. Each builds a control request for
+// `distrikv node`, `shard`, `rebalance`, `min-in-sync` and `enable`. Each builds a control request for
 // change_layout().
 
 #include "gateway/cli/cluster/layout_change.hpp"
@@ -15,6 +15,7 @@ namespace {
 
 constexpr CommandGroup kNodeGroup{"node", "Add, move or remove nodes, or choose the keepers"};
 constexpr CommandGroup kShardGroup{"shard", "Add, resize or remove shards and their replicas"};
+constexpr CommandGroup kEnableGroup{"enable", "Enable a feature of this release in an upgraded cluster"};
 
 /// What a command line gives. Each command declares some of the fields.
 struct LayoutInput {
@@ -192,6 +193,8 @@ constexpr LayoutKind kLayoutKinds[] = {
      "distrikv rebalance --limit 10\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
      "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
+    {&kEnableGroup, "transactions", rpc::ControlAction::enable_transactions, [](Usage&, LayoutInput&) {},
+     "Enable transactions once all nodes are upgraded; bars downgrades", "distrikv enable transactions\n"},
 };
 
 class LayoutCommand final : public Command {

@@ -48,6 +48,7 @@ Cluster
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
   curl -X PUT 'HOST/v1/nodes/pune?zone=west'             set a node's zone
   curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
+  curl -X PUT HOST/v1/enable/transactions                enable transactions after an upgrade
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
   curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
   curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it
@@ -146,7 +147,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
-  request.reads_extended_format = request.whole;
+  request.reads_extended_format = request.reads_transactions_format = request.whole;
   const auto reply = context.backend.call(std::move(request), context.options.call_timeout);
   if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
   const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);

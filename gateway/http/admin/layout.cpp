@@ -193,6 +193,11 @@ Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& paramete
   return command;
 }
 
+Result<rpc::Control> read_enable(const Target& target, Parameters& parameters) {
+  if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
+  return rpc::Control{rpc::ControlAction::enable_transactions, "", ""};
+}
+
 }  // namespace
 
 Result<rpc::Control> read_layout(const Request& request, const Target& target,
@@ -200,12 +205,13 @@ Result<rpc::Control> read_layout(const Request& request, const Target& target,
   if (!request.body.empty()) return Error{Errc::bad_request, "this request must not have a body"};
   if (!name) return name.error();
   Parameters parameters;
-  auto command = target.path.starts_with(kNodesPath)    ? read_node(request, target, *name, parameters)
-                 : target.path.starts_with(kCopiesPath) ? read_copy(request, target, *name, parameters)
-                 : target.path.starts_with(kShardsPath) ? read_shard(request, target, *name, parameters)
-                 : target.path == kRebalancePath        ? read_rebalance(target, parameters)
-                 : target.path == kMinInSyncPath        ? read_min_in_sync(target, parameters)
-                                                        : read_keepers(target, parameters);
+  auto command = target.path.starts_with(kNodesPath)      ? read_node(request, target, *name, parameters)
+                 : target.path.starts_with(kCopiesPath)   ? read_copy(request, target, *name, parameters)
+                 : target.path.starts_with(kShardsPath)   ? read_shard(request, target, *name, parameters)
+                 : target.path == kRebalancePath          ? read_rebalance(target, parameters)
+                 : target.path == kMinInSyncPath          ? read_min_in_sync(target, parameters)
+                 : target.path == kEnableTransactionsPath ? read_enable(target, parameters)
+                                                          : read_keepers(target, parameters);
   if (!command) return command;
   const auto only_tells = read_flag(parameters, "dry-run");
   if (!only_tells) return only_tells.error();
