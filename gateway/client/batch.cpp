@@ -15,6 +15,12 @@ bool Batch::writes_as_one() const {
   return atomic && std::any_of(operations.begin(), operations.end(), writes);
 }
 
+void Batch::mark_unanswered(std::uint32_t place) {
+  if (!once || unanswered[place] || !writes(operations[place])) return;
+  unanswered[place] = true;
+  if (atomic) unanswered.assign(unanswered.size(), true);
+}
+
 void Batch::finish(std::uint32_t place, OperationResult&& result) {
   if (finished[place]) return;
   finished[place] = true;

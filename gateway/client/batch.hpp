@@ -11,6 +11,7 @@
 #include "gateway/client/login_grace.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/client/transport.hpp"
+#include "topology/atomic_batch.hpp"
 
 namespace dkv::client {
 
@@ -38,6 +39,7 @@ struct Batch {
   ReadMode read = ReadMode::linearizable;
   AckMode ack = AckMode::committed;
   bool atomic = false;                // all or nothing: always sent as a whole, in a frame of its own
+  bool answers_early = false;         // see CallOptions
   std::size_t value_room = SIZE_MAX;  // for what gets find
   Time deadline;
   OnceId once;                   // its writes may be sent again; an atomic batch's name
@@ -67,6 +69,13 @@ struct Batch {
   Share share_of(std::span<const std::uint32_t> places);
   /// Whether it is atomic and writes. Its reads then share the outcome of its writes.
   bool writes_as_one() const;
+
+  /// Notes that the operation was sent and may have been done. An atomic batch's checks share that doubt.
+  void mark_unanswered(std::uint32_t place);
+  /// The key whose shard gets the operation. An atomic batch goes to its home.
+  std::string_view routing_key(std::uint32_t place, const Topology& topology) const {
+    return atomic ? home_key(topology, operations) : operations[place].key;
+  }
 
   /// Sets the final result of an operation. The first one counts.
   void finish(std::uint32_t place, OperationResult&& result);

@@ -19,6 +19,10 @@ namespace {
 // So that a clock's range is enough for any time-out.
 constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours(24 * 365);
 
+// The random pause before a transaction reruns is at most this long. The limit doubles each time.
+constexpr std::chrono::milliseconds kFirstRerunPause{4};
+constexpr std::chrono::milliseconds kLongestRerunPause{128};
+
 /// All of them, whatever the number of shards, which are each asked for as much as a page may hold.
 constexpr std::size_t kMostCountedAtOnce = std::size_t{1} << 40;
 
@@ -108,8 +112,10 @@ Result<TouchResult> Client::touch(std::string_view key, Ttl ttl, CallOptions opt
 }
 
 Result<IncrementResult> Client::increment(std::string_view key, std::int64_t amount, CallOptions options,
-                                          Condition condition) {
-  OperationResult result = run({OpCode::increment, key, {}, false, condition, amount}, std::move(options));
+                                          Condition condition, Bounds bounds, Ttl ttl) {
+  Operation operation{OpCode::increment, key, {}, false, condition, amount, ttl};
+  operation.bounds = bounds;
+  OperationResult result = run(operation, std::move(options));
   if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
   const auto number = parse_counter(result.value);
   if (!number) return Error{Errc::unknown_outcome, "the reply to an increment is not a number"};
@@ -123,6 +129,21 @@ std::vector<OperationResult> Client::execute(std::span<const Operation> operatio
 std::vector<OperationResult> Client::execute_atomically(std::span<const Operation> operations,
                                                         CallOptions options) {
   return dispatcher_->execute(operations, std::move(options), true);
+}
+
+Result<void> Client::run_transaction(const std::function<Result<void>(Transaction&)>& function,
+                                     const CallOptions& options, std::chrono::milliseconds timeout) {
+  if (options.once) return Error{Errc::bad_request, "transact() takes no idempotency key; it makes its own"};
+  CallOptions each;
+  each.ack = options.ack;
+  each.session = options.session;
+  const Time until = Clock::now() + std::min(timeout, kLongestWait);
+  for (auto pause = kFirstRerunPause;; pause = std::min(2 * pause, kLongestRerunPause)) {
+    Transaction transaction(*this, each);
+    Result<void> done = transaction.run(function);
+    if (!transaction.has_conflict() || Clock::now() >= until) return done;
+    dispatcher_->pause(std::min<Clock::duration>(pause, until - Clock::now()));
+  }
 }
 
 std::vector<OperationResult> Client::execute_request(const rpc::Request& request,

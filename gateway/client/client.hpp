@@ -24,9 +24,11 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "gateway/client/options.hpp"
+#include "gateway/client/transaction.hpp"
 #include "messages/result.hpp"
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
@@ -91,9 +93,10 @@ class Client {
   /// Errors: not_found for a missing key; with a condition it is condition_failed.
   Result<RemoveResult> remove(std::string_view key, Condition condition = {}, CallOptions options = {});
   /// Adds to the number that the key holds in decimal, 0 when it is missing. Errors: not_a_counter when it
-  /// holds none, or the sum does not fit into 64 bits; condition_failed.
+  /// holds none, or the sum does not fit into 64 bits; condition_failed, also for a sum out of `bounds`.
+  /// `ttl` applies only if this creates the counter.
   Result<IncrementResult> increment(std::string_view key, std::int64_t amount = 1, CallOptions options = {},
-                                    Condition condition = {});
+                                    Condition condition = {}, Bounds bounds = {}, Ttl ttl = {});
 
   /// Gives the record that is there another time to live, or none. Errors: not_found for a missing key; with
   /// a condition it is condition_failed.
@@ -106,11 +109,30 @@ class Client {
   std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions options = {});
 
   /// The same as one step: all of them are done, or none; each sees what those before it did, and nothing of
-  /// others comes in between. All keys share a slot (one {hash tag}), at most 17 MiB and 4,096 operations.
+  /// others comes in between. Any keys; at most 4,096 operations and 4 MiB, or 17 MiB within one slot.
   /// When one is not done its result says why, and the others' say aborted. (A missing key is an answer, of a
   /// get and of a remove without a condition.)
   std::vector<OperationResult> execute_atomically(std::span<const Operation> operations,
                                                   CallOptions options = {});
+
+  /// Runs `function(Transaction&)`, which returns a Result, and commits its writes atomically, at most once.
+  /// If what it has read changes first, it runs again after a random pause, so it should have no other
+  /// effects. Returns the function's result; an error or an exception writes nothing. Of `options`, only
+  /// `ack` and `session` count. No rerun starts after `timeout`, by default the client's deadline. Errors:
+  /// aborted, for a conflict at the timeout; condition_failed, from an added operation; unknown_outcome, if
+  /// the commit was resent until the client's deadline without an answer.
+  template <class Function>
+  auto transact(Function&& function, const CallOptions& options = {},
+                std::optional<std::chrono::milliseconds> timeout = std::nullopt) {
+    using Returned = std::invoke_result_t<Function&, Transaction&>;
+    std::optional<Returned> returned;
+    const auto run_once = [&](Transaction& transaction) -> Result<void> {
+      if (!returned.emplace(function(transaction))) return returned->error();
+      return {};
+    };
+    const Result<void> done = run_transaction(run_once, options, timeout.value_or(deadline_));
+    return done ? std::move(*returned) : Returned(done.error());
+  }
 
   /// What a request of operations asks for, in its modes and by its names: execute_atomically() or execute().
   std::vector<OperationResult> execute_request(const rpc::Request& request,
@@ -182,6 +204,8 @@ class Client {
 
  private:
   Result<ReportedTopology> ask_for_whole_topology(const std::string& endpoint, bool with_founders);
+  Result<void> run_transaction(const std::function<Result<void>(Transaction&)>& function,
+                               const CallOptions& options, std::chrono::milliseconds timeout);
   OperationResult run(const Operation& operation, CallOptions options);
   Result<rpc::Reply> ask(const std::string& endpoint, rpc::Type type,
                          std::shared_ptr<const rpc::Control> control = nullptr);

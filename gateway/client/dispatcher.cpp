@@ -51,6 +51,12 @@ std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   return batches_.take(ticket);
 }
 
+void Dispatcher::pause(Clock::duration longest) {
+  const double share = std::uniform_real_distribution<double>()(pauses_);
+  const Time until = Clock::now() + std::chrono::duration_cast<Clock::duration>(share * longest);
+  while (Clock::now() < until) turn(until);
+}
+
 std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> questions, Time deadline) {
   return questions_.ask_each(std::move(questions), deadline, [this](Time until) { turn(until); });
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <optional>
+#include <random>
 #include <span>
 #include <vector>
 
@@ -29,6 +30,8 @@ class Dispatcher {
   void flush();
   /// Does what is due, then waits for something to happen, at most until `until`.
   void turn(Time until);
+  /// Goes on turning for a random time, at most `longest`.
+  void pause(Clock::duration longest);
   /// Ends the batch as its deadline would.
   void cancel(Ticket ticket);
   bool has_pending() const { return batches_.oldest() != nullptr; }
@@ -63,6 +66,7 @@ class Dispatcher {
 
   ClientOptions options_;
   std::uint64_t random_;  // spreads the pauses and first choices of many clients
+  std::minstd_rand pauses_{random_};
   Cluster cluster_{options_, random_};
   PendingBatches batches_{options_};
   FlightTable flights_{options_.deadline};

@@ -67,6 +67,11 @@ struct CallOptions {
   /// If set, it is told the size of each value that a get finds. If it returns false, the value is dropped
   /// and the get fails as overloaded. It must not call the client.
   std::function<bool(Ticket, std::size_t)> reserve_value{};
+  /// ClientOptions::exactly_once, for this batch.
+  bool exactly_once = false;
+  /// An atomic batch without a session may be answered at its commit point, with zero for its writes'
+  /// versions.
+  bool answers_early = false;
 };
 
 struct Completion {

@@ -19,7 +19,7 @@ void copy_into_storage(Batch& batch) {
   std::size_t bytes = 0;
   for (const std::uint32_t place : batch.order) {
     const Operation& operation = batch.operations[place];
-    bytes += operation.key.size() + operation.value.size() + operation.content_type.size();
+    bytes += payload_bytes(operation) + operation.content_type.size();
   }
   batch.storage.clear();
   batch.storage.reserve(bytes);
@@ -33,6 +33,7 @@ void copy_into_storage(Batch& batch) {
     keep(operation.key);
     keep(operation.value);
     keep(operation.content_type);
+    if (!operation.condition.value.empty()) keep(operation.condition.value);
   }
 }
 
@@ -44,8 +45,7 @@ OnceId first_once() {
 
 }  // namespace
 
-PendingBatches::PendingBatches(const ClientOptions& options)
-    : options_(options), next_once_(options.exactly_once ? first_once() : OnceId{}) {}
+PendingBatches::PendingBatches(const ClientOptions& options) : options_(options), next_once_(first_once()) {}
 
 Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions how, bool atomic,
                             Storage storage) {
@@ -53,11 +53,12 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.read = how.read;
   batch.ack = how.ack.value_or(options_.ack);
   batch.atomic = atomic;
+  batch.answers_early = how.answers_early;
   batch.value_room = atomic ? SIZE_MAX : how.most_value_bytes;
   batch.operations.assign(operations.begin(), operations.end());
   batch.session = std::move(how.session);
   batch.reserve_value = std::move(how.reserve_value);
-  number_writes(batch, how.once);
+  number_writes(batch, how);
   if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
     for (std::uint32_t place = 0; place < operations.size(); ++place)
       batch.finish(place, OperationResult::failed(Errc::bad_request,
@@ -71,7 +72,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
     if (batch.finished[place]) continue;
     Operation& operation = batch.operations[place];
     if (!kind_of(operation.code).takes_value) operation.value = {};
-    if (auto legal = check(operation, kMaxValueBytes); !legal) {
+    if (auto legal = atomic ? Result<void>() : check_alone(operation, kMaxValueBytes); !legal) {
       batch.finish(place, OperationResult::failed(legal.error().code, legal.error().message));
       continue;
     }
@@ -82,11 +83,12 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
 }
 
 /// Only writes with an idempotency number may be sent again.
-void PendingBatches::number_writes(Batch& batch, OnceId once) {
-  batch.once = once ? once : OnceId{};
-  const bool has_writes = std::any_of(batch.operations.begin(), batch.operations.end(), writes);
-  const bool has_gets = !std::all_of(batch.operations.begin(), batch.operations.end(), writes);
-  if (!once && next_once_ && has_writes && !(batch.atomic && has_gets)) {
+void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
+  batch.once = how.once ? how.once : OnceId{};
+  const auto is_get = [](const Operation& operation) { return operation.code == OpCode::get; };
+  if (!how.once && (options_.exactly_once || how.exactly_once) &&
+      std::ranges::any_of(batch.operations, writes) &&
+      !(batch.atomic && std::ranges::any_of(batch.operations, is_get))) {
     batch.once = next_once_;
     next_once_.number += batch.operations.size();
   }

@@ -47,14 +47,14 @@ class PendingBatches {
 
  private:
   Batch& new_batch(std::size_t operations);
-  void number_writes(Batch& batch, OnceId once);
+  void number_writes(Batch& batch, const CallOptions& how);
   bool is_automatic(OnceId once) const { return once && once.client_id == next_once_.client_id; }
 
   const ClientOptions& options_;
   BatchTable table_;
   std::deque<Completion> completed_;
   std::vector<std::vector<OperationResult>> spare_results_;  // empty ones with memory, for the next batches
-  OnceId next_once_;                                         // of exactly_once
+  OnceId next_once_;                                         // the next automatic number
   Releaser releaser_;
 };
 

@@ -89,8 +89,9 @@ bool Recovery::is_well_placed(const Flight& flight) {
   for (const Share& share : flight.shares) {
     const Batch* batch = batches_.find(share.ticket);
     if (batch == nullptr) continue;
+    const RouteTable& routes = *cluster_.topology().routes();
     const Route& route =
-        cluster_.topology().routes()->route_of(batch->operations[batch->places_of(share).front()].key);
+        routes.route_of(batch->routing_key(batch->places_of(share).front(), *routes.topology()));
     if (batch->read != ReadMode::replica) return route.primary == flight.peer;
     return std::find(route.members.begin(), route.members.end(), flight.peer) != route.members.end();
   }
@@ -112,10 +113,8 @@ void Recovery::avoid(Peer unreachable) {
 void Recovery::retry(const Flight& flight, bool unsent) {
   for (const Share& share : flight.shares) {
     Batch* batch = batches_.find(share.ticket);
-    if (unsent || batch == nullptr || !batch->once) continue;
-    for (const std::uint32_t place : batch->places_of(share)) {
-      if (writes(batch->operations[place])) batch->unanswered[place] = true;
-    }
+    if (unsent || batch == nullptr) continue;
+    for (const std::uint32_t place : batch->places_of(share)) batch->mark_unanswered(place);
   }
   retries_.add_all(flight, cluster_.problem(), RetryQueue::When::at_once);
 }

@@ -132,7 +132,7 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
       continue;
     }
     const bool is_open = result.code == Errc::unknown_outcome;
-    if (is_open && batch.once && writes(batch.operations[place])) batch.unanswered[place] = true;
+    if (is_open) batch.mark_unanswered(place);
     std::optional<Target> target;
     if (result.code == Errc::moved) target = cluster_.follow(*result.moved, sender);
     if (result.code == Errc::unavailable || is_open) refused = true;

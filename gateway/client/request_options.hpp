@@ -13,6 +13,7 @@ namespace dkv::client {
 inline CallOptions call_options_of(const rpc::Request& request) {
   CallOptions options(request.read);
   options.ack = request.ack;
+  options.answers_early = request.answers_early;
   if (request.client_id != 0 && !request.operations.empty())
     options.once = {request.client_id, request.atomic ? request.number : request.operations.front().number};
   return options;

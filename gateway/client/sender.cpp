@@ -40,8 +40,9 @@ void Sender::dispatch(Batch& batch, const Share& share) {
   ++rotation_;
   const auto places = batch.places_of(share);
   const Target first = target_of(batch, places.front());
-  const bool together = std::all_of(places.begin() + 1, places.end(),
-                                    [&](std::uint32_t place) { return target_of(batch, place) == first; });
+  const bool together =
+      batch.atomic || std::all_of(places.begin() + 1, places.end(),
+                                  [&](std::uint32_t place) { return target_of(batch, place) == first; });
   if (!together) return part(batch, share);
   gather(batch, {share.ticket, share.first, share.count, first});
 }
@@ -64,7 +65,8 @@ void Sender::part(Batch& batch, const Share& share) {
 
 Target Sender::target_of(const Batch& batch, std::uint32_t place) {
   const Operation& operation = batch.operations[place];
-  const Route& route = cluster_.topology().routes()->route_of(operation.key);
+  const RouteTable& routes = *cluster_.topology().routes();
+  const Route& route = routes.route_of(batch.routing_key(place, *routes.topology()));
   if (batch.read == ReadMode::replica && !writes(operation) && !batch.atomic) {
     for (std::size_t i = 0; i < route.members.size(); ++i) {
       const Peer member = route.members[(rotation_ + i) % route.members.size()];
@@ -99,6 +101,7 @@ void Sender::send_atomic(const Batch& batch, const Share& share, bool has_writes
   }
   Gathering alone{*share.target, has_writes, batch.read, batch.ack, {share},
                   share.count,   0,          {},         true,      batch.once};
+  alone.answers_early = batch.answers_early;
   send(alone);
 }
 
@@ -115,8 +118,7 @@ void Sender::gather(Batch& batch, const Share& share) {
   for (std::uint32_t i = 0; i < share.count; ++i) {
     // By its number: a send() that fails adds to the order.
     const Operation& operation = batch.operations[batch.order[share.first + i]];
-    const std::size_t size =
-        operation.key.size() + operation.value.size() + kOperationOverhead + bytes_of_type(operation);
+    const std::size_t size = payload_bytes(operation) + kOperationOverhead + bytes_of_type(operation);
     const std::size_t count = is_typed(operation) ? 2 : 1;
     const bool too_long = open.bytes + size + kRequestOverhead > kMaxRequestBytes;
     if (open.operations > 0 && (open.operations + count > kMaxOperations || too_long)) {
@@ -161,6 +163,7 @@ void Sender::send(Gathering& open) {
   request.read = open.read;
   request.ack = open.ack;
   request.atomic = open.atomic;
+  request.answers_early = open.answers_early;
   request.client_id = open.once.client_id;
   if (open.atomic) request.number = open.once.number;
   request.session = session_of(open);

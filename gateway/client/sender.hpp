@@ -60,6 +60,7 @@ class Sender {
     Time since;  // its first operation
     bool atomic = false;
     OnceId once{};  // of an atomic batch; otherwise only the client id counts
+    bool answers_early = false;
   };
 
   void part(Batch& batch, const Share& share);

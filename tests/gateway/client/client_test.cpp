@@ -145,9 +145,10 @@ TEST(Client, SendsNoBatchThatCannotBeAtomic) {
   TwoNodes cluster;
   Client client(seeded(cluster.a));
   const std::vector<Operation> batch = {{OpCode::put, cluster.key_of_a, "1"},
-                                        {OpCode::put, cluster.key_of_b, "2"}};
+                                        {.code = OpCode::get, .key = "p/", .value = {}, .is_prefix = true}};
   for (const OperationResult& result : client.execute_atomically(batch))
     EXPECT_EQ(result.code, Errc::bad_request);
+  EXPECT_EQ(client.execute({&batch[1], 1})[0].message, "a prefix needs an atomic batch");
   EXPECT_EQ(cluster.a.requests() + cluster.b.requests(), 0);
 }
 
