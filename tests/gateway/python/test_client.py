@@ -500,7 +500,9 @@ class ClientTest(FakeNodeTest):
         node = self.node()
         client = self.client(node)
         for error, text, batch in (
-                (distrikv.BadRequest, "slot", [distrikv.get("a"), distrikv.get("b")]),
+                (distrikv.BadRequest, "min must not be greater", [distrikv.increment("n", min=1, max=0)]),
+                (distrikv.BadRequest, "64-bit", [distrikv.increment("n", max=2**63)]),
+                (distrikv.TooLarge, "if_value", [distrikv.check("k", distrikv.if_value(bytes(1 + (16 << 20))))]),
                 (distrikv.BadRequest, "4096", [distrikv.get("k")] * 4097),
                 (distrikv.TooLarge, "17 MiB", [distrikv.put("k", b"v" * (9 << 20))] * 2),
                 (distrikv.BadRequest, "operation 1: the key is empty", [distrikv.get("k"), distrikv.get("")]),
