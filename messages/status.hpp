@@ -47,6 +47,23 @@ struct NodeUsage {
   bool operator==(const NodeUsage&) const = default;
 };
 
+/// Keys that transactions have kept locked for 2 s or more, because their home shard has not decided.
+struct LockedKeys {
+  ShardId home;  // the shard that they wait for
+  std::uint64_t keys = 0;
+  std::uint64_t oldest_ms = 0;
+  bool operator==(const LockedKeys&) const = default;
+};
+
+/// Transactions over several shards, on one copy.
+struct TransactionStatus {
+  std::uint64_t commits = 0;   // of those whose home was here, since the process started
+  std::uint64_t restarts = 0;  // likewise: attempts that a conflict or a change of the cluster ended
+  std::uint64_t pending = 0;   // a primary's transactions, locks, waiters and receipts now
+  std::vector<LockedKeys> locked{};
+  bool operator==(const TransactionStatus&) const = default;
+};
+
 /// One local copy of a shard.
 struct MemberStatus {
   ShardId shard;
@@ -73,6 +90,7 @@ struct MemberStatus {
   ShardUsage usage{};                   // over rpc, only with NodeStatus::usage
   std::string damage{};                 // empty, or what is damaged; over rpc, only with NodeStatus::disk
   std::uint64_t scrubbed_ms = 0;        // Unix time of the last complete scrub; 0: none. Over rpc, likewise
+  TransactionStatus transactions{};     // over rpc, likewise
   bool operator==(const MemberStatus&) const = default;
 };
 

@@ -59,6 +59,8 @@ std::optional<SlotId> slot_of_prefix(std::string_view prefix) {
   return hash_part(prefix).size() < prefix.size() ? std::optional(slot_of(prefix)) : std::nullopt;
 }
 
-SlotId slot_of_record(std::string_view key) { return is_reserved(key) ? SlotId{slot_in(key)} : slot_of(key); }
+SlotId slot_of_record(std::string_view key) {
+  return is_reserved(key) ? SlotId{record_slot(key)} : slot_of(key);
+}
 
 }  // namespace dkv

@@ -10,6 +10,7 @@
 #include "actors/migration/move_rules.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
+#include "actors/transaction/transaction_rules.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -41,6 +42,7 @@ struct PrimaryOptions {
   SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot
   MoveRules moves{};
   CutRules cuts{};
+  TransactionRules transactions{};
 };
 
 }  // namespace dkv

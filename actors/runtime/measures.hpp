@@ -76,6 +76,8 @@ struct ShardMeasures {
   Tally disk_waits;  // reads that had to wait for the disk
   Tally scrubbed_ms;  // Unix time at which the last complete scrub ended; 0: none
   Tally scrub_bytes;  // read by scrubs
+  Tally transaction_commits;  // see TransactionStatus
+  Tally transaction_restarts;
 };
 
 struct Measures {

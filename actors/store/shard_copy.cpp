@@ -47,6 +47,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       last_(store_applied_),
       reserved_(*store_, options.has_types) {
   if (const auto& error = reserved_.note_error()) noted(*error);
+  load_transactions();
   grow();
 }
 
@@ -67,7 +68,20 @@ void ShardCopy::grow() {
 void ShardCopy::read_note() {
   reserved_.load(*store_);
   if (const auto& error = reserved_.note_error()) noted(*error);
+  load_transactions();
   grow();
+}
+
+void ShardCopy::load_transactions() {
+  TransactionRecords records;
+  const auto is_wanted = [](std::string_view key) { return key.starts_with(kTransactionPrefix); };
+  const auto add = [&](const RecordView& record) {
+    records.emplace(record.key, TransactionRecord{record.version, std::string(record.value)});
+    return true;
+  };
+  const auto scanned = scan(kTransactionPrefix, Direction::up, add, is_wanted, is_wanted);
+  reserved_.set_transactions(scanned ? Result<TransactionRecords>(std::move(records))
+                                     : noted(scanned.error()));
 }
 
 /// During a checkpoint writers may take all of max_bytes() before the cache can make room.
@@ -170,7 +184,7 @@ void ShardCopy::apply(const Event& event, Position position) {
   const bool may_free_space = event.type == EventType::remove && !is_reserved(event.key);
   has_removals_ = has_removals_ || may_free_space;
   idle_.note_write(may_free_space ? kDeletedBytesGuess : bytes);
-  reserved_.observe(event);
+  reserved_.observe(event, position);
   switch (event.type) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
@@ -369,6 +383,7 @@ void ShardCopy::drop(Effects& out) {
   cache_.clear(out);
   out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
   held_.clear();
+  reserved_.set_transactions(TransactionRecords{});
   charge_overdraft();
   expiries_ = ExpiryIndex(clock());
 }
@@ -427,7 +442,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     if (cache_.bytes() > share().unwritten.bytes()) cache_.clear(out);
   }
   measures().memory_bytes.set(unwritten_bytes());
-  if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) read_note();
+  if ((!knows_moves() || !transactions()) && now >= looks_at_ && !health().is_damaged()) read_note();
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   // Deletes free a volatile store's memory only at a checkpoint, which is cheap.

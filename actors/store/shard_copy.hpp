@@ -101,6 +101,8 @@ class ShardCopy {
   /// One is about to be written.
   void expect_types() { reserved_.expect_types(); }
   HighestNumbers& highest_numbers() { return reserved_.highest_numbers(); }
+  /// Kept in memory on every copy, so that a new primary reads nothing to find its locks.
+  const Result<TransactionRecords>& transactions() const { return reserved_.transactions(); }
   /// Like get(), which does not see held outcomes. Requires is_outcome_key(key).
   Result<std::optional<StoredRecord>> get_outcome(std::string_view key);
   const HeldOutcomes& held_outcomes() const { return held_; }
@@ -165,7 +167,7 @@ class ShardCopy {
   std::uint64_t moved_by() const { return reserved_.moved_by(); }
   /// False if the note could not be read. Then moved_by() may be too low.
   bool knows_moves() const { return !reserved_.note_error(); }
-  /// The store is a state of the shard, opened or copied: reads its note, its size, and whether it has types.
+  /// The store is a state of the shard, opened or copied: reads its size and its ReservedSummary.
   void read_note();
   /// Why a write of values of `bytes` is refused, for lack of disk or memory. Removals are still accepted.
   std::optional<Error> no_room_to_add(std::size_t bytes = 0) const;
@@ -227,6 +229,7 @@ class ShardCopy {
 
   /// Returns `error`, after noting it if it is damage.
   const Error& noted(const Error& error) const;
+  void load_transactions();
   void grow();
   // In shard_copy_memory.cpp.
   std::shared_ptr<SpareMemory> new_spare() const;

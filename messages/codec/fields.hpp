@@ -21,7 +21,9 @@
 
 #include "messages/codec/pack_position.hpp"
 #include "messages/limits.hpp"
+#include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
+#include "messages/planned_write.hpp"
 #include "messages/result.hpp"
 #include "messages/user.hpp"
 
@@ -29,6 +31,8 @@ namespace dkv {
 
 /// The longest name of a node, a shard or an endpoint.
 inline constexpr std::size_t kMaxWireNameBytes = 1024;
+/// The number of slots. A slot is an index, so a list must check it.
+inline constexpr std::uint16_t kWireSlots = 16384;
 /// For a vector that only the parser's limit on tokens bounds.
 inline constexpr std::size_t kAnyCount = SIZE_MAX;
 
@@ -239,6 +243,15 @@ Result<Struct> decode_fields(std::string_view bytes, std::size_t max_tokens, con
 
 void list_fields(auto& io, Is<Ballot> auto& m) { io(m.counter, m.node, m.process); }
 void list_fields(auto& io, Is<EpochRange> auto& m) { io(m.epoch, m.first, m.last); }
+void list_fields(auto& io, Is<AttemptId> auto& m) { io(m.shard, m.epoch, m.number); }
+void list_fields(auto& io, Is<LockTicket> auto& m) { io(m.counter, m.shard); }
+void list_fields(auto& io, Is<IntentVersion> auto& m) {
+  io(m.slot, m.version);
+  io.require(m.slot.value < kWireSlots);
+}
+void list_fields(auto& io, Is<WrittenVersion> auto& m) {
+  io(at_most(m.operation, kMaxOperations), m.version);
+}
 void list_fields(auto& io, Is<Grant> auto& m) {
   io(at_most(m.prefix, kMaxKeyBytes), at_most(m.access, Access::write));
 }

@@ -45,6 +45,12 @@ void list_fields(auto& io, Is<ShardUsage> auto& m) {
   io(m.keys, m.bytes, m.backed_up_ms, m.live_bytes, m.allocated_bytes, m.log_bytes, m.is_compacting);
 }
 
+void list_fields(auto& io, Is<LockedKeys> auto& m) { io(m.home, m.keys, m.oldest_ms); }
+
+void list_fields(auto& io, Is<TransactionStatus> auto& m) {
+  io(m.commits, m.restarts, m.pending, at_most(m.locked, kMaxStatusMembers));
+}
+
 void list_fields(auto& io, Is<KeeperStatus> auto& m) { io(wire_name(m.node), m.reached, m.silent_ms); }
 
 void list_fields(auto& io, Is<TrustStatus> auto& m) {
@@ -61,18 +67,24 @@ void list_fields(auto& io, Is<SecurityStatus> auto& m) {
 }
 
 void list_fields(auto& io, Is<NodeStatus> auto& m) {
-  const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? 11 : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 11);
+  const bool has_transactions = std::ranges::any_of(
+      m.members, [](const MemberStatus& member) { return member.transactions != TransactionStatus{}; });
+  const std::size_t with_disk = has_transactions ? 12 : 11;
+  const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
+  io.require(count >= 8 && count <= 12);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
   if (count >= 10) {
     // Before the disk's health, an empty array stands for no usage.
     const std::size_t usage_count = io.varying_array(m.usage ? 9 : 0);
-    io.require(usage_count == 9 || (usage_count == 0 && count == 11));
+    io.require(usage_count == 9 || (usage_count == 0 && count >= 11));
     if (usage_count != 0) list_usage(io, present(m.usage), m.members);
   }
-  if (count == 11) list_disk(io, present(m.disk), m.members);
+  if (count >= 11) list_disk(io, present(m.disk), m.members);
+  if (count < 12) return;
+  io.array(m.members.size());
+  for (auto& member : m.members) io.elements(member.transactions);
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

@@ -99,6 +99,12 @@ void list_fields(auto& io, Is<Identity> auto& m) {
   io(Feature{0}, at_most(m.founders, kMaxFounders), m.version, at_most(m.keepers, kMaxFounders), m.echo,
      text_of_at_most(m.address, kMaxEndpointBytes));
 }
+void list_fields(auto& io, Is<TransactionStep> auto& m) {
+  io(Feature{6}, m.shard, m.from, at_most(m.kind, TransactionStep::Kind::wound), m.attempt, m.home, m.clock,
+     m.ticket, m.slot, m.version, m.refused, m.topology_version, m.seen,
+     at_most(m.payload, kMaxMessageBytes));
+  io.require(m.home.value < kWireSlots && m.slot.value < kWireSlots);
+}
 
 namespace {
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
+#include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
 #include "messages/result.hpp"
 
@@ -410,13 +411,43 @@ struct PieceReceipt {
   bool operator==(const PieceReceipt&) const = default;
 };
 
+/// Primary to primary: one step of a transaction (actors/transaction/README.md). The driver is the primary of
+/// the transaction's home slot. Fields that a step does not name are zero.
+struct TransactionStep {
+  enum class Kind : std::uint8_t {
+    prepare,    ///< driver: lock and plan the Part in `payload`, with `ticket`
+    vote,       ///< participant: `refused`, or a Vote in `payload` and the id of its memory lock, if any
+    confirm,    ///< driver: release the memory lock with this id
+    confirmed,  ///< participant: `refused` if that lock was lost
+    commit,     ///< driver: apply the intent of `slot` that has this version
+    applied,    ///< participant: `slot` is done, with the versions in `payload`
+    abort,      ///< driver: drop the attempt's locks, intents and receipts
+    ask,        ///< participant: is the attempt still alive?
+    wound,      ///< participant: the same, and an older transaction waits for it
+  };
+  ShardId shard{};  // of the receiver
+  ShardId from{};
+  Kind kind = Kind::prepare;
+  AttemptId attempt{};
+  SlotId home{};
+  std::uint64_t clock = 0;  // the sender's highest ticket counter
+  LockTicket ticket{};
+  SlotId slot{};
+  Position version{};  // of an intent, or the id of a memory lock
+  bool refused = false;
+  std::uint64_t topology_version = 0;  // with `seen`, for sessions: the state that a Vote or Applied shows
+  Position seen{};
+  std::string payload{};  // see transaction.hpp
+  bool operator==(const TransactionStep&) const = default;
+};
+
 /// A message's type on the wire is its position in this list, counted from 1. So only append to it.
 using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
                           RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
                           RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
                           Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
                           TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom,
-                          RegisterCastingVote, DamageReport, SourceChecked, Identity>;
+                          RegisterCastingVote, DamageReport, SourceChecked, Identity, TransactionStep>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

@@ -17,18 +17,32 @@ constexpr std::size_t kTypeKeyBytes = kSlotPrefixBytes + kNoClient.size() + size
 
 static_assert(kTypeOperationKey.starts_with(kReservedPrefix));
 
+bool is_transaction_key(std::string_view key) {
+  return key.size() == kTransactionKeyBytes && key.starts_with(kTransactionPrefix);
+}
+
+}  // namespace
+
 void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes) {
   while (bytes-- > 0) out.push_back(static_cast<char>((value >> (8 * bytes)) & 0xff));
 }
 
-}  // namespace
+std::uint64_t read_big_endian(std::string_view bytes) {
+  std::uint64_t value = 0;
+  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
+  return value;
+}
 
 RecordKind reserved_kind(std::string_view key) {
   if (key == kSlotsKey) return RecordKind::slots_note;
   if (key.size() < kSlotPrefixBytes) return RecordKind::unknown;
   if (key.substr(kSlotPrefixBytes).starts_with(kNoClient))
     return key.size() == kTypeKeyBytes ? RecordKind::content_type : RecordKind::unknown;
-  return key.size() == kOutcomeKeyBytes ? RecordKind::outcome : RecordKind::unknown;
+  if (key.size() == kOutcomeKeyBytes) return RecordKind::outcome;
+  const char tag = is_transaction_key(key) ? key[kTransactionPrefix.size()] : '\0';
+  return tag == kIntentTag     ? RecordKind::intent
+         : tag == kDecisionTag ? RecordKind::decision
+                               : RecordKind::unknown;
 }
 
 std::string reserved_key(std::uint16_t slot) {
@@ -42,6 +56,12 @@ std::uint16_t slot_in(std::string_view reserved_key) {
   if (reserved_key.size() < kSlotBytes) return 0;
   return static_cast<std::uint16_t>(static_cast<unsigned char>(reserved_key[0]) << 8 |
                                     static_cast<unsigned char>(reserved_key[1]));
+}
+
+std::uint16_t record_slot(std::string_view reserved_key) {
+  if (!is_transaction_key(reserved_key)) return slot_in(reserved_key);
+  return static_cast<std::uint16_t>(
+      read_big_endian(reserved_key.substr(kTransactionPrefix.size() + 1, kSlotBytes)));
 }
 
 std::string outcome_key(std::uint16_t slot, OnceId id) { return std::string(OutcomeKey(slot, id).view()); }

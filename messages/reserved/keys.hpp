@@ -5,12 +5,14 @@
 //   prefix                                           RecordKind::slots_note
 //   prefix slot:2 zero:8 XXH3-128(user key):16       RecordKind::content_type
 //   prefix slot:2 client_id:8 number:8               RecordKind::outcome; client_id is not 0
+//   prefix zero:2 ff:8 't' ...                       RecordKind::intent and decision; see transactions.hpp
 //
 // Give a new kind the keys `prefix slot:2 ff:8 tag:1 ...`, with any length but an outcome's. Older releases
 // hide such a record and migrate it with its slot, which must exist. They also expect a slot's content types
 // to sort first.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -35,6 +37,8 @@ enum class RecordKind : std::uint8_t {
   slots_note,    ///< the shard's migration state: a SlotsNote
   content_type,  ///< the content type of one user record
   outcome,       ///< the reply to an idempotent write: an Outcome
+  intent,        ///< a transaction's planned writes in one slot, or their receipt: an Intent
+  decision,      ///< a transaction has committed: a Decision
   unknown,       ///< written by a newer release; store and migrate it, but do not interpret it
 };
 
@@ -47,8 +51,23 @@ inline RecordKind record_kind(std::string_view key) {
 
 /// The common prefix of the reserved keys that migrate with `slot`.
 std::string reserved_key(std::uint16_t slot);
-/// The slot of a reserved key, or 0 for kSlotsKey. Requires is_reserved(reserved_key).
+/// The slot by which a reserved key sorts, or 0 for kSlotsKey. Requires is_reserved(reserved_key).
 std::uint16_t slot_in(std::string_view reserved_key);
+/// The slot with which it migrates. Only for intents and decisions is that another one.
+std::uint16_t record_slot(std::string_view reserved_key);
+
+/// The common prefix of intents and decisions, the byte that follows it, and the size of their keys.
+inline constexpr std::string_view kTransactionPrefix{
+    "\xff\xff"
+    "dkv\xff\0\0\xff\xff\xff\xff\xff\xff\xff\xfft",
+    17};
+inline constexpr char kDecisionTag = 'd';
+inline constexpr char kIntentTag = 'i';
+inline constexpr std::size_t kTransactionKeyBytes = kTransactionPrefix.size() + 1 + 2 + 20;
+
+/// The numbers in reserved keys.
+void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes);
+std::uint64_t read_big_endian(std::string_view bytes);
 
 /// The key of the SlotsNote. It describes the shard, and never migrates.
 inline constexpr std::string_view kSlotsKey = kReservedPrefix;

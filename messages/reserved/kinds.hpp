@@ -23,6 +23,9 @@ inline KindTraits traits_of_key(std::string_view key) {
       return {.description = "a content type", .migration_grace_ms = 10'000};
     case RecordKind::outcome:  // each replica drops expired ones at its own checkpoints
       return {.is_verified = false};
+    case RecordKind::intent:
+    case RecordKind::decision:
+      return {.description = "a transaction's record"};
     case RecordKind::user:
     case RecordKind::unknown:
       break;

@@ -68,6 +68,11 @@ Question question_of(const peer::Body& body) {
           return {body.index(), one.shard.value, one.process, one.request};
         } else if constexpr (requires { one.process, one.request; }) {
           return {body.index(), 0, one.process, one.request};
+        } else if constexpr (requires { one.attempt; }) {
+          const auto pair = [](std::uint64_t high, std::uint64_t low) { return high << 32 | low; };
+          const std::uint64_t step = static_cast<std::uint64_t>(one.kind) << 16 | one.slot.value;
+          return {pair(one.attempt.shard.value, step << 8 | body.index()),
+                  pair(one.shard.value, one.from.value), one.attempt.epoch.value, one.attempt.number};
         } else {
           return {};
         }

@@ -51,7 +51,13 @@ void ReservedSummary::load_note(Store& store) {
   if (note && *note) raise_moved_by(SlotsNote::of((*note)->value).moved_by);
 }
 
-void ReservedSummary::observe_reserved_put(const Event& event) {
+void ReservedSummary::observe_reserved(const Event& event, Position position) {
+  if (event.type == EventType::remove) {
+    if (!transactions_) return;
+    if (const auto found = transactions_->find(event.key); found != transactions_->end())
+      transactions_->erase(found);
+    return;
+  }
   switch (reserved_kind(event.key)) {
     case RecordKind::slots_note:
       raise_moved_by(SlotsNote::of(event.value).moved_by);
@@ -61,6 +67,14 @@ void ReservedSummary::observe_reserved_put(const Event& event) {
       break;
     case RecordKind::outcome:
       highest_numbers_.add(once_id_in(event.key));
+      break;
+    case RecordKind::intent:
+    case RecordKind::decision:
+      if (transactions_) {
+        transactions_->insert_or_assign(
+            std::string(event.key),
+            TransactionRecord{event.is_of_move() ? event.version : position, std::string(event.value)});
+      }
       break;
     case RecordKind::user:
     case RecordKind::unknown:

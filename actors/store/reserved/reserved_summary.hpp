@@ -3,8 +3,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "actors/store/reserved/highest_numbers.hpp"
 #include "actors/store/store.hpp"
@@ -16,6 +19,13 @@ namespace dkv {
 /// True also if the store cannot be scanned. It may read thousands of pages.
 bool may_hold_types(Store& store);
 
+/// Intents, receipts and decisions by key, including those of slots that are migrating in or have left.
+struct TransactionRecord {
+  Position version;
+  std::string value;
+};
+using TransactionRecords = std::map<std::string, TransactionRecord, std::less<>>;
+
 /// moved_by() and has_types() only grow until the process restarts.
 class ReservedSummary {
  public:
@@ -26,12 +36,9 @@ class ReservedSummary {
   void load(Store& store);
 
   /// Adds an event that is being applied.
-  void observe(const Event& event) {
-    if (event.type == EventType::remove) {
-      raise_moved_by(event.version.epoch.value);
-    } else if (is_reserved(event.key)) {
-      observe_reserved_put(event);
-    }
+  void observe(const Event& event, Position position) {
+    if (event.type == EventType::remove) raise_moved_by(event.version.epoch.value);
+    if (is_reserved(event.key)) observe_reserved(event, position);
   }
 
   /// See SlotsNote::moved_by.
@@ -42,19 +49,23 @@ class ReservedSummary {
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
   void expect_types() { *has_types_ = true; }
+  /// An error: they could not be read from the store.
+  const Result<TransactionRecords>& transactions() const { return transactions_; }
+  void set_transactions(Result<TransactionRecords> records) { transactions_ = std::move(records); }
   HighestNumbers& highest_numbers() { return highest_numbers_; }
   const HighestNumbers& highest_numbers() const { return highest_numbers_; }
 
  private:
   void look_for_outcomes(Store& store);
   void load_note(Store& store);
-  void observe_reserved_put(const Event& event);
+  void observe_reserved(const Event& event, Position position);
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
   std::optional<Error> note_error_;
   std::shared_ptr<bool> has_types_;
   HighestNumbers highest_numbers_;
+  Result<TransactionRecords> transactions_{TransactionRecords{}};
 };
 
 }  // namespace dkv
