@@ -49,7 +49,7 @@ struct NodeUsage {
 
 /// Keys that transactions have kept locked for 2 s or more, because their home shard has not decided.
 struct LockedKeys {
-  ShardId home;  // the shard that they wait for
+  std::string home;  // the name of the shard that they wait for
   std::uint64_t keys = 0;
   std::uint64_t oldest_ms = 0;
   bool operator==(const LockedKeys&) const = default;

@@ -45,7 +45,7 @@ void list_fields(auto& io, Is<ShardUsage> auto& m) {
   io(m.keys, m.bytes, m.backed_up_ms, m.live_bytes, m.allocated_bytes, m.log_bytes, m.is_compacting);
 }
 
-void list_fields(auto& io, Is<LockedKeys> auto& m) { io(m.home, m.keys, m.oldest_ms); }
+void list_fields(auto& io, Is<LockedKeys> auto& m) { io(wire_name(m.home), m.keys, m.oldest_ms); }
 
 void list_fields(auto& io, Is<TransactionStatus> auto& m) {
   io(m.commits, m.restarts, m.pending, at_most(m.locked, kMaxStatusMembers));
