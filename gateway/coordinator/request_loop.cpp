@@ -20,8 +20,7 @@ constexpr std::chrono::milliseconds kRestartPause{10};
 
 std::size_t pending_bytes_of(const rpc::Request& request) {
   std::size_t payload = 0;
-  for (const Operation& operation : request.operations)
-    payload += operation.key.size() + operation.value.size();
+  for (const Operation& operation : request.operations) payload += payload_bytes(operation);
   return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
          kPendingCopies * std::min(payload, kMaxCountedPayloadBytes);
 }

@@ -162,7 +162,7 @@ TEST_F(FourCityCluster, ABatchGoesToAllShardsFromAnyNode) {
   EXPECT_EQ(client_.request(cluster_.http("delhi"), "GET", kv_path("{tag}batch-0")).body, "batch-0");
   EXPECT_EQ(client_.request(cluster_.http("delhi"), "GET", kv_path("{tag}more")).status, 404);
   puts["atomic"] = true;
-  EXPECT_EQ(post("delhi", puts)["status"], 400) << "of several slots";
+  EXPECT_EQ(post("delhi", puts)["status"], 200) << "of several shards";
 }
 
 TEST_F(FourCityCluster, AScanGoesThroughAllShardsInOrder) {

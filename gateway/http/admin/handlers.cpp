@@ -40,6 +40,7 @@ Many keys
   curl -X DELETE 'HOST/v1/kv?prefix=user/'               delete a range (not atomic)
   curl -N 'HOST/v1/watch?prefix=user/'                   stream changes
   curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
+  curl HOST/v1/batch -d '{"atomic": true, "operations": [...]}'    a transaction: all or nothing, on any keys
 
 Cluster
   curl HOST/v1/cluster                                   health of all nodes, and how to fix problems

@@ -7,6 +7,7 @@
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/json_check.hpp"
+#include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/value_writer.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/json_bytes.hpp"
@@ -43,6 +44,14 @@ Result<std::optional<std::string>> take_string(Tree& object, const char* name) {
   return std::optional(std::move(field->get_ref<std::string&>()));
 }
 
+Result<std::int64_t> take_integer(Tree& object, const char* name, std::int64_t absent) {
+  const auto field = take(object, name);
+  if (!field) return absent;
+  if (!field->is_number_integer() || (field->is_number_unsigned() && field->get<std::uint64_t>() > INT64_MAX))
+    return bad(std::string("'") + name + "' must be a signed 64-bit integer");
+  return field->get<std::int64_t>();
+}
+
 /// What was meant by a field that nobody has taken is not known, so nothing is done.
 Result<void> expect_empty(const Tree& object) {
   if (object.empty()) return {};
@@ -59,12 +68,9 @@ class Reader {
     if (!code) return code.error();
     Operation operation;
     operation.code = *code;
-    operation.tells_type = *code == OpCode::get;
     const OperationKind kind = kind_of(*code);
-    auto key = take_bytes(json, "key");
-    if (!key) return key.error();
-    if (!*key) return bad("'key' is missing");
-    operation.key = keep(std::move(**key));
+    if (auto taken = take_key(json, operation); !taken) return taken.error();
+    operation.tells_type = *code == OpCode::get && !operation.is_prefix;  // items always have their types
     if (kind.takes_value) {
       auto value = take_bytes(json, "value");
       if (!value) return value.error();
@@ -78,16 +84,10 @@ class Reader {
       if (*type) operation.content_type = keep(std::move(**type));
     }
     if (kind.takes_amount) {
-      const auto by = take(json, "by");
-      if (by && !by->is_number_integer()) return bad("'by' must be an integer");
-      if (by && by->is_number_unsigned() && by->get<std::uint64_t>() > INT64_MAX)
-        return bad("'by' must be a signed 64-bit integer");
-      operation.amount = by ? by->get<std::int64_t>() : 1;
+      if (auto taken = take_amount(json, operation); !taken) return taken.error();
     }
-    if (kind.writes) {
-      const auto condition = take_condition(json);
-      if (!condition) return condition.error();
-      operation.condition = *condition;
+    if (operation.code != OpCode::get) {
+      if (auto taken = take_condition(json, operation); !taken) return taken.error();
     }
     if (kind.takes_ttl) {
       const auto text = take_string(json, "ttl");
@@ -114,15 +114,52 @@ class Reader {
     return bad("'op' must be one of " + names);
   }
 
-  static Result<Condition> take_condition(Tree& json) {
+  Result<void> take_key(Tree& json, Operation& operation) {
+    auto key = take_bytes(json, "key");
+    if (!key) return key.error();
+    auto prefix = take_bytes(json, "prefix");
+    if (!prefix) return prefix.error();
+    operation.is_prefix = prefix->has_value();
+    if (*key && *prefix) return bad("give only one of 'key' and 'prefix'");
+    if (!*key && !*prefix) return bad("'key' is missing");
+    if (*prefix && writes(operation)) return bad("only get and check take a 'prefix'");
+    operation.key = keep(std::move(*key ? **key : **prefix));
+    return {};
+  }
+
+  static Result<void> take_amount(Tree& json, Operation& operation) {
+    operation.amount = 1;
+    for (const auto& [name, target] : {std::pair{"by", &operation.amount},
+                                       {"min", &operation.bounds.min},
+                                       {"max", &operation.bounds.max}}) {
+      const auto number = take_integer(json, name, *target);
+      if (!number) return number.error();
+      *target = *number;
+    }
+    return {};
+  }
+
+  Result<void> take_condition(Tree& json, Operation& operation) {
     const auto if_match = take_string(json, "if_match");
     if (!if_match) return if_match.error();
     const auto if_none_match = take_string(json, "if_none_match");
     if (!if_none_match) return if_none_match.error();
+    auto if_value = take_bytes(json, "if_value");
+    if (!if_value) return if_value.error();
+    const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
+    if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
     Fields fields;
     if (*if_match) fields.if_match = **if_match;
     if (*if_none_match) fields.if_none_match = **if_none_match;
-    return write_condition(fields);
+    const auto condition = write_condition(fields);
+    if (!condition) return condition.error();
+    operation.condition = *condition;
+    if (*if_value) operation.condition = {Condition::Kind::value, {}, keep(std::move(**if_value))};
+    if (operation.is_prefix && operation.condition.kind != Condition::Kind::version)
+      return bad("a check of a prefix needs 'if_match', with the ETag that a get of the prefix returned");
+    if (operation.code == OpCode::check && given == 0)
+      return bad("a check needs a condition: 'if_match', 'if_none_match' or 'if_value'");
+    return {};
   }
 
   std::string_view keep(std::string bytes) { return kept_->emplace_back(std::move(bytes)); }
@@ -152,9 +189,18 @@ Json result_json(const Operation& operation, const OperationResult& result, Valu
   Json json;
   const bool is_creation = operation.code == OpCode::put && result.created;
   json["status"] = is_creation ? 201 : http_status(result.code);
-  if (result.version != Position{} && result.code != Errc::not_found) json["etag"] = etag(result.version);
+  // The ETag of an empty prefix is zero.
+  const bool has_etag = operation.is_prefix ? result.code == Errc::ok : result.version != Position{};
+  if (has_etag && result.code != Errc::not_found) json["etag"] = etag(result.version);
   if (result.code != Errc::ok) {
     json["error"] = {{"code", name_of(result.code)}, {"message", result.message}};
+  } else if (operation.is_prefix && operation.code == OpCode::get) {
+    const auto items = rpc::decode_items(result.value);
+    if (!items) {
+      return {{"status", http_status(Errc::internal)},
+              {"error", {{"code", name_of(Errc::internal)}, {"message", items.error().message}}}};
+    }
+    json["items"] = items_json(*items, false, values);
   } else if (kind_of(operation.code).answers_value) {
     values.set(json, result.value);
     if (result.ttl_ms != 0) json["ttl_ms"] = result.ttl_ms;
@@ -182,7 +228,9 @@ Result<rpc::Request> read_batch(std::string_view body) {
   Reader reader;
   request.operations.reserve(operations->size());
   for (std::size_t i = 0; i < operations->size(); ++i) {
-    const auto operation = reader.operation((*operations)[i]);
+    auto operation = reader.operation((*operations)[i]);
+    if (operation && operation->is_prefix && !request.atomic)
+      operation = bad("'prefix' needs an atomic batch; set 'atomic' to true, or use a scan");
     if (!operation) return bad("operation " + std::to_string(i) + ": " + operation.error().message);
     request.operations.push_back(*operation);
   }

@@ -14,6 +14,8 @@ namespace {
 /// The event loop renders answers up to these sizes, in about 0.1 ms.
 constexpr std::size_t kMaxInlineResults = 64;
 constexpr std::size_t kMaxInlineValueBytes = std::size_t{16} << 10;
+/// A prefix's value may hold a record in every few bytes, and each becomes a JSON object.
+constexpr std::size_t kPrefixRenderCost = 16;
 }  // namespace
 
 Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
@@ -65,6 +67,7 @@ bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
   if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
     for (const OperationResult& result : *results) bytes += result.value.size();
   }
+  if (std::ranges::any_of(request_.operations, &Operation::is_prefix)) bytes *= kPrefixRenderCost;
   return request_.operations.size() > kMaxInlineResults || bytes > kMaxInlineValueBytes;
 }
 

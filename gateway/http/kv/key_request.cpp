@@ -40,13 +40,15 @@ Result<void> check_is_value(const Request& request) {
   return {};
 }
 
-Result<std::int64_t> amount(const std::string* value) {
-  if (!value) return std::int64_t{1};
-  std::int64_t number = 0;
+/// Leaves `number` as it is if the parameter is absent.
+Result<void> take_integer_parameter(const Parameters& parameters, const char* name, std::int64_t& number) {
+  const std::string* value = parameters.find(name);
+  if (value == nullptr) return {};
   const char* end = value->data() + value->size();
   const auto [at, error] = std::from_chars(value->data(), end, number);
-  if (error == std::errc() && at == end) return number;
-  return Error{Errc::bad_request, "the parameter 'by' must be a signed 64-bit integer in decimal"};
+  if (error == std::errc() && at == end) return {};
+  return Error{Errc::bad_request,
+               std::string("the parameter '") + name + "' must be a signed 64-bit integer in decimal"};
 }
 
 Result<void> take_write_condition(KeyRequest& asked, const Fields& fields) {
@@ -124,9 +126,11 @@ Result<OpCode> operation_of(std::string_view method, std::string_view path) {
 
 Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {
   const OperationKind kind = kind_of(asked.code);
-  std::array<std::string_view, 4> names;
+  std::array<std::string_view, 6> names;
   std::size_t count = 0;
-  if (kind.takes_amount) names[count++] = "by";
+  if (kind.takes_amount) {
+    for (const char* name : {"by", "min", "max"}) names[count++] = name;
+  }
   names[count++] = kind.writes ? "ack" : "read";
   if (kind.takes_ttl) names[count++] = "ttl";
   names[count++] = "forward";
@@ -134,10 +138,10 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
   if (auto added = parameters.add(target.query, std::span(names).first(count)); !added) return added;
   if (auto taken = take_mode(asked, parameters, request.fields); !taken) return taken;
   if (!kind.takes_amount) return {};
-  const auto by = amount(parameters.find("by"));
-  if (!by) return by.error();
-  asked.amount = *by;
-  return {};
+  asked.amount = 1;
+  if (auto taken = take_integer_parameter(parameters, "by", asked.amount); !taken) return taken;
+  if (auto taken = take_integer_parameter(parameters, "min", asked.bounds.min); !taken) return taken;
+  return take_integer_parameter(parameters, "max", asked.bounds.max);
 }
 
 Result<KeyRequest> read_full(KeyRequest asked, const Request& request, const Target& target) {
@@ -205,8 +209,8 @@ Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const T
 }  // namespace
 
 Operation KeyRequest::operation() const {
-  return {code,   owned->key, owned->value, report_created,      condition,
-          amount, ttl,        once.number,  owned->content_type, code == OpCode::get};
+  return {code, owned->key,  owned->value,        report_created,      condition, amount,
+          ttl,  once.number, owned->content_type, code == OpCode::get, false,     bounds};
 }
 
 rpc::Request KeyRequest::request() const {
@@ -225,7 +229,7 @@ bool KeyRequest::prepare_next_attempt(rpc::Reply& reply) {
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (!results || results->size() != 1 || results->front().code != Errc::condition_failed) return false;
   const auto next = tags.for_write(results->front().version);
-  if (!next) return false;
+  if (!next || *next == condition) return false;  // if the condition held, a bound has failed
   if (next->kind == Condition::Kind::missing && kind_of(code).needs_record) {
     results->front() = OperationResult::failed(Errc::not_found, "no such key");
     return false;

@@ -37,6 +37,7 @@ struct KeyRequest {
   bool report_created = false;
   Condition condition{};
   std::int64_t amount = 0;
+  Bounds bounds{};
   Ttl ttl{};
   Preconditions tags{};
   bool checks_tags = false;  // a write whose preconditions do not fit into one Condition

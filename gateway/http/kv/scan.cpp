@@ -134,11 +134,9 @@ Result<RemoveAsked> read_remove(const Target& target) {
   return asked;
 }
 
-std::string page_json(const ScanResult& page, bool keys_only) {
-  Json json;
-  Json& items = json["items"] = Json::array();
-  ValueWriter values;
-  for (const rpc::ScanItem& item : page.items) {
+Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, ValueWriter& values) {
+  Json items = Json::array();
+  for (const rpc::ScanItem& item : records) {
     Json& one = items.emplace_back(Json::object());
     if (item.is_group()) {
       set_bytes(one, "prefix", item.key);
@@ -150,6 +148,13 @@ std::string page_json(const ScanResult& page, bool keys_only) {
     if (item.ttl_ms != 0) one["ttl_ms"] = item.ttl_ms;
     if (!item.content_type.empty()) one["content_type"] = item.content_type;
   }
+  return items;
+}
+
+std::string page_json(const ScanResult& page, bool keys_only) {
+  Json json;
+  ValueWriter values;
+  json["items"] = items_json(page.items, keys_only, values);
   if (!page.cursor.empty()) json["cursor"] = to_hex(page.cursor);
   return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }

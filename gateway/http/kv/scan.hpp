@@ -2,6 +2,7 @@
 // the format.
 #pragma once
 
+#include <nlohmann/json_fwd.hpp>
 #include <string>
 
 #include "gateway/http/server/target.hpp"
@@ -10,6 +11,7 @@
 namespace dkv::http {
 
 class Parameters;
+class ValueWriter;
 
 /// A parameter that is true, false or left out. Errors: bad_request.
 Result<bool> read_flag(const Parameters& parameters, const char* name);
@@ -24,7 +26,10 @@ struct RemoveAsked {
 };
 Result<RemoveAsked> read_remove(const Target& target);
 
-/// {"items":[{"key":…,"value":…,"etag":…},{"prefix":…},…],"cursor":…}
+/// [{"key":…,"value":…,"etag":…},{"prefix":…},…]
+nlohmann::ordered_json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only,
+                                  ValueWriter& values);
+/// {"items":[…],"cursor":…}
 std::string page_json(const ScanResult& page, bool keys_only);
 /// {"count":…,"cursor":…}
 std::string count_json(const ScanResult& counted);

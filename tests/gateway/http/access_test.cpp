@@ -67,6 +67,7 @@ class HttpAccess : public SecureServerTest {
       if (path == "/v1/batch") {
         const std::string operation = R"({"op":")" + std::string(kind.name) + R"(","key":")" + key + '"' +
                                       (kind.takes_value ? R"(,"value":"1")" : "") +
+                                      (code == OpCode::check ? R"(,"if_match":"*")" : "") +
                                       (kind.needs_ttl ? R"(,"ttl":"1s"})" : "}");
         cases.push_back(on_keys(kind.writes, path, batch_of(operation)));
       } else if (kind.http_method == (method == "HEAD" ? "GET" : method)) {

@@ -278,13 +278,14 @@ TEST_F(OpenApi, DescribesEveryOperationOfTheTable) {
   for (const OpCode code : all_operations()) {
     const OperationKind kind = kind_of(code);
     names.push_back(kind.name);
+    if (kind.http_method.empty()) continue;
     const std::string path = "/v1/kv/{key}" + std::string(kind.http_suffix);
     const std::string method = lower(std::string(kind.http_method));
     SCOPED_TRACE("gateway/http/openapi.json must describe " + method + " " + path);
     ASSERT_TRUE(doc.at("paths").contains(path) && doc["paths"][path].contains(method));
     EXPECT_EQ(doc["paths"][path][method].contains("requestBody"), kind.takes_value);
     std::map<std::string, bool> expected = {{"forward", false}, {kind.writes ? "ack" : "read", false}};
-    if (kind.takes_amount) expected["by"] = false;
+    if (kind.takes_amount) expected["by"] = expected["min"] = expected["max"] = false;
     if (kind.takes_ttl) expected["ttl"] = kind.needs_ttl;
     std::map<std::string, bool> is_required;
     for (const Json& one : parameters(path, method)) {
