@@ -35,13 +35,16 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
 class BatchCommand final : public Command {
  public:
   Help help() const override {
-    return {.name = "batch",
-            .summary = "Run several operations, read as JSON from stdin",
-            .details = "Input and output are those of POST /v1/batch (gateway/docs/http.md).",
-            .examples = "echo '{\"operations\": [{\"op\": \"get\", \"key\": \"city\"}]}' | distrikv batch\n",
-            .exit_codes =
-                "0 success, 1 condition failed, 2 usage error or invalid JSON, 3 cluster unavailable or "
-                "outcome unknown"};
+    return {
+        .name = "batch",
+        .summary = "Run several operations, read as JSON from stdin",
+        .details =
+            "Input and output are those of POST /v1/batch (gateway/docs/http.md). With \"atomic\": true, the "
+            "batch is a transaction on any keys (gateway/docs/transactions.md).",
+        .examples = "echo '{\"operations\": [{\"op\": \"get\", \"key\": \"city\"}]}' | distrikv batch\n",
+        .exit_codes =
+            "0 success, 1 condition failed, 2 usage error or invalid JSON, 3 cluster unavailable or "
+            "outcome unknown"};
   }
 
   void declare(Usage& usage) override {

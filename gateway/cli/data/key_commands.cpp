@@ -214,22 +214,28 @@ class IncrCommand final : public KeyCommand {
             .summary = "Increment a counter and print its new value",
             .examples =
                 "distrikv incr visits\n"
-                "distrikv incr stock --once order-17 -- -3\n"};
+                "distrikv incr rate/ada --max 100 --ttl 1m\n"
+                "distrikv incr stock --min 0 --once order-17 -- -3\n"};
   }
 
   void declare_options(Usage& usage) override {
     usage.argument("BY", amount_, "Amount to add (default: 1); a missing key counts as 0").optional();
+    usage.option("--min", "N", bounds_.min, "Fail if the sum would be less");
+    usage.option("--max", "N", bounds_.max, "Fail if the sum would be greater");
+    usage.parsed("--ttl", "DURATION", ttl_, parse_ttl, "Time to live, if the counter is new");
     declare_write(usage, OpCode::increment);
   }
 
   Result<int> send(Client& client, const CallOptions& call) override {
-    const auto sum = client.increment(key_, amount_, call, condition_);
+    const auto sum = client.increment(key_, amount_, call, condition_, bounds_, ttl_);
     if (!sum) return sum.error();
     return print_answer(json_, answer({{"number", sum->number}, {"version", to_string(sum->version)}}),
                         std::to_string(sum->number));
   }
 
   std::int64_t amount_ = 1;
+  Bounds bounds_;
+  Ttl ttl_;
 };
 
 }  // namespace
