@@ -4,6 +4,7 @@
 
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
 #include "messages/size_text.hpp"
@@ -499,7 +500,9 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   });
   Findings warnings = zone_warnings(view);
   for (std::string& warning : scrub_warnings(view, now_ms)) warnings.push_back(std::move(warning));
-  return {problems_of(view), notices_of(view), is_writable, std::move(warnings)};
+  Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
+  add_transaction_findings(view, diagnosis);
+  return diagnosis;
 }
 
 }  // namespace dkv

@@ -4,6 +4,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
 
@@ -63,6 +64,7 @@ Report report_shard(const ClusterView& view, const ShardInfo& shard) {
               {"slot_count", view.slots_of(shard.id)}};
   for (const NodeId node : shard.in_sync) json["in_sync"].push_back(view.name_of(node));
   for (const NodeId node : shard.replicas) json["replicas"].push_back(report_replica(view, shard, node));
+  json["transactions"] = http::transactions_json(transactions_of(view, shard.id));
   report_shard_usage(view, shard, json);
   return json;
 }

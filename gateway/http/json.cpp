@@ -58,6 +58,7 @@ Json member_json(const MemberStatus& member) {
                {"lease_ms", member.lease_ms},
                {"replicas", Json::array()}};
   for (const auto& replica : member.replicas) json["replicas"].push_back(replica_json(replica));
+  json["transactions"] = transactions_json(member.transactions);
   if (!member.damage.empty()) json["damage"] = member.damage;
   if (member.scrubbed_ms != 0) json["scrubbed_ms"] = member.scrubbed_ms;
   if (const ShardUsage& usage = member.usage; usage.allocated_bytes != 0) {
@@ -227,6 +228,16 @@ std::string token_json(std::string_view name, std::string_view token, const Erro
   json["token"] = token;
   if (!warnings.empty()) json["warnings"] = warnings;
   return text(json);
+}
+
+Json transactions_json(const TransactionStatus& status) {
+  Json locked = Json::array();
+  for (const LockedKeys& one : status.locked)
+    locked.push_back({{"home", one.home}, {"keys", one.keys}, {"oldest_ms", one.oldest_ms}});
+  return {{"commits", status.commits},
+          {"restarts", status.restarts},
+          {"pending", status.pending},
+          {"locked", std::move(locked)}};
 }
 
 std::string status_json(const NodeStatus& status) {

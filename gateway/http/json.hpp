@@ -2,10 +2,12 @@
 // content: bytes that are not UTF-8 are shown as U+FFFD.
 #pragma once
 
+#include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "messages/result.hpp"
 #include "messages/status.hpp"
 #include "topology/topology.hpp"
 
@@ -24,6 +26,8 @@ std::string users_json(const std::vector<User>& users);
 std::string token_json(std::string_view name, std::string_view token, const Error* failure = nullptr,
                        const std::vector<std::string>& warnings = {});
 std::string status_json(const NodeStatus& status);
+/// Its part about one copy's transactions.
+nlohmann::ordered_json transactions_json(const TransactionStatus& status);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);
 /// The part of it that a watch needs to follow the cluster, on one line.

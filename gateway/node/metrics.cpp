@@ -137,6 +137,12 @@ void add_measures(const Measures& measures, Page& page) {
          "Time until a write batch is durable on the primary and all in-sync replicas.",
          &ShardMeasures::committed);
   family("distrikv_led_total", "counter", "Times this node became the shard's primary.", &ShardMeasures::led);
+  family("distrikv_transaction_commits_total", "counter",
+         "Transactions across shards that committed with this shard as their home.",
+         &ShardMeasures::transaction_commits);
+  family("distrikv_transaction_restarts_total", "counter",
+         "Attempts of such transactions that a conflict or a change of the cluster ended.",
+         &ShardMeasures::transaction_restarts);
   family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",
          &ShardMeasures::memory_bytes);
   family("distrikv_disk_waits_total", "counter", "Times a read waited for pages from the disk.",
@@ -185,6 +191,13 @@ void add_members(const NodeStatus& status, Page& page) {
          [](const auto& one) { return one.commit.value; });
   family("distrikv_copy_lag", "Replication lag in events.",
          [](const auto& one) { return compat::replication_lag(one); });
+  page.family(
+      "distrikv_locked_keys", "gauge",
+      "Keys that transactions have kept locked for 2 s or more, by the shard that they wait for (home).");
+  for (const MemberStatus& member : status.members) {
+    for (const LockedKeys& locked : member.transactions.locked)
+      page.sample(shard_label(member.shard_name) + ",home=\"" + locked.home + '"', locked.keys);
+  }
 }
 
 void add_disk_health(const NodeStatus& status, Page& page) {

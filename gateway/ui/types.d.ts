@@ -17,6 +17,7 @@ interface ShardReport {
   epoch: number;
   replicas: { node: string; sync: "in_sync" | "joining" | "behind"; lag_events?: number }[];
   slot_count: number;
+  transactions: { commits: number; restarts: number; locked: { home: string; keys: number }[] };
   usage?: { keys: number; bytes: number; backed_up_ms: number };
 }
 

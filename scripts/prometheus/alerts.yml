@@ -48,6 +48,13 @@ groups:
         annotations:
           summary: "A copy on {{ $labels.instance }} is not ready. Run distrikv status."
 
+      - alert: DistrikvKeysStayLocked
+        expr: sum by (job, home) (distrikv_locked_keys) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Transactions keep {{ $value }} keys locked until shard {{ $labels.home }} answers. Run distrikv status."
+
       - alert: DistrikvDiskAlmostFull
         expr: distrikv_disk_free_bytes / distrikv_disk_bytes < 0.1
         for: 5m

@@ -51,6 +51,19 @@ tests:
           - exp_labels: {job: distrikv, shard: behind, severity: critical}
             exp_annotations: {summary: "Shard behind has no replica in sync and cannot fail over."}
 
+  - name: keys stay locked, unless their home only fails over
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_locked_keys{job="distrikv", instance="a", shard="one", home="down"}', values: 2x10}
+      - {series: 'distrikv_locked_keys{job="distrikv", instance="b", shard="two", home="down"}', values: 3x10}
+      - {series: 'distrikv_locked_keys{job="distrikv", instance="a", shard="one", home="fails-over"}', values: _ _ 1 stale}
+    alert_rule_test:
+      - alertname: DistrikvKeysStayLocked
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: distrikv, home: down, severity: critical}
+            exp_annotations: {summary: "Transactions keep 5 keys locked until shard down answers. Run distrikv status."}
+
   - name: one keeper fails, then the majority
     interval: 1m
     input_series:

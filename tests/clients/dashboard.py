@@ -18,6 +18,13 @@ SAME_ORIGIN_PUT = """
 const done = arguments[0];
 fetch("../v1/kv/by-fetch?forward=true", {method: "PUT", body: "v"}).then(response => done(response.status));
 """
+SHARDS_WITH_A_LOCK = """
+const done = arguments[0];
+Promise.all([import("./cluster/tables.js"), fetch("../v1/cluster").then(response => response.json())]).then(([tables, report]) => {
+  report.shards[0].transactions.locked = [{home: "s2", keys: 3}];
+  done(tables.shardsCard(report, false).textContent);
+});
+"""
 
 
 class Dashboard(unittest.TestCase):
@@ -247,6 +254,13 @@ class Dashboard(unittest.TestCase):
         self.page.see("None", ".tile:last-child")
         nodes.eventually(lambda: self.cluster.cli("backup", str(self.folder / "backup")).returncode == 0, "a backup is complete")
         self.page.see(" ago", ".tile:last-child")
+
+    def test_transactions_and_locked_keys(self) -> None:
+        self.visit("cluster")
+        batch = json.dumps({"atomic": True, "operations": [{"op": "increment", "key": f"sum/{i}"} for i in range(20)]})
+        nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/batch", batch.encode()).status == 200, "it commits")
+        self.page.see("1 commit,", "#transactions")
+        self.assertIn("3 keys locked by s2", self.page.run(SHARDS_WITH_A_LOCK))
 
     def test_failovers(self) -> None:
         self.visit("cluster")

@@ -13,6 +13,7 @@
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
+#include "gateway/diagnosis/transaction_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
 
@@ -112,11 +113,25 @@ void print_redundancy(const Topology& topology) {
   if (topology.min_in_sync > 1) std::printf("Writes need %u copies in sync.\n", topology.min_in_sync);
 }
 
+void print_transactions(const ClusterView& view) {
+  std::uint64_t commits = 0;
+  std::uint64_t restarts = 0;
+  for (const ShardInfo& shard : view.topology->shards) {
+    const TransactionStatus counts = transactions_of(view, shard.id);
+    commits += counts.commits;
+    restarts += counts.restarts;
+  }
+  if (commits + restarts == 0) return;
+  std::printf("Transactions across shards: %s committed, %s restarted, since the nodes started.\n",
+              std::to_string(commits).c_str(), std::to_string(restarts).c_str());
+}
+
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
   print_redundancy(topology);
+  print_transactions(view);
   if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
   for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
     for (const std::string& warning : *warnings) print_escaped("Warning: " + warning);

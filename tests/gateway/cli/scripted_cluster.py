@@ -83,6 +83,7 @@ class Cluster:
         self.damage = {}  # node: what is damaged in its copy
         self.scrubbed_ms = {}  # node: when its copy was last scrubbed
         self.failing = set()  # the nodes whose disks are
+        self.transactions = {}  # node: commits, restarts, pending, and the keys that stay locked
         self.on_control = lambda node, action, to: (CONTROL, ["done"])
         self.controls = []
         self.town = None  # a second shard, once commands have changed the cluster
@@ -163,7 +164,8 @@ class Cluster:
             return status
         copies = [[self.damage.get(name, ""), self.scrubbed_ms.get(name, 0)]] * len(members)
         disk = [3 * (name in self.failing), name in self.failing, WEEK_MS, copies]
-        return [*status, ["off", [], 0, b"", []], [], disk]
+        transactions = [[self.transactions[name]] * len(members)] if name in self.transactions else []
+        return [*status, ["off", [], 0, b"", []], [], disk, *transactions]
 
 
 class ScriptedTest(unittest.TestCase):

@@ -35,7 +35,8 @@ function isDamaged(report, shard, name) {
 function shardState(report, shard) {
   if (!shard.served) return badge("bad", "Unavailable");
   if (isDamaged(report, shard, shard.primary)) return badge("bad", "Damaged");
-  return shard.writable ? badge("good", "Serving") : badge("warning", "Read-only");
+  const locks = shard.transactions.locked.map(({ home, keys }) => badge("warning", `${counted(keys, "key")} locked by ${home}`));
+  return chips([shard.writable ? badge("good", "Serving") : badge("warning", "Read-only"), ...locks]);
 }
 
 /** @param {ShardReport["replicas"][number]} replica @param {boolean} hasDamage */
@@ -70,7 +71,10 @@ export function shardsCard(report, isAdmin) {
     Size: shard.usage ? size(shard.usage.bytes) : "–",
     ...(isAdmin && { Action: failoverButton(report, shard) }),
   }));
-  return card("Shards", null, table(rows, report.shards.map((shard) => shard.name)));
+  const total = (/** @type {"commits" | "restarts"} */ count) => report.shards.reduce((sum, shard) => sum + shard.transactions[count], 0);
+  const transactions = h("span", { class: "muted", id: "transactions" },
+    `Transactions across shards: ${counted(total("commits"), "commit")}, ${counted(total("restarts"), "restart")}`);
+  return card("Shards", transactions, table(rows, report.shards.map((shard) => shard.name)));
 }
 
 /** @param {ClusterReport} report @param {NodeReport} node */

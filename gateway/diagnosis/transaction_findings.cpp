@@ -1,0 +1,52 @@
+#include "gateway/diagnosis/transaction_findings.hpp"
+
+#include <algorithm>
+
+namespace dkv {
+
+namespace {
+
+std::string locked_keys_problem(const ClusterView& view, const ShardInfo& shard, const LockedKeys& locked) {
+  const ShardInfo* home = view.topology->find_shard(locked.home);
+  const bool is_home_ready = home != nullptr && view.takes_writes(home->id);
+  return "shard " + shard.name + ": " + std::to_string(locked.keys) +
+         (locked.keys == 1 ? " key stays" : " keys stay") + " locked by transactions that wait for shard " +
+         locked.home + ", for up to " + std::to_string(locked.oldest_ms / 1000) + " s so far. " +
+         (is_home_ready
+              ? "If this persists, check both primaries' logs, and the network between their peer ports."
+              : "The locks end when that shard accepts writes again.");
+}
+
+}  // namespace
+
+TransactionStatus transactions_of(const ClusterView& view, ShardId shard) {
+  TransactionStatus sum;
+  const NodeInfo* server = view.server_of(shard);
+  for (const Answer& answer : view.answers) {
+    const MemberStatus* copy = view.member(answer.node->id, shard);
+    if (copy == nullptr) continue;
+    sum.commits += copy->transactions.commits;
+    sum.restarts += copy->transactions.restarts;
+    if (server == nullptr || server->id != answer.node->id) continue;
+    sum.pending = copy->transactions.pending;
+    sum.locked = copy->transactions.locked;
+  }
+  return sum;
+}
+
+void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
+  for (const ShardInfo& shard : view.topology->shards) {
+    for (const LockedKeys& locked : transactions_of(view, shard.id).locked)
+      diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
+  }
+  // The release that knows transactions is the first to report its disk.
+  const auto is_upgraded = [](const Answer& answer) { return answer.status && answer.status->disk; };
+  if (view.topology->transactions || !diagnosis.problems.empty() ||
+      !std::ranges::all_of(view.answers, is_upgraded))
+    return;
+  diagnosis.notices.emplace_back(
+      "All nodes support transactions across shards. Enabling them rules out a downgrade. To enable them, "
+      "run: distrikv enable transactions");
+}
+
+}  // namespace dkv

@@ -1,0 +1,16 @@
+// What the nodes report about transactions: their counts, keys that stay locked, and whether they are
+// enabled.
+#pragma once
+
+#include "gateway/diagnosis/diagnosis.hpp"
+
+namespace dkv {
+
+/// The counts of all the shard's copies that answer, each since its node started, and its primary's locks.
+TransactionStatus transactions_of(const ClusterView& view, ShardId shard);
+
+/// Adds a problem for keys that stay locked. Call it last: it suggests enabling transactions only in a
+/// cluster without problems.
+void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis);
+
+}  // namespace dkv
