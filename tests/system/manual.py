@@ -43,10 +43,10 @@ class Page:
         return dict(SAVED_FILE.findall(self.text))
 
     def examples(self) -> Iterator[Example]:
-        """In a `console` block, `$ ` starts a command, and a trailing backslash or `|` continues it."""
+        """In a `console` block, `$ ` starts a command, and a trailing backslash, `|`, `[` or comma continues it."""
         for block in self.blocks("console"):
             for entry in re.split(r"(?m)^\$ ", block)[1:]:
-                yield Example(*re.split(r"(?<![\\|])\n", entry, maxsplit=1))
+                yield Example(*re.split(r"(?<![\\|\[,])\n", entry, maxsplit=1))
 
     def anchors(self) -> set[str]:
         headings = re.findall(r"(?m)^#+ (.*)", self._prose)

@@ -64,7 +64,11 @@ class Examples(SystemTest):
     def check_examples(self, path: pathlib.Path, cluster: Cluster | None = None) -> None:
         examples = list(Page(path).examples())
         self.assertTrue(examples, f"{path} has no console block")
-        outputs = run_in_one_shell([example.command for example in examples], cluster or self.four_cities())
+        cluster = cluster or self.four_cities()
+        (cluster.folder / "shell").mkdir(exist_ok=True)
+        for name, text in Page(path).files().items():
+            (cluster.folder / "shell" / name).write_text(text.replace(PRINTED_NETWORK, cluster.network), encoding="utf-8")
+        outputs = run_in_one_shell([example.command for example in examples], cluster)
         wrong = [f"\n$ {example.command}\n-- expected:\n{example.output}-- actual:\n{output}"
                  for example, output in zip(examples, outputs) if not example.accepts(output)]
         if wrong:
@@ -76,14 +80,13 @@ class Examples(SystemTest):
 
     def test_tutorial(self) -> None:
         no_nodes: Cluster = self.cluster(shards={}, keepers=(), start=False)  # the page starts its own
-        shell = no_nodes.folder / "shell"
-        shell.mkdir()
-        for name, text in Page(DOCS / "tutorial.md").files().items():
-            (shell / name).write_text(text.replace(PRINTED_NETWORK, no_nodes.network), encoding="utf-8")
         self.check_examples(DOCS / "tutorial.md", no_nodes)
 
     def test_http(self) -> None:
         self.check_examples(DOCS / "http.md")
+
+    def test_transactions(self) -> None:
+        self.check_examples(DOCS / "transactions.md")
 
     def test_cli(self) -> None:
         self.check_examples(DOCS / "cli.md")

@@ -135,15 +135,16 @@ class Recipes(unittest.TestCase):
             return count
         allowed = sum(self.together(3, ask))
         self.client.put(key, "end")
-        windows: List[int] = []  # how many asked in each
+        windows: List[int] = []  # how many were allowed in each
         for event in self.client.watch(key, after=place):
             if event.value == b"end":
                 break
-            if event.value == b"0":
-                windows.append(0)
+            if event.value == b"1":
+                windows.append(1)
             elif event.kind == "put":
                 windows[-1] += 1
-        self.assertEqual(allowed, sum(min(asked, 2) for asked in windows))
+        self.assertEqual(allowed, sum(windows))
+        self.assertEqual(max(windows), 2)
         self.assertGreater(len(windows), 3)
 
     # ---- a job queue ----
@@ -284,7 +285,7 @@ class Recipes(unittest.TestCase):
         node = next(iter(self.client.topology().nodes.values())).http
         real = {"HOST": f"http://{node}", "report": self.name, "ada": self.name}  # and each ETag, by that of the page
         lines = re.findall(r"^(curl .*?) +# (\d+)(?: ETag: (\S+))?", PAGE, re.MULTILINE)
-        self.assertEqual(len(lines), 7)
+        self.assertEqual(len(lines), 6)
         for line, status, etag in lines:
             for said in real:
                 line = line.replace(said, real[said])
