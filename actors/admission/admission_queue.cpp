@@ -1,5 +1,6 @@
 #include "actors/admission/admission_queue.hpp"
 
+#include <algorithm>
 #include <array>
 
 namespace dkv {
@@ -17,16 +18,21 @@ struct WaitPolicy {
   ConnectionOrder order;
   std::optional<std::chrono::milliseconds> patience;
   std::size_t max_requests = SIZE_MAX;
+  std::optional<std::chrono::milliseconds> patience_of_others{};  // applies while requests wait behind it
 };
 
 /// By WaitReason.
-constexpr std::array<WaitPolicy, 3> kWaitPolicies{{
+constexpr std::array<WaitPolicy, 5> kWaitPolicies{{
     // The gateway gives up after 5 s, so the client may have moved on.
     {"the disk", ConnectionOrder::blocks, 5s},
     // The hold has its own time limit (M3).
     {"a migration", ConnectionOrder::yields, std::nullopt},
     // What a session has seen normally arrives with the next frame or heartbeat.
     {"replication", ConnectionOrder::leaves, 200ms, 1024},
+    // A key stays locked while its transaction's home is down, which must not stop a whole connection.
+    {"a key that a transaction has locked", ConnectionOrder::blocks, 2s, SIZE_MAX, 100ms},
+    // The first attempt is answered within 4 s.
+    {"an earlier attempt with the same idempotency key", ConnectionOrder::leaves, 4s},
 }};
 
 // A turn resumes about so many operations, because new requests wait until it ends.
@@ -63,7 +69,8 @@ std::optional<WaitFor> AdmissionQueue::attempt(ClientCall& call, std::uint64_t a
   return handler_.run(call, now, out);
 }
 
-void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint now, Effects& out) {
+void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since,
+                         TimePoint now, Effects& out) {
   const WaitPolicy& policy = policy_of(wait.reason);
   if (bytes_ >= ceiling_.cap(max_bytes_) || counts_[wait.reason] >= policy.max_requests) {
     const Error error{Errc::overloaded,
@@ -76,14 +83,15 @@ void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, 
   ++counts_[wait.reason];
   if (wait.reason != WaitReason::disk) call.disk = {};
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
-                policy.patience ? now + *policy.patience : kNever, bytes};
+                since,           policy.patience ? now + *policy.patience : kNever,     bytes};
   if (policy.order == ConnectionOrder::blocks) {
     const std::string_view connection = arrival == 0 ? std::string_view() : waiter.call.connection();
     waiter.line.emplace(connection, connection.empty() || !keeps_order_ ? ticket : 0);
     lines_[*waiter.line].emplace(arrival, ticket);
   }
-  waiters_.emplace(ticket, std::move(waiter));
+  const Waiter& added = waiters_.emplace(ticket, std::move(waiter)).first->second;
   sleep(ticket);
+  if (added.line) hurry_first(lines_.find(*added.line)->second);
 }
 
 /// Requires that it is awake.
@@ -124,6 +132,17 @@ void AdmissionQueue::rouse(Ticket ticket) {
   } else {
     woken_.insert(ticket);
   }
+}
+
+/// The time counts from its first wait, so a line of locked requests delays the others only once.
+void AdmissionQueue::hurry_first(const std::map<std::uint64_t, Ticket>& line) {
+  const Ticket ticket = line.begin()->second;
+  Waiter& first = waiters_.at(ticket);
+  const auto patience = policy_of(first.wait.reason).patience_of_others;
+  if (line.size() == 1 || !patience || !first.is_asleep) return;
+  deadlines_.erase({first.deadline, ticket});
+  first.deadline = std::min(first.deadline, first.since + *patience);
+  deadlines_.emplace(first.deadline, ticket);
 }
 
 void AdmissionQueue::wake(WaitReason reason, std::uint64_t first, std::uint64_t last,
@@ -172,6 +191,7 @@ void AdmissionQueue::resume_lines(TimePoint now, Effects& out) {
       const auto line = lines_.find(name);
       const auto first = line == lines_.end() ? waiters_.end() : waiters_.find(line->second.begin()->second);
       if (first == waiters_.end() || first->second.is_asleep) {
+        if (first != waiters_.end()) hurry_first(line->second);
         ready_lines_.erase(name);
         break;
       }
@@ -206,7 +226,7 @@ void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
     return sleep(ticket);
   }
   Waiter removed = remove(ticket);
-  if (wait) add(removed.call, removed.arrival, *wait, now, out);
+  if (wait) add(removed.call, removed.arrival, *wait, removed.since, now, out);
 }
 
 // ---- refusing

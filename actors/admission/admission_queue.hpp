@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,6 +20,8 @@
 #include "actors/store/memory_share.hpp"
 
 namespace dkv {
+
+class KeyLock;
 
 /// A client's request, or the router's part of one.
 struct ClientCall {
@@ -37,10 +40,11 @@ struct ClientCall {
   rpc::Request request;
   std::string part_connection;
   DiskWait disk;
+  std::shared_ptr<KeyLock> lock;  // its position in the queue for locked keys, once it has met one
 };
 
 /// Each has a row in kWaitPolicies, in admission_queue.cpp.
-enum class WaitReason : std::uint8_t { disk, slot_hold, session };
+enum class WaitReason : std::uint8_t { disk, slot_hold, session, lock, transaction };
 
 struct WaitFor {
   WaitReason reason{};
@@ -73,7 +77,8 @@ class AdmissionQueue {
 
   /// Runs the call at once, or makes it wait. One that does not wait costs no allocation here.
   void submit(ClientCall&& call, TimePoint now, Effects& out) {
-    if (const auto wait = attempt(call, ++last_number_, now, out)) add(call, last_number_, *wait, now, out);
+    if (const auto wait = attempt(call, ++last_number_, now, out))
+      add(call, last_number_, *wait, now, now, out);
   }
 
   /// Wakes the requests with this reason, and a subject from `first` to `last`, that meet `is_ready`. It
@@ -108,6 +113,7 @@ class AdmissionQueue {
     ClientCall call;
     std::uint64_t arrival;  // 0: it has left its connection's order
     WaitFor wait;
+    TimePoint since;  // of its first wait
     TimePoint deadline;
     std::size_t bytes;
     std::optional<LineName> line{};  // set if it blocks its connection
@@ -116,10 +122,12 @@ class AdmissionQueue {
   };
 
   std::optional<WaitFor> attempt(ClientCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
-  void add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint now, Effects& out);
+  void add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
+           Effects& out);
   Waiter remove(Ticket ticket);
   void sleep(Ticket ticket);
   void rouse(Ticket ticket);
+  void hurry_first(const std::map<std::uint64_t, Ticket>& line);
   void retry(Ticket ticket, TimePoint now, Effects& out);
   void resume_lines(TimePoint now, Effects& out);
   void resume_parked(TimePoint now, Effects& out);

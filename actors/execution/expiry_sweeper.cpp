@@ -15,13 +15,13 @@ constexpr Duration kHorizonInterval = 1s;
 constexpr Duration kSweepPauseAfterError = 1s;
 }  // namespace
 
-void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out) {
+void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out, const ShardCopy::Passer& is_locked) {
   if (now < wake_at()) return;
   not_before_ = now + kSweepInterval;
   if (!may_write || journal_.backpressure()) return;
   const auto remove = [&](std::string_view key) {
     const bool is_owned = state_.owns(key);
-    if (!is_owned && owner_expires_) return false;
+    if ((!is_owned && owner_expires_) || (is_locked && is_locked(key))) return false;
     journal_.append(is_owned ? Event{EventType::remove, key, {}} : state_.foreign_removal(key), out);
     return true;
   };

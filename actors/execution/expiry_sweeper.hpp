@@ -18,7 +18,8 @@ class ExpirySweeper {
       : state_(state), journal_(journal), owner_expires_(owner_expires) {}
 
   /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
-  void tick(TimePoint now, bool may_write, Effects& out);
+  /// A key that `is_locked` is left until ExpiryIndex::rewind().
+  void tick(TimePoint now, bool may_write, Effects& out, const ShardCopy::Passer& is_locked = {});
   TimePoint wake_at() const {
     return disk_.is_pending()
                ? kNever

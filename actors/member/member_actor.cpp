@@ -416,6 +416,8 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
   if (is_unreadable()) compat::set_state(status, compat::State::damaged);
   repair_.explain(has_successor(now), now, status);
   status.scrubbed_ms = options_.copy.measures->scrubbed_ms.value();
+  status.transactions.commits = options_.copy.measures->transaction_commits.value();
+  status.transactions.restarts = options_.copy.measures->transaction_restarts.value();
   if (message.with_usage && role() != nullptr)
     status.usage = copy().usage(view_.topology->slots, status.shard);
   if (store_ != nullptr && store_->space() != nullptr) {

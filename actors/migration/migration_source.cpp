@@ -262,11 +262,16 @@ const MigrationSource::Hold* MigrationSource::hold_for(ShardId destination) cons
   return hold_ && hold_->destination == destination ? &*hold_ : nullptr;
 }
 
+bool MigrationSource::is_holding(SlotId slot) const {
+  return hold_ && is_slot_moving(*state_.topology, slot.value, state_.self.shard, hold_->destination);
+}
+
 bool MigrationSource::touches_held_slots(const rpc::Request& request) const {
   if (!rules_.hold_all && !rpc::has_writes(request)) return false;
   return request.type == rpc::Type::scan ||
          std::any_of(request.operations.begin(), request.operations.end(), [&](const Operation& operation) {
-           return is_moving(operation.key, hold_->destination);
+           return (operation.is_prefix && !slot_of_prefix(operation.key)) ||
+                  is_moving(operation.key, hold_->destination);
          });
 }
 

@@ -48,7 +48,8 @@ class MigrationSource {
   // The hold.
 
   bool is_holding() const { return hold_.has_value(); }
-  /// The request is a scan, or names a key in a held slot.
+  bool is_holding(SlotId slot) const;
+  /// The request is a scan, reads a prefix in all slots, or names a key in a held slot.
   bool must_hold(const rpc::Request& request) const { return hold_ && touches_held_slots(request); }
   /// The destination is too slow. The hold must still last until it is settled (M3).
   bool is_hold_overdue(TimePoint now) const { return hold_ && now >= hold_->overdue_at; }

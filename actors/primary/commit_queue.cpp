@@ -68,6 +68,8 @@ void CommitQueue::add(const Event& event) {
   state_.head = {state_.epoch, Seq{state_.head.seq.value + 1}};
   state_.copy.apply(event, state_.head);
   open_frame_.add(event);
+  if (event.type == EventType::remove && locks_ != nullptr && !locks_->empty() && !event.is_of_move())
+    locks_->on_removed(event.key);
 }
 
 void CommitQueue::seal(Effects& out) {
@@ -180,11 +182,16 @@ bool CommitQueue::has_answer_to(Topic topic, const PendingMessage::Request& requ
 template <class Predicate>
 std::vector<PendingMessage> CommitQueue::take_messages(const Predicate& is_taken) {
   std::vector<PendingMessage> taken;
-  for (auto at = messages_.begin(); (at = std::find_if(at, messages_.end(), is_taken)) != messages_.end();) {
-    message_bytes_ -= at->bytes;
-    taken.push_back(std::move(*at));
-    at = messages_.erase(at);
+  auto kept = std::ranges::find_if(messages_, is_taken);
+  for (auto at = kept; at != messages_.end(); ++at) {
+    if (is_taken(*at)) {
+      message_bytes_ -= at->bytes;
+      taken.push_back(std::move(*at));
+    } else {
+      *kept++ = std::move(*at);
+    }
   }
+  messages_.erase(kept, messages_.end());
   return taken;
 }
 

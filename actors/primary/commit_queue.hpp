@@ -19,6 +19,7 @@
 #include "actors/primary/change_feed.hpp"
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/reply_queue.hpp"
+#include "actors/transaction/lock_table.hpp"
 
 namespace dkv {
 
@@ -28,6 +29,9 @@ class CommitQueue final : public Journal, public Outbox {
   /// must outlive the queue.
   CommitQueue(PrimaryState& state, const PrimaryOptions& options, ReplyQueue& replies, ChangeFeed& changes,
               Position durable, Seq commit);
+
+  /// T5: `locks` learns of every delete. It must last as long as events are appended.
+  void report_removals_to(LockTable& locks) { locks_ = &locks; }
 
   std::optional<Error> backpressure() const override;
   void append(const Event& event, Effects& out) override;
@@ -107,6 +111,7 @@ class CommitQueue final : public Journal, public Outbox {
   const PrimaryOptions& options_;
   ReplyQueue& replies_;
   ChangeFeed& changes_;
+  LockTable* locks_ = nullptr;
 
   FramePacker open_frame_;
   Waiters open_waiters_;

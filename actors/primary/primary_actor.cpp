@@ -53,8 +53,6 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
     : options_(options),
       state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
-      admission_(self.node, *this, options.max_owed_bytes, state_.copy.share().waiting,
-                 options.connection_order),
       replies_(self.node),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
@@ -65,6 +63,9 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
       executor_(state_, commits_,
                 {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
                  options.stored_outcomes}),
+      transactions_(state_, executor_, commits_, *this, options.transactions, options.max_owed_bytes),
+      admission_(self.node, *this, options.max_owed_bytes, state_.copy.share().waiting,
+                 options.connection_order),
       sweeper_(state_, commits_, options.moves.owner_expires),
       snapshots_(commits_, options.sound_source),
       backups_(state_, commits_, options.history, options.cuts),
@@ -72,6 +73,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
       migrator_(state_, commits_, options.slots_chunk_bytes, options.moves,
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {
   state_.copy.measures().led.add();
+  commits_.report_removals_to(transactions_.locks());
   begin_epoch(epoch, *state_.shard, out);
 }
 
@@ -113,6 +115,7 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
 }
 
 void PrimaryActor::abandon_pending(const std::string& reason, Effects& out) {
+  transactions_.abandon(reason, out);
   admission_.refuse_blocking(reason, out);
   snapshots_.refuse_all(out);
   backups_.abandon(reason, out);
@@ -130,6 +133,7 @@ void PrimaryActor::handle(TopologyChanged& message, const Address&, TimePoint no
   if (state_.topology->placement == 0) return;  // no slot has ever moved
   migrator_.on_topology(*before);
   migration_source_.on_topology(*before, out);
+  if (is_serving()) recover_transactions(now, out);
   if (migration_source_.is_hold_settled()) release_hold(now, out);
 }
 
@@ -140,6 +144,7 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 }
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
+  if (is_serving()) transactions_.tick(handing_over_, now, out);
   if (admission_.wake_at() <= now) {
     if (handing_over_) admission_.refuse_blocking("the shard is changing its primary; retry", out);
     admission_.resume(now, out);
@@ -151,9 +156,12 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     const Seq limit =
         backups_.check_cuts({commits_.visible(), commits_.answered_locally(), now < lease_until_}, now, out);
     commits_.advance(replicas_.replicated(), limit, now, out);
-    if (commits_.commit() >= state_.epoch_start) phase_ = Phase::serving;
+    if (phase_ == Phase::starting && commits_.commit() >= state_.epoch_start) {
+      phase_ = Phase::serving;
+      recover_transactions(now, out);
+    }
     if (is_serving()) feed_readers(now, out);
-    heartbeats_.tick(now, out);
+    if (is_leading()) heartbeats_.tick(now, out);
   }
   if (state_.lacks_copies() &&
       !replies_.empty())  // R25: these may have committed without the dropped replica
@@ -174,14 +182,16 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
 
 void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
-  if (!handing_over_) sweeper_.tick(now, has_lease && !migration_source_.is_holding(), out);
+  const auto is_locked = [this](std::string_view key) { return transactions_.locks().defer_expiry(key); };
+  if (!handing_over_) sweeper_.tick(now, has_lease && !migration_source_.is_holding(), out, is_locked);
   migrator_.tick(now, has_lease && !handing_over_ && !state_.lacks_copies(), out);
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
 
-/// Snapshots, backups, watches and migration. Requires that the head ends a frame.
+/// Transactions, snapshots, backups, watches and migration. Requires that the head ends a frame.
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
+  commits_.send_committed(Topic::transaction, has_lease, now, out);
   if (snapshots_.has_chunk_to_read() && !is_overloaded())
     snapshots_.read_chunk(state_.copy, state_.head, state_.epoch, out);
   commits_.send_committed(Topic::snapshot, has_lease, now, out);
@@ -201,7 +211,8 @@ TimePoint PrimaryActor::wake_at() const {
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
-  return std::min({wake, admission_.wake_at(), changes_.wake_at(), migrator_.wake_at(), backups_.wake_at()});
+  return std::min({wake, admission_.wake_at(), transactions_.wake_at(), changes_.wake_at(),
+                   migrator_.wake_at(), backups_.wake_at()});
 }
 
 // ---- requests
@@ -237,13 +248,13 @@ bool PrimaryActor::prepare(ClientCall& call) {
 std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effects& out) {
   Asker& asker = call.asker;
   rpc::Request& request = call.request;
-  const auto answer = [&](rpc::Reply reply) {
+  const auto reply_now = [&](rpc::Reply reply) {
     invite_retry(reply);
     send_reply(state_.self.node, std::move(asker), std::move(reply), out);
     return std::nullopt;
   };
   const auto refuse = [&](Errc code, std::string text) {
-    return answer({request.request_id, Error{code, std::move(text)}});
+    return reply_now({request.request_id, Error{code, std::move(text)}});
   };
   if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
@@ -255,19 +266,37 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
   }
   if (!request.maintenance && migration_source_.must_hold(request)) return WaitFor{WaitReason::slot_hold};
   if (request.atomic) {
-    if (auto refusal = executor_.refuse_batch(request, now)) return answer(std::move(*refusal));
+    if (const auto wait = transactions_.wait_for_first_attempt(request)) return wait;
+    if (auto refused = executor_.refuse_batch(request, now)) return reply_now(std::move(*refused));
+    if (!is_within(*state_.topology, state_.self.shard, request.operations)) {
+      transactions_.begin(std::move(call), now, out);
+      return std::nullopt;
+    }
   }
-  Response response = request.maintenance ? verify_range(state_, request, call.disk)
-                                          : executor_.execute(request, now, out, &call.disk);
+  if (request.maintenance) return reply_later(call, verify_range(state_, request, call.disk));
+  if (transactions_.locks().empty())
+    return reply_later(call, executor_.execute(request, now, out, &call.disk));
+  auto response = transactions_.execute(call, now, out);
+  return response ? reply_later(call, std::move(*response)) : Transactions::wait_for_lock(call);
+}
+
+/// Queues the response, unless it is void because the call waits for the disk.
+std::optional<WaitFor> PrimaryActor::reply_later(ClientCall& call, Response&& response) {
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
-  if (!request.maintenance) invite_retry(response.reply);
-  commits_.enqueue({std::move(asker), std::move(response)});
+  if (!call.request.maintenance) invite_retry(response.reply);
+  commits_.enqueue({std::move(call.asker), std::move(response)});
   return std::nullopt;
+}
+
+/// The earlier attempt that a retry has waited for may still commit.
+rpc::Reply PrimaryActor::refusal(const rpc::Request& request, WaitReason reason, Error error) const {
+  if (reason == WaitReason::transaction) error.code = Errc::unknown_outcome;
+  return {request.request_id, std::move(error)};
 }
 
 /// An operation that met damage has had no effect, and the next primary can execute it.
 void PrimaryActor::invite_retry(rpc::Reply& reply) const {
-  if (!has_successor_ || !state_.copy.health().is_damaged()) return;
+  if (!awaits_successor()) return;
   const auto amend = [](Errc& code, std::string& message) {
     if (code != Errc::corrupt) return;
     code = Errc::unavailable;
@@ -286,6 +315,30 @@ void PrimaryActor::release_hold(TimePoint now, Effects& out) {
 
 bool PrimaryActor::is_overloaded() const {
   return commits_.unsent_bytes() >= state_.copy.share().waiting.cap(options_.max_owed_bytes);
+}
+
+// ---- transactions
+
+void PrimaryActor::recover_transactions(TimePoint now, Effects& out) {
+  if (const auto recovered = transactions_.recover(now, out); !recovered)
+    fail("cannot tell which keys are locked by transactions: " + recovered.error().message, out);
+}
+
+void PrimaryActor::handle(peer::TransactionStep& message, const Address& from, TimePoint now, Effects& out) {
+  if (is_serving()) transactions_.on_step(from.node, std::move(message), now, out);
+}
+
+bool PrimaryActor::is_held(std::optional<SlotId> slot) const {
+  return slot ? migration_source_.is_holding(*slot) : migration_source_.is_holding();
+}
+
+void PrimaryActor::answer(Asker&& asker, Response&& response) {
+  invite_retry(response.reply);
+  commits_.enqueue({std::move(asker), std::move(response)});
+}
+
+void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) {
+  admission_.wake(reason, subject, subject, [](const ClientCall&) { return true; });
 }
 
 // ---- the log and the store
@@ -322,6 +375,7 @@ void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Eff
 void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effects&) {
   state_.copy.handle(message);
   admission_.on_pages_loaded(message);
+  transactions_.on_pages_loaded();
 }
 
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {
@@ -380,7 +434,9 @@ void PrimaryActor::handle(peer::ChangesReply& message, const Address&, TimePoint
 
 void PrimaryActor::handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out) {
   if (!is_serving()) return MigrationSource::refuse(from.node, message, out);
+  const bool was_holding = migration_source_.is_holding();
   migration_source_.on_request(from.node, std::move(message), !handing_over_, now, out);
+  if (migration_source_.is_holding() && !was_holding) transactions_.on_hold(out);
 }
 
 void PrimaryActor::handle(peer::SlotsReply& message, const Address&, TimePoint now, Effects& out) {
@@ -453,6 +509,7 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   status.copied_bytes = migrated.bytes;
   compat::set_records_to_migrate(status, migrated.records_left);
   status.replicas = replicas_.status(now);
+  if (is_serving()) status.transactions = transactions_.status(now);
   return status;
 }
 

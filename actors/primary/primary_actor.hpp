@@ -26,10 +26,11 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/snapshot/snapshot_source.hpp"
 #include "actors/store/inheritance.hpp"
+#include "actors/transaction/transactions.hpp"
 
 namespace dkv {
 
-class PrimaryActor : public Actor, private RequestHandler {
+class PrimaryActor : public Actor, private RequestHandler, private TransactionHost {
  public:
   /// Begins `epoch`, which the register has given to this process. The log must be open. It has no lease yet.
   PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
@@ -81,7 +82,9 @@ class PrimaryActor : public Actor, private RequestHandler {
   /// The next commit waits for this replica.
   bool waits_for(NodeId node) const;
   /// Every request has been committed and answered.
-  bool is_idle() const { return is_serving() && replies_.empty() && commits_.is_drained(); }
+  bool is_idle() const {
+    return is_serving() && replies_.empty() && commits_.is_drained() && !transactions_.has_clients();
+  }
   ShardCopy& copy() { return state_.copy; }
 
  private:
@@ -108,6 +111,7 @@ class PrimaryActor : public Actor, private RequestHandler {
   void handle(peer::ChangesReply& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsReply& message, const Address& from, TimePoint now, Effects& out);
+  void handle(peer::TransactionStep& message, const Address& from, TimePoint now, Effects& out);
   /// Messages for the member's other roles are ignored.
   template <class Other>
   void handle(Other&, const Address&, TimePoint, Effects&) {}
@@ -122,10 +126,18 @@ class PrimaryActor : public Actor, private RequestHandler {
   void release_outcomes(ClientRequest& message, Effects& out);
   bool prepare(ClientCall& call) override;
   std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) override;
+  std::optional<WaitFor> reply_later(ClientCall& call, Response&& response);
+  rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
   void invite_retry(rpc::Reply& reply) const;
   void release_hold(TimePoint now, Effects& out);
   /// Unsent replies and snapshot chunks have reached their memory limit.
   bool is_overloaded() const;
+
+  bool is_held(std::optional<SlotId> slot) const override;
+  bool awaits_successor() const override { return has_successor_ && state_.copy.health().is_damaged(); }
+  void answer(Asker&& asker, Response&& response) override;
+  void wake(WaitReason reason, std::uint64_t subject) override;
+  void recover_transactions(TimePoint now, Effects& out);
 
   void write_in_background(TimePoint now, Effects& out);
   void feed_readers(TimePoint now, Effects& out);
@@ -145,7 +157,6 @@ class PrimaryActor : public Actor, private RequestHandler {
   std::string remark_;            // shown in the status while there is no problem
   std::uint64_t next_token_ = 1;  // of a log read
 
-  AdmissionQueue admission_;
   ReplyQueue replies_;
   ChangeFeed changes_;
   CommitQueue commits_;
@@ -153,6 +164,8 @@ class PrimaryActor : public Actor, private RequestHandler {
   HeartbeatPublisher heartbeats_;
   PullServer pulls_;
   Executor executor_;
+  Transactions transactions_;
+  AdmissionQueue admission_;  // its requests are in the lock table, so it is destroyed first
   ExpirySweeper sweeper_;
   SnapshotSource snapshots_;
   BackupSource backups_;

@@ -66,9 +66,13 @@ void ShardCopy::grow() {
 }
 
 void ShardCopy::read_note() {
+  load_summary();
+  load_transactions();
+}
+
+void ShardCopy::load_summary() {
   reserved_.load(*store_);
   if (const auto& error = reserved_.note_error()) noted(*error);
-  load_transactions();
   grow();
 }
 
@@ -442,7 +446,8 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     if (cache_.bytes() > share().unwritten.bytes()) cache_.clear(out);
   }
   measures().memory_bytes.set(unwritten_bytes());
-  if ((!knows_moves() || !transactions()) && now >= looks_at_ && !health().is_damaged()) read_note();
+  if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) load_summary();
+  if (!transactions() && now >= looks_at_ && !health().is_damaged()) load_transactions();
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   // Deletes free a volatile store's memory only at a checkpoint, which is cheap.

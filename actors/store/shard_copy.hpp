@@ -229,6 +229,7 @@ class ShardCopy {
 
   /// Returns `error`, after noting it if it is damage.
   const Error& noted(const Error& error) const;
+  void load_summary();
   void load_transactions();
   void grow();
   // In shard_copy_memory.cpp.

@@ -1,0 +1,79 @@
+// A primary's part in transactions over several shards (README.md). It dispatches steps and notices to the
+// driver, the decisions, the participant and the intents, and makes other requests wait for their locks.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "actors/transaction/driver.hpp"
+#include "actors/transaction/participant.hpp"
+
+namespace dkv {
+
+class Transactions {
+ public:
+  /// See TransactionContext.
+  Transactions(PrimaryState& state, Executor& executor, Outbox& outbox, TransactionHost& host,
+               const TransactionRules& rules, std::size_t max_bytes)
+      : context_(state, executor, outbox, host, rules, max_bytes) {}
+
+  /// T4: takes over the records of the owned slots, and forgets all others. Call it before the primary
+  /// serves, and when slots have migrated. Errors: those of the store; then the primary must not serve.
+  Result<void> recover(TimePoint now, Effects& out);
+
+  // Requests of clients.
+
+  /// T10: set if the batch is the retry of a transaction that has no outcome yet.
+  std::optional<WaitFor> wait_for_first_attempt(const rpc::Request& batch) const;
+  /// See TransactionDriver::begin().
+  void begin(ClientCall&& call, TimePoint now, Effects& out);
+  LockTable& locks() { return context_.locks; }
+  /// T3: Executor::execute() for a shard that has locks. Nothing if the call must wait_for_lock().
+  std::optional<Response> execute(ClientCall& call, TimePoint now, Effects& out);
+  static WaitFor wait_for_lock(const ClientCall& call) {
+    return {WaitReason::lock, call.lock->ticket().counter};
+  }
+
+  // Events of a serving primary.
+
+  void on_step(NodeId node, TransactionStep&& message, TimePoint now, Effects& out);
+  void on_pages_loaded() { context_.on_pages_loaded(); }
+  /// T5: a migration has begun to hold slots.
+  void on_hold(Effects& out);
+  /// Call at the end of each turn, before its frame is sealed.
+  void tick(bool is_handing_over, TimePoint now, Effects& out);
+  TimePoint wake_at() const;
+  /// Fails all clients. Nothing may be called afterwards but status().
+  void abandon(const std::string& reason, Effects& out);
+
+  bool has_clients() const { return driver_.size() != 0 || decisions_.has_clients(); }
+  /// What this primary holds now. The counters are the member's.
+  TransactionStatus status(TimePoint now) const {
+    return {.pending = size(), .locked = intents_.locked_keys(now)};
+  }
+
+ private:
+  std::size_t size() const {
+    return driver_.size() + decisions_.size() + participant_.size() + intents_.size();
+  }
+  /// The successor may begin at any moment, so this primary must neither write nor promise anything.
+  bool is_paused() const { return is_handing_over_ && !has_clients(); }
+  bool must_wait(const rpc::Request& request, std::string_view key, bool writes, TimePoint now);
+  void enqueue(ClientCall& call, Footprint keys);
+  std::optional<Response> scan(ClientCall& call, TimePoint now, Effects& out);
+  void deliver(const LockOwner& owner, TimePoint now, Effects& out);
+  void clean_up(TimePoint now, Effects& out);
+
+  TransactionContext context_;
+  Intents intents_{context_};
+  Participant participant_{context_, intents_};
+  Decisions decisions_{context_};
+  TransactionDriver driver_{context_, decisions_};
+  bool has_recovered_ = false;
+  bool is_handing_over_ = false;
+  TimePoint sweep_at_{};
+  TimePoint clean_up_at_ = kNever;
+  Seq last_head_;  // at the end of the last tick
+};
+
+}  // namespace dkv
