@@ -15,6 +15,12 @@ constexpr std::size_t kRetainedCheckpoints = 4;
 constexpr std::size_t kMaxBackupRuns = 64;
 // A run has one query at a time. Each may hold an answer as large as the largest value.
 constexpr std::size_t kMaxBackupQueries = 8;
+
+/// The tool of 0.1.2 names no state. Nor does a later one that only reads the clock or reports a point.
+bool is_from_old_tool(const backup::Query& query) {
+  return !query.state && !std::holds_alternative<backup::MarkQuery>(query.step) &&
+         !std::holds_alternative<backup::Completed>(query.step);
+}
 }  // namespace
 
 void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
@@ -23,6 +29,11 @@ void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_v
   auto decoded = backup::decode_query(query);
   if (!decoded) return refuse(call, decoded.error(), out);
   call.query = std::move(*decoded);
+  // It would store a topology that lets an old restore run, which ignores intents.
+  if (state_.topology->transactions && is_from_old_tool(call.query)) {
+    return refuse(
+        call, {Errc::forbidden, "transactions are enabled, so a backup needs distrikv 0.2.0 or later"}, out);
+  }
   if (!admit(call.query.run, now))
     return refuse(call, {Errc::overloaded, "too many backups are running; retry shortly"}, out);
   const auto& step = call.query.step;

@@ -7,7 +7,13 @@
 namespace dkv::backup {
 
 bool HistoryGuard::take(Result<std::string>& answer, std::uint64_t registered) {
-  if (is_primary_old_) return true;
+  if (is_primary_old_) {
+    if (answer || answer.error().code != Errc::forbidden) return true;
+    // It may have been upgraded, and take this for a backup of 0.1.2. A lack of rights will show again.
+    forget_primary();
+    answer = Error{Errc::unavailable, "its primary has been upgraded"};
+    return true;
+  }
   if (answer) {
     const auto state = take_state(*answer);
     if (state) {

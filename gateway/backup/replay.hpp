@@ -3,7 +3,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "gateway/backup/chain.hpp"
@@ -28,17 +31,25 @@ class Scratch {
 /// The views are valid during the visit.
 struct RestoredRecord {
   std::string_view key;
-  Position version;
+  Position version;  // of its intent, if the shard had not applied that
   std::string_view value;
   std::string_view content_type;  // empty: none
   std::uint64_t ttl_ms = 0;       // what was left at the cut; 0: no expiry
 };
 
-/// Calls `visit` once for each user record that starts with `prefix`, until it fails. It leaves out expired
-/// records, and those of slots that the shard did not own. The same arguments always give the same order.
-/// `scratch` must be empty. Errors: those of the arguments; corrupt if the log has a gap.
+/// The version of each intent that a decision of a restore point names, by the intent's key.
+using DecidedIntents = std::map<std::string, Position, std::less<>>;
+
+/// Reads the decisions of all of the point's chains, which `open` returns one after another. Errors: those of
+/// the chains; corrupt.
+Result<DecidedIntents> collect_decisions(const RestorePoint& point,
+                                         const std::function<std::unique_ptr<ChainSource>(ShardId)>& open);
+
+/// Calls `visit` once for each user record that starts with `prefix`, until it fails. It applies the intents
+/// in `decided`. It leaves out expired records, and those of slots that the shard did not own. The same
+/// arguments always give the same order. `scratch` must be empty. Errors: those of the arguments; corrupt.
 Result<void> replay(ChainSource& chain, const ShardCut& cut, const Topology& topology,
-                    std::string_view prefix, Scratch& scratch,
+                    const DecidedIntents& decided, std::string_view prefix, Scratch& scratch,
                     const std::function<Result<void>(const RestoredRecord&)>& visit, const Rules& rules = {});
 
 }  // namespace dkv::backup

@@ -14,6 +14,8 @@ struct Rules {
   SafetyRule stub_version{};      // B6: a stub must match a stored record's key and version
   SafetyRule owner_of_cut{};      // B7: the cut's topology picks each slot's chain
   SafetyRule same_history{};      // B8: a chain continues only at a primary that has seen its last state
+  SafetyRule decided_intents{};   // B10: an intent whose decision is in the cut is applied
+  SafetyRule only_decided{};      // B10: and no other
 };
 
 }  // namespace dkv::backup

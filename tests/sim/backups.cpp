@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/reserved/transactions.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv::sim {
@@ -141,32 +142,64 @@ void Backups::keep_following(TimePoint until) {
 // ---- what must hold
 
 void Backups::judge(const backup::RestorePoint& point) {
-  Image image;
+  const auto decided = backup::collect_decisions(
+      point, [&](ShardId shard) { return std::make_unique<MemoryChain>(chains_.chains.at(shard)); });
+  if (!decided) return cluster_.violated("a restore failed: " + decided.error().message);
+  image_.clear();
   for (const backup::ShardCut& cut : point.shards) {
     MemoryScratch scratch;
     const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
       Restored restored{record.version, std::string(record.value), std::string(record.content_type)};
-      if (image.emplace(record.key, std::move(restored)).second) return {};
+      if (image_.emplace(record.key, std::move(restored)).second) return {};
       return Error{Errc::internal, std::string(record.key) + " is restored twice"};
     };
-    const auto replayed =
-        backup::replay(chains_.chains.at(cut.shard), cut, *point.topology, "", scratch, add, rules_);
+    const auto replayed = backup::replay(chains_.chains.at(cut.shard), cut, *point.topology, *decided, "",
+                                         scratch, add, rules_);
     if (!replayed) return cluster_.violated("a restore failed: " + replayed.error().message);
   }
-  for (const backup::ShardCut& cut : point.shards) compare_with_log(cut, *point.topology, image);
-  check_order(image, *point.topology);
+  compare_with_logs(logged_at(point), image_);
+  check_order(image_, *point.topology);
 }
 
-void Backups::compare_with_log(const backup::ShardCut& cut, const Topology& topology, const Image& image) {
-  const PrefixCheck::Records logged = cluster_.logs().records_at(cut.shard, cut.mark);
+/// The records of each slot's owner at its mark, with the writes of decided intents.
+PrefixCheck::Records Backups::logged_at(const backup::RestorePoint& point) {
+  PrefixCheck::Records logged;
+  bool may_tear = false;
+  for (const backup::ShardCut& cut : point.shards) {
+    PrefixCheck::Records records = cluster_.logs().records_at(cut.shard, cut.mark);
+    std::erase_if(records, [&](const auto& one) { return point.topology->owner_of(one.first) != cut.shard; });
+    logged.merge(records);
+    may_tear = may_tear || cluster_.is_weak(cut.shard);
+  }
+  for (const auto& [key, record] : PrefixCheck::Records(logged)) {
+    if (record_kind(key) != RecordKind::decision) continue;
+    const Decision decision = *decode_decision(record.value);
+    for (const auto& [slot, version] : decision.intents) {
+      const auto found = logged.find(intent_key(slot, attempt_in(key)));
+      const Intent intent = found == logged.end() ? Intent{} : *decode_intent(found->second.value);
+      if (found == logged.end() || (!intent.is_receipt() && found->second.version != version)) {
+        if (!may_tear) cluster_.violated("a cut has a decision without one of its intents");
+        continue;
+      }
+      for (const PlannedWrite& write : intent.writes) {
+        logged[type_key(slot.value, write.key)] = {{version.epoch, Seq{version.seq.value - 1}},
+                                                   write.content_type};
+        logged[write.key] = {version, write.value};
+        if (write.removes) logged.erase(write.key);
+      }
+    }
+  }
+  return logged;
+}
+
+void Backups::compare_with_logs(const PrefixCheck::Records& logged, const Image& image) {
   const auto differs = [&](const std::string& key) {
-    cluster_.violated("the backup of " + key + " differs from its shard at " + to_string(cut.mark));
+    cluster_.violated("the backup of " + key + " differs from its shard at the cut");
   };
   for (const auto& [key, record] : logged) {
-    if (is_without_ttl(key) && topology.owner_of(key) == cut.shard && !image.contains(key)) differs(key);
+    if (is_without_ttl(key) && !image.contains(key)) differs(key);
   }
   for (const auto& [key, restored] : image) {
-    if (topology.owner_of(key) != cut.shard) continue;
     const auto record = logged.find(key);
     const auto type = logged.find(type_key(slot_of(key).value, key));
     const bool has_type = type != logged.end() && is_type_of(type->second.version, restored.version);

@@ -1,6 +1,6 @@
 // The backup command in a simulated cluster. Each restore point is replayed at once. It must equal the
-// shards' logs at its marks, and hold every write that was acknowledged before the cut or before one of its
-// writes began.
+// shards' logs at its marks once their decided transactions are complete, and hold every write that was
+// acknowledged before the cut or before one of its writes began.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +34,8 @@ class Backups {
   void restart();
   /// Likewise, from the last restore point of another cluster's backup.
   void continue_folder_of(const Backups& other);
+  /// Whether the last restore point has the key.
+  bool has_restored(const std::string& key) const { return image_.contains(key); }
   /// Called before a query is sent. Returns how long that takes to arrive.
   std::function<Duration(ShardId, const backup::Query&)> delay_of;
   /// Acknowledged writes that are not in the cluster's history.
@@ -53,7 +55,8 @@ class Backups {
   Duration end_round(std::vector<Result<std::string>> answers);
   void keep_following(TimePoint until);
   void judge(const backup::RestorePoint& point);
-  void compare_with_log(const backup::ShardCut& cut, const Topology& topology, const Image& image);
+  PrefixCheck::Records logged_at(const backup::RestorePoint& point);
+  void compare_with_logs(const PrefixCheck::Records& logged, const Image& image);
   void check_order(const Image& image, const Topology& topology);
 
   FailoverCluster& cluster_;
@@ -65,6 +68,7 @@ class Backups {
   std::vector<backup::ChainEnd> durable_ends_;
   std::unique_ptr<backup::Copier> copier_;
   std::optional<TimePoint> requested_at_;  // of the cut that is wanted
+  Image image_;                            // of the last restore point
 };
 
 }  // namespace dkv::sim

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -69,6 +70,49 @@ class ReleasedBackup(SystemTest):
         self.assertEqual(len(list(pathlib.Path(backup).glob("points/*/*.point"))), 3)
         self.assertEqual(self.restored(backup), {**self.expected, "bmV3": hashlib.sha256().hexdigest()[:16]})
         self.assertEqual(self.restored(backup, "--at", "2026-12-26T15:29:22Z"), self.expected)
+
+
+class ReleasedBackupTool(SystemTest):
+    def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
+        release = self.release(RELEASE)
+        cluster = self.cluster(ONE_NODE, ["a"], start=False)
+        folder = str(cluster.folder / "backup")
+
+        def released(*arguments: str) -> subprocess.CompletedProcess[str]:
+            return subprocess.run([release / "distrikv", *cluster.command(*arguments)[1:]], capture_output=True, text=True, check=False)
+
+        cluster.programs = release
+        cluster.start("a")
+        cluster.programs = PROGRAMS
+        cluster.wait_ready("a")
+        follower = self.enterContext(subprocess.Popen(cluster.command("backup", folder + "-followed", "--follow", "--json"),
+                                                      stdout=subprocess.PIPE))
+        self.addCleanup(follower.kill)
+        follower.stdout.readline()
+        follower.send_signal(signal.SIGSTOP)
+        cluster.stop("a")
+        cluster.start("a")
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("set", "key", "before"))
+        self.succeeds(released("backup", folder))
+        self.succeeds(cluster.cli("backup", folder))
+        self.succeeds(released("restore", folder, "--everything", "--dry-run"))
+
+        self.succeeds(cluster.cli("enable", "transactions"))
+        self.succeeds(cluster.cli("set", "key", "after"))
+        for target in (folder, folder + "-new"):
+            refused = released("backup", target)
+            self.assertIn("transactions are enabled, so a backup needs distrikv 0.2.0", refused.stderr)
+            self.assertEqual(refused.returncode, 2)
+        self.succeeds(cluster.cli("backup", folder))
+        self.assertIn("written by a newer release", released("restore", folder, "--everything", "--overwrite", "--yes").stderr)
+        self.succeeds(released("restore", folder, "--point", "2", "--everything", "--overwrite", "--yes"))
+        self.assertEqual(self.succeeds(cluster.cli("get", "key")), "before")
+        self.succeeds(cluster.cli("restore", folder, "--everything", "--overwrite", "--yes"))
+        self.assertEqual(self.succeeds(cluster.cli("get", "key")), "after")
+
+        follower.send_signal(signal.SIGCONT)
+        self.assertIn(b'"point"', follower.stdout.readline(), "a current tool that last saw the release is not taken for an old one")
 
 
 class ReleasedSecureCluster(SystemTest):

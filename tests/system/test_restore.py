@@ -1,5 +1,6 @@
 """`distrikv restore`, and that a rebuilt cluster uses no version twice."""
 
+import concurrent.futures
 import datetime
 import json
 import os
@@ -7,6 +8,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import threading
 import time
 import unittest.mock
 from typing import Any
@@ -171,6 +173,29 @@ class Restore(RebuildTest):
         self.assertEqual(self.restored(cluster, folder)["restored"], 0, "the newest point has the mistake")
         self.restored(cluster, folder, "--at", before.isoformat())
         self.assertEqual(self.contents(cluster), records | {"tick": ""})
+
+    def test_transactions_that_are_under_way_at_the_cut_are_whole_or_absent(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["a"], "s3": ["a"]}, ["a"])
+        stop = threading.Event()
+
+        def count_up(group: int, client: distrikv.Client) -> None:
+            while not stop.is_set():
+                client.execute_atomically([distrikv.increment(f"n/{group}/{number}") for number in range(6)])
+
+        self.fill(cluster, {f"n/{group}/{number}": "0" for group in range(12) for number in range(6)})
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            writers = [pool.submit(count_up, group, self.client(cluster)) for group in range(12)]
+            try:
+                eventually(lambda: "0" not in self.contents(cluster).values(), "all writers run")
+                folder, *_ = [self.back_up(cluster) for _ in range(4)]
+            finally:
+                stop.set()
+        self.assertEqual([writer.result() for writer in writers], [None] * 12)
+        for point in range(1, 5):
+            self.succeeds(cluster.cli("del-all", "--everything"))
+            self.restored(cluster, folder, "--point", str(point), *(["--prefix", "n/", "--yes"] if point % 2 else []))
+            counters = self.contents(cluster)
+            self.assertEqual(counters, {f"n/{group}/{number}": counters[f"n/{group}/0"] for group in range(12) for number in range(6)})
 
     def test_fills_another_shape_and_repeats_no_version(self) -> None:
         source = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])

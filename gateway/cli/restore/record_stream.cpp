@@ -41,7 +41,8 @@ RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
     : point_(point),
       prefix_(std::move(prefix)),
       scratch_folder_(std::move(scratch_folder)),
-      written_(std::move(written)) {
+      written_(std::move(written)),
+      decided_(backup::collect_decisions(point.point(), [&](ShardId shard) { return point.chain(shard); })) {
   written_.resize(point_.point().shards.size());
   const std::size_t count = running_ = std::min(written_.size(), kMostChainReaders);
   for (std::size_t i = 0; i < count; ++i) readers_.emplace_back([this] { read_chains(); });
@@ -86,6 +87,7 @@ void RecordStream::read_chains() {
 }
 
 Result<void> RecordStream::read_chain(std::size_t chain) {
+  if (!decided_) return decided_.error();
   const auto scratch = make_lmdb_scratch(scratch_folder_);
   if (!scratch) return scratch.error();
   const backup::ShardCut& cut = point_.point().shards[chain];
@@ -110,7 +112,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
     if (batch->count == kRestoreBatchRecords || size >= kRestoreBatchBytes) publish(std::exchange(batch, {}));
     return {};
   };
-  auto replayed = backup::replay(*source, cut, *point_.point().topology, prefix_, **scratch, add);
+  auto replayed = backup::replay(*source, cut, *point_.point().topology, *decided_, prefix_, **scratch, add);
   if (replayed && batch) publish(std::move(batch));
   return replayed;
 }
