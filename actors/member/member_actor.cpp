@@ -448,7 +448,9 @@ std::optional<Error> MemberActor::refusal_of(const rpc::Request& request, TimePo
   }
   if (role() == nullptr)
     return Error{Errc::unavailable, "this node has not reached a majority of the cluster's keepers yet"};
-  const bool role_can_answer = replica_ ? request.read == ReadMode::replica && !rpc::has_writes(request)
+  const auto is_get = [](const Operation& operation) { return operation.code == OpCode::get; };
+  const bool role_can_answer = replica_ ? request.read == ReadMode::replica && !request.atomic &&
+                                              std::ranges::all_of(request.operations, is_get)
                                         : is_leading() && !term_.is_deposed();
   if (!role_can_answer || (handover_.is_active() && view_.rules.stop_first))
     return Error{Errc::unavailable, "the shard is changing its primary: try again in a moment"};

@@ -33,7 +33,7 @@ void rpc_reply(std::string_view bytes) {
   const std::size_t count = std::min<std::size_t>(static_cast<unsigned char>(bytes[0]) % 8, bytes.size() - 1);
   std::vector<OpCode> asked;
   for (const char code : bytes.substr(1, count)) {
-    asked.push_back(static_cast<OpCode>(1 + static_cast<unsigned char>(code) % 5));
+    asked.push_back(static_cast<OpCode>(1 + static_cast<unsigned char>(code) % kOperationCount));
   }
   const Exact encoded(bytes.substr(1 + count));
   const auto id = rpc::peek_request_id(encoded);
@@ -41,6 +41,12 @@ void rpc_reply(std::string_view bytes) {
   if (!reply) return;
   // Who writes numbers longer than they need be, as no node does, is not peeked at.
   require(!id || *id == reply->request_id, "the request id that is peeked at is the reply's");
+  if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply->body)) {
+    for (const OperationResult& result : *results) {
+      const auto items = rpc::decode_items(Exact(result.value));
+      require(!items || items->size() <= kMaxPrefixKeys, "a prefix has a limited number of records");
+    }
+  }
   // Not encoded again: what a reply leaves out, as a value too large for it, is the encoder's to choose.
 }
 

@@ -6,7 +6,7 @@ import re
 
 HERE = pathlib.Path(__file__).resolve().parent
 VECTORS = json.loads((HERE.parents[1] / "messages/vectors.json").read_text())
-CODES = {"get": 1, "put": 2, "delete": 3, "remove": 3, "increment": 4, "touch": 5}
+CODES = {"get": 1, "put": 2, "delete": 3, "remove": 3, "increment": 4, "touch": 5, "check": 6}
 
 
 def write(target, name, content):

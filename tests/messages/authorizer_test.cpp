@@ -22,6 +22,17 @@ TEST(Authorizer, EveryOperationNeedsAGrantOfItsKind) {
   }
 }
 
+TEST(Authorizer, APrefixNeedsOneGrantThatContainsIt) {
+  const Caller reader = caller_with(UserRole::user, {{"app/a", Access::read}, {"app/b", Access::read}});
+  const auto allows = [&](std::string_view prefix) {
+    return authorize(reader, Operation{.key = prefix, .value = "", .is_prefix = true}).has_value();
+  };
+  EXPECT_TRUE(allows("app/a"));
+  EXPECT_TRUE(allows("app/b/7"));
+  EXPECT_FALSE(allows("app/"));
+  EXPECT_FALSE(allows(""));
+}
+
 TEST(Authorizer, EveryRequestTypeNeedsItsRole) {
   const auto least_role = [](rpc::Type type, bool whole) {
     rpc::Request request;

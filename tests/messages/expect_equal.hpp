@@ -25,6 +25,7 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
   EXPECT_EQ(got.read, wanted.read);
   EXPECT_EQ(got.ack, wanted.ack);
   EXPECT_EQ(got.atomic, wanted.atomic);
+  EXPECT_EQ(got.answers_early, wanted.answers_early);
   EXPECT_EQ(got.whole, wanted.whole);
   EXPECT_EQ(got.with_usage, wanted.with_usage);
   EXPECT_EQ(got.with_disk, wanted.with_disk);
@@ -50,6 +51,9 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
     EXPECT_EQ(got.operations[i].condition.kind, wanted.operations[i].condition.kind) << "operation " << i;
     EXPECT_EQ(got.operations[i].condition.version, wanted.operations[i].condition.version)
         << "operation " << i;
+    EXPECT_EQ(got.operations[i].condition.value, wanted.operations[i].condition.value) << "operation " << i;
+    EXPECT_EQ(got.operations[i].is_prefix, wanted.operations[i].is_prefix) << "operation " << i;
+    EXPECT_EQ(got.operations[i].bounds, wanted.operations[i].bounds) << "operation " << i;
     EXPECT_EQ(got.operations[i].amount, wanted.operations[i].amount) << "operation " << i;
     EXPECT_EQ(got.operations[i].ttl, wanted.operations[i].ttl) << "operation " << i;
     EXPECT_EQ(got.operations[i].number, wanted.operations[i].number) << "operation " << i;

@@ -53,6 +53,11 @@ TEST(Once, TheNameOfATextIsAlwaysOne) {
   for (const char* text : {"", "a", "order-17"}) EXPECT_TRUE(static_cast<bool>(OnceId::of(text)));
 }
 
+TEST(Once, TheFingerprintOfAnIncrementIsThatOfEarlierReleases) {
+  const std::vector<Operation> increment{{OpCode::increment, "k", "", false, {Condition::Kind::exists}, -5}};
+  EXPECT_EQ(fingerprint(increment), 8263611353426478584U);
+}
+
 TEST(Once, AnotherQuestionHasAnotherFingerprint) {
   const std::vector<std::vector<Operation>> questions = {
       {{OpCode::put, "k", "v"}},
@@ -63,6 +68,17 @@ TEST(Once, AnotherQuestionHasAnotherFingerprint) {
       {{OpCode::remove, "k", ""}},
       {{OpCode::increment, "k", "", false, {}, 1}},
       {{OpCode::increment, "k", "", false, {}, 2}},
+      {{OpCode::increment, "k", "", false, {}, 1, {Ttl::Kind::limited, 1}}},
+      {{.code = OpCode::increment, .key = "k", .value = "", .amount = 1, .bounds = {.min = 0}}},
+      {{.code = OpCode::increment, .key = "k", .value = "", .amount = 1, .bounds = {.max = 0}}},
+      {{OpCode::check, "k", "", false, {Condition::Kind::value, {}, "v"}}},
+      {{OpCode::check, "k", "", false, {Condition::Kind::value, {}, "w"}}},
+      {{OpCode::check, "k", "", false, {Condition::Kind::version}}},
+      {{.code = OpCode::check,
+        .key = "k",
+        .value = "",
+        .condition = {Condition::Kind::version},
+        .is_prefix = true}},
       {{OpCode::put, "k", "v"}, {OpCode::put, "k", "v"}},
       {},
   };

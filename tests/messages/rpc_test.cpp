@@ -56,11 +56,12 @@ OperationResult random_result(OpCode asked) {
   }
 }
 
-OpCode random_op() { return static_cast<OpCode>(*rc::gen::inRange(1, 6)); }
+OpCode random_op() { return static_cast<OpCode>(*rc::gen::inRange<std::size_t>(1, kOperationCount + 1)); }
 
-Condition random_condition() {
+Condition random_condition(std::string_view value) {
   Condition condition;
-  condition.kind = static_cast<Condition::Kind>(*rc::gen::inRange(0, 4));
+  condition.kind = static_cast<Condition::Kind>(*rc::gen::inRange(0, 5));
+  if (condition.kind == Condition::Kind::value) condition.value = value;
   if (condition.kind == Condition::Kind::version) condition.version = random_version();
   return condition;
 }
@@ -71,8 +72,13 @@ Operation random_operation(std::string_view key, std::string_view value) {
   const bool is_put = operation.code == OpCode::put;
   if (is_put) operation.value = value;
   if (is_put) operation.report_created = *rc::gen::arbitrary<bool>();
-  if (writes(operation)) operation.condition = random_condition();
-  if (operation.code == OpCode::increment) operation.amount = *rc::gen::arbitrary<std::int64_t>();
+  if (operation.code != OpCode::get) operation.condition = random_condition(value);
+  if (!writes(operation)) operation.is_prefix = *rc::gen::arbitrary<bool>();
+  if (operation.code != OpCode::increment) return operation;
+  operation.amount = *rc::gen::arbitrary<std::int64_t>();
+  if (*rc::gen::arbitrary<bool>()) operation.bounds.min = *rc::gen::arbitrary<std::int64_t>();
+  if (*rc::gen::arbitrary<bool>()) operation.bounds.max = *rc::gen::arbitrary<std::int64_t>();
+  if (*rc::gen::arbitrary<bool>()) operation.ttl = {Ttl::Kind::limited, *rc::gen::arbitrary<std::uint64_t>()};
   return operation;
 }
 
@@ -213,9 +219,18 @@ TEST(RpcRequest, HoldsAtMost4096Operations) {
 TEST(RpcRequest, Holds4096OfTheLongestOperations) {
   const Condition newest{Condition::Kind::version, {Epoch{UINT64_MAX}, Seq{UINT64_MAX}}};
   rpc::Request request;
-  request.atomic = true;
-  request.operations.assign(kMaxOperations, Operation{OpCode::put, "k", "v", true, newest});
+  const Operation longest{.code = OpCode::increment,
+                          .key = "k",
+                          .value = "",
+                          .condition = newest,
+                          .amount = INT64_MIN,
+                          .ttl = {Ttl::Kind::limited, kMaxTtlMs},
+                          .number = UINT64_MAX,
+                          .bounds = {.max = INT64_MIN}};
+  request.operations.assign(kMaxOperations, longest);
+  request.operations.front().number = 1;
   const std::string bytes = rpc::encode(request);
+  EXPECT_LE(bytes.size(), kMaxOperations * (kOperationOverhead + payload_bytes(longest)));
   const auto decoded = decode_request(bytes);
   ASSERT_TRUE(decoded);
   EXPECT_EQ(decoded->operations.back().condition, newest);

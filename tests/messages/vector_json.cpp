@@ -50,9 +50,10 @@ OpCode op_code_of(const std::string& name) {
 
 Position version_of(const json& meaning) { return {Epoch{meaning.at("epoch")}, Seq{meaning.at("seq")}}; }
 
-Condition condition_of(const json& meaning) {
+Condition condition_of(const json& meaning, std::deque<std::string>& storage) {
   const std::string kind = meaning.at("kind");
   if (kind == "version") return {Condition::Kind::version, version_of(meaning)};
+  if (kind == "value") return {Condition::Kind::value, {}, keep(meaning.at("value_hex"), storage)};
   return {kind == "exists" ? Condition::Kind::exists : Condition::Kind::missing};
 }
 
@@ -67,8 +68,10 @@ Operation operation_of(const json& meaning, std::deque<std::string>& storage) {
   if (kind_of(operation.code).takes_value) operation.value = keep(meaning.at("value_hex"), storage);
   if (kind_of(operation.code).takes_amount) operation.amount = meaning.at("amount");
   operation.report_created = meaning.value("report_created", false);
-  if (meaning.contains("condition")) operation.condition = condition_of(meaning.at("condition"));
+  if (meaning.contains("condition")) operation.condition = condition_of(meaning.at("condition"), storage);
   if (meaning.contains("ttl_ms")) operation.ttl = ttl_of(meaning.at("ttl_ms"));
+  operation.is_prefix = meaning.value("prefix", false);
+  operation.bounds = {meaning.value("min", Bounds{}.min), meaning.value("max", Bounds{}.max)};
   return operation;
 }
 
@@ -451,6 +454,7 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
   request.read = read_mode_of(meaning);
   request.ack = meaning.at("ack") == "local" ? AckMode::local : AckMode::committed;
   request.atomic = meaning.value("atomic", false);
+  request.answers_early = meaning.value("answers_early", false);
   const std::uint64_t first = request.atomic ? 0 : std::exchange(request.number, 0);
   for (const json& operation : meaning.at("operations")) {
     request.operations.push_back(operation_of(operation, storage));

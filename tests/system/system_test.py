@@ -25,6 +25,16 @@ class SystemTest(unittest.TestCase):
             cluster.wait_ready(*cluster.first_nodes)
         return cluster
 
+    def upgrade_from(self, commit: str, cluster: Cluster) -> Cluster:
+        """Bootstraps the cluster with a release and restarts it with this one. It can then be downgraded."""
+        programs = cluster.programs
+        for cluster.programs in self.release(commit), programs:
+            for node in cluster.running():
+                cluster.stop(node)
+            cluster.start(*cluster.first_nodes)
+            cluster.wait_ready(*cluster.first_nodes)
+        return cluster
+
     def print_logs(self, cluster):
         for node in cluster.processes:
             print(f"---- {node}", *cluster.log(node).splitlines()[-15:], sep="\n", file=sys.stderr)

@@ -50,6 +50,19 @@ class ColdReads(SystemTest):
                    if os.getpriority(os.PRIO_PROCESS, int(thread.name)) > usual]
         self.assertCountEqual(lowered, [f"reader-{number}" for number in range(4)])
 
+    def test_a_prefix_read_waits_for_its_pages(self) -> None:
+        cluster = self.cluster_on_disk()
+        with distrikv.Client(cluster.rpc("c"), timeout=PATIENCE_S) as client:
+            client.put_many({f"key-{number:04}": value_of(number) for number in range(KEYS)})
+        self.await_checkpoints(cluster)
+        batch = b'{"atomic": true, "operations": [{"op": "get", "prefix": "key-1"}]}'
+        warm = cluster.http("c", "POST", "/v1/batch", batch).json()
+        self.assertEqual(len(warm["results"][0]["items"]), 1000)
+        self.restart_cold(cluster)
+        before = self.waits(cluster)
+        self.assertEqual(cluster.http("c", "POST", "/v1/batch", batch).json(), warm)
+        self.assertGreater(self.waits(cluster), before)
+
     def test_every_kind_of_read(self) -> None:
         cluster = self.cluster_on_disk()
         records = {f"key-{number:04}": value_of(number) for number in range(KEYS)}

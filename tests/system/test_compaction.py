@@ -102,7 +102,7 @@ class Compaction(SystemTest):
 
     def test_an_older_release_is_named_and_reads_a_compacted_store(self) -> None:
         released = self.release("670e94f")
-        cluster = self.cluster({"s": ["a"]}, ["a"])
+        cluster = self.upgrade_from("670e94f", self.cluster({"s": ["a"]}, ["a"], start=False))
         self.put(cluster, "k/", 10)
         self.compact(cluster, 0)
         cluster.stop("a")

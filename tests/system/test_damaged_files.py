@@ -100,7 +100,9 @@ class Log(DamageTest):
 
     def test_a_release_runs_on_the_folder_in_between(self) -> None:
         release = self.release("1bbb26c")
-        cluster = self.started(ONE_NODE, "a", SMALL_LIMITS)
+        cluster = self.cluster(ONE_NODE, ["a"], start=False)
+        cluster.options = SMALL_LIMITS
+        self.upgrade_from("1bbb26c", cluster)
         self.succeeds(cluster.cli("node", "zone", "a", "one"))
         ours, records = cluster.programs, {}
         for number, programs in enumerate([release, ours, release, ours]):

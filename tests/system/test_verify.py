@@ -187,7 +187,7 @@ class Verify(SystemTest):
         self.assertEqual([shard["name"] for shard in self.verify(cluster, 0, "t")["shards"]], ["t"])
 
     def test_a_copy_that_cannot_be_compared_is_never_equal(self) -> None:
-        cluster: Cluster = self.cluster({"s": ["a", "b"], "lone": ["b"]})
+        cluster = self.upgrade_from("670e94f", self.cluster({"s": ["a", "b"], "lone": ["b"]}, start=False))
         cluster.wait_healthy()
         self.assertIn("there is no shard", self.verify(cluster, 2, "typo")["error"]["message"])
         self.assertIn("needs a shard", self.verify(cluster, 2, "--repair", "b")["error"]["message"])

@@ -124,6 +124,16 @@ TEST(TopologyCodec, RefusesAnotherVersionByName) {
   EXPECT_EQ(decoded.error().code, Errc::wrong_version);
 }
 
+TEST(TopologyCodec, TransactionsNeedFormatSixWhichClientsDoNotSee) {
+  const Topology before = ring(2, 1);
+  Topology enabled = before;
+  enabled.transactions = true;
+  EXPECT_EQ(encode(enabled).substr(0, 4), std::string("\xdc\x00\x10\x06", 4));
+  EXPECT_TRUE(*decode_topology(encode(enabled)) == enabled);
+  EXPECT_EQ(encode_for_clients(enabled), encode(before));
+  EXPECT_EQ(cluster_id_of(enabled), cluster_id_of(before));
+}
+
 TEST(TopologyCodec, ClientsOfEveryReleaseReadItAfterItsLayoutHasChanged) {
   const Topology before = ring(2, 1);
   Topology after = before;

@@ -1,9 +1,11 @@
+#include <algorithm>
+#include <deque>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "topology/topology.hpp"
+#include "topology/atomic_batch.hpp"
 
 namespace dkv {
 namespace {
@@ -24,6 +26,34 @@ TEST(Slot, AgreesWithTheVectorsThatOtherLanguagesUse) {
     const std::string key = from_hex(vector.at("key_hex"));
     EXPECT_EQ(slot_of(key).value, vector.at("slot").get<unsigned>()) << vector.dump();
   }
+}
+
+TEST(Slot, OfABatchsHomeAgreesWithTheVectors) {
+  std::ifstream file(TOPOLOGY_FOLDER "/slot_vectors.json");
+  const nlohmann::json homes = nlohmann::json::parse(file).at("homes");
+  ASSERT_FALSE(homes.empty());
+  Topology topology;
+  topology.shards.resize(2);
+  topology.shards[1].id = ShardId{1};
+  topology.shards[1].store = StoreKind::memory;
+  for (const nlohmann::json& vector : homes) {
+    topology.slots.fill({});
+    for (const std::size_t slot : vector.at("volatile_slots")) topology.slots.at(slot) = ShardId{1};
+    std::deque<std::string> keys;
+    std::vector<Operation> operations;
+    for (const nlohmann::json& one : vector.at("operations")) {
+      const auto code = std::ranges::find(all_operations(), one.at("op").get<std::string>(),
+                                          [](OpCode known) { return kind_of(known).name; });
+      operations.push_back({*code, keys.emplace_back(from_hex(one.at("key_hex"))), ""});
+      operations.back().is_prefix = one.value("prefix", false);
+    }
+    EXPECT_EQ(home_slot(topology, operations).value, vector.at("home").get<unsigned>()) << vector.dump();
+  }
+}
+
+TEST(Slot, OfAPrefixIsKnownOnlyWithAWholeHashTag) {
+  EXPECT_EQ(slot_of_prefix("a{tag}"), slot_of("a{tag}{more}"));
+  for (const char* prefix : {"", "plain", "{open", "{}{tag}"}) EXPECT_FALSE(slot_of_prefix(prefix)) << prefix;
 }
 
 TEST(Slot, IsThatOfTheTagBetweenTheFirstBraces) {

@@ -114,8 +114,6 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
     const auto moved = world_.said<ClientReply>();
     for (const std::size_t i : {0U, 1U, 2U}) EXPECT_EQ(result_of(moved, i).moved->shard, away);
   }
-  ask(batch({key_of(kNear), key_of(kNear, 1)}));
-  EXPECT_EQ(result_of(world_.said<ClientReply>()).code, Errc::bad_request) << "of one shard, not of one slot";
   ask(batch({tagged(kNear), tagged(kNear) + std::string(kMaxKeyBytes, 'k')}));
   const auto refused = world_.said<ClientReply>();
   EXPECT_EQ(refused.reply.request_id, 7U);
@@ -123,6 +121,33 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
   EXPECT_EQ(result_of(refused, 1).code, Errc::too_large);
   EXPECT_EQ(result_of(refused, 2).code, Errc::aborted);
   EXPECT_FALSE(world_.has_said<PartRequest>());
+}
+
+TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
+  rpc::Request transfer =
+      request_of({{OpCode::get, {key_of(kFar), ""}}, {OpCode::put, {key_of(kNear), "v"}}});
+  transfer.atomic = true;
+  rpc::Request bounded = request_of({{OpCode::increment, {key_of(kNear), ""}}});
+  bounded.operations[0].bounds.max = 5;
+  const auto expect_refusals = [&](Errc code, const std::string& text) {
+    for (const rpc::Request& request : {transfer, bounded}) {
+      ask(request);
+      const OperationResult result = result_of(world_.said<ClientReply>());
+      EXPECT_EQ(result.code, code);
+      EXPECT_NE(result.message.find(text), std::string::npos) << result.message;
+    }
+  };
+  expect_refusals(Errc::unavailable, "keepers");  // the node's first topology may be stale
+  world_.tell(TopologyChanged{topology_});
+  expect_refusals(Errc::bad_request, "distrikv enable transactions");
+  auto enabled = std::make_shared<Topology>(*topology_);
+  enabled->transactions = true;
+  world_.tell(TopologyChanged{enabled});
+  for (const rpc::Request& request : {transfer, bounded}) {
+    ask(request);
+    EXPECT_EQ(world_.said<ClientRequest>().request.operations.size(), request.operations.size());
+    EXPECT_EQ(world_.last_to().shard, kNear);
+  }
 }
 
 TEST_F(Router, PutsResultsTogetherInTheOrderAsked) {

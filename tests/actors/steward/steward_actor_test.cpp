@@ -1,5 +1,6 @@
 #include "actors/steward/steward_actor.hpp"
 
+#include "messages/compat.hpp"
 #include "tests/actors/conversation.hpp"
 
 namespace dkv::test {
@@ -94,6 +95,37 @@ TEST_F(Steward, NamesTheNodesThatDoNotUnderstand) {
   EXPECT_EQ(report.code, Errc::unavailable);
   EXPECT_NE(report.text.find("no answer from beta"), std::string::npos) << report.text;
   EXPECT_FALSE(talk_.has_said<ProposeChange>());
+}
+
+TEST_F(Steward, EnablesTransactionsOnlyOnceEveryNodeReadsFormatSix) {
+  now_.layout = 6;
+  learn();
+  want(ControlAction::enable_transactions, "");
+  answer(2);  // they echo the question, as older releases do
+  talk_.pass(1s);
+  EXPECT_EQ(outcome(), Errc::unavailable);
+  talk_.forget();
+  want(ControlAction::enable_transactions, "");
+  answer(0);
+  for (const NodeId node : {kPrimaryNode, kReplicaNode}) {
+    EXPECT_FALSE(talk_.has_said<ProposeChange>());
+    const auto query = talk_.said<peer::NodeQuery>();
+    talk_.tell(peer::NodeState{query.process, query.request & ~compat::kAsksForTransactions, 1},
+               {node, Role::keeper, {}});
+  }
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
+  EXPECT_TRUE(now_.transactions);
+}
+
+TEST_F(Steward, UnderFormatSixNoChangeWaitsForTheReleaseOfANode) {
+  now_.transactions = true;
+  learn();
+  want(ControlAction::set_zone, "beta", {"west"});
+  answer(0);
+  talk_.pass(1s);
+  settle(ChangeOutcome::chosen);
+  EXPECT_EQ(outcome(), Errc::ok);
 }
 
 TEST_F(Steward, TriesAgainOnANewerTopologyWhenOthersWereFaster) {
