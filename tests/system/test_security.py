@@ -16,7 +16,8 @@ from system_test import SystemTest
 
 OK, UNAUTHENTICATED, FORBIDDEN = 0, 18, 19
 OPERATIONS = {"get": distrikv.get, "put": lambda key: distrikv.put(key, "1"), "increment": distrikv.increment,
-              "touch": lambda key: distrikv.touch(key, 1000), "delete": distrikv.delete}
+              "touch": lambda key: distrikv.touch(key, 1000),
+              "check": lambda key: distrikv.check(key, distrikv.if_value("2")), "delete": distrikv.delete}
 
 
 class SecurityTest(SystemTest):
@@ -50,9 +51,11 @@ class SecurityTest(SystemTest):
         for name, operation in OPERATIONS.items():
             with self.subTest(name):
                 self.assertEqual(self.codes(revoked, operation("app/k")), UNAUTHENTICATED)
-                self.assertEqual(self.codes(reader, operation("app/k")), [OK if name == "get" else FORBIDDEN])
+                self.assertEqual(self.codes(reader, operation("app/k")), [OK if name in ("get", "check") else FORBIDDEN])
                 self.assertEqual(self.codes(writer, operation("apple"), operation("app/k")), [FORBIDDEN, OK])
         self.assertEqual(self.codes(writer, distrikv.put("app/{t}", "1"), distrikv.put("{t}", "1"), atomic=True), FORBIDDEN)
+        self.assertEqual(self.codes(reader, distrikv.get_prefix("app/"), atomic=True), [OK])
+        self.assertEqual(self.codes(reader, distrikv.get_prefix("app"), atomic=True), FORBIDDEN)
         self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "0")
         self.succeeds(cluster.cli("set", "app/k", "v"))
         for command in ("status",), ("user", "list"), ("rebalance",), ("scan",), ("count", "app"), ("del-all", "app/"):
