@@ -69,6 +69,9 @@ class Cluster:
         for node in self.nodes.values():
             node.kill()
 
+    def cpu_seconds(self) -> float:
+        return sum(node.cpu_seconds() for node in self.nodes.values())
+
     def endpoints(self) -> str:
         return ",".join(node.endpoint for node in self.nodes.values())
 

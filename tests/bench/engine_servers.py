@@ -10,6 +10,7 @@ import re
 import shutil
 import socket
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -165,12 +166,17 @@ class Etcd(Peer):
 
     name = subcommand = "etcd"
     QUOTA_BYTES = 8 << 30  # the most that etcd recommends
+    members: Sequence["Etcd"] = ()  # of its cluster, if it is not alone
+
+    def peer_url(self) -> str:
+        return f"http://{HOST}:{self.peer_port}"
 
     def command(self) -> list[str]:
-        clients, peers = f"http://{HOST}:{self.port}", f"http://{HOST}:{self.peer_port}"
-        return ["etcd", "--data-dir", "data", "--quota-backend-bytes", str(self.QUOTA_BYTES),
+        clients, peers = f"http://{HOST}:{self.port}", self.peer_url()
+        members = ",".join(f"{member.folder.name}={member.peer_url()}" for member in self.members or [self])
+        return ["etcd", "--name", self.folder.name, "--data-dir", "data", "--quota-backend-bytes", str(self.QUOTA_BYTES),
                 "--listen-client-urls", clients, "--advertise-client-urls", clients, "--listen-peer-urls", peers,
-                "--initial-advertise-peer-urls", peers, "--initial-cluster", f"default={peers}"]
+                "--initial-advertise-peer-urls", peers, "--initial-cluster", members]
 
     def is_ready(self) -> bool:
         try:

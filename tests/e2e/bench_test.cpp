@@ -216,6 +216,27 @@ TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
   }
 }
 
+TEST_F(Bench, TransactionsCompareWithEtcdAndABaseline) {
+  const Finished done = quick({"bench", "transactions", "--baseline", DKV_PROGRAMS});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json report = found();
+  ASSERT_EQ(report["rows"].size(), 6U);
+  for (const Json& row : report["rows"]) {
+    const Json& ours = row["systems"]["ours"];
+    const bool is_plain = ours.contains("C++ client");
+    EXPECT_EQ(row["systems"].size(), is_plain || !report["etcd"].is_null() ? 2U : 1U);
+    for (const auto& [system, forms] : row["systems"].items()) {
+      for (const Json& summary : forms) {
+        expect_load_figures(summary);
+        if (system != "ours")
+          expect_ratio(summary["ratio"], ours[is_plain ? "C++ client" : "batch"], summary);
+      }
+    }
+    EXPECT_NE(done.out.find(row["title"]), std::string::npos) << done.out;
+  }
+  EXPECT_LE(report["rows"].back()["systems"]["ours"]["batch"]["slowest_share"].get<double>(), 1.0);
+}
+
 TEST_F(Bench, IdempotentComparesWithPlainWritesBeforeAndAfter) {
   const Finished done = quick({"bench", "idempotent"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;

@@ -18,13 +18,106 @@ constexpr std::size_t kFillUnderWay = 4;
 constexpr std::size_t kMostInTransaction = 100;  // etcd takes 128
 constexpr std::size_t kNumbersBytes = 16;        // at most, beside a put's key and value
 
+void put_varint(std::string& out, std::uint64_t value) {
+  for (; value >= 0x80; value >>= 7) out.push_back(static_cast<char>(value | 0x80));
+  out.push_back(static_cast<char>(value));
+}
+
 /// A field of a protobuf message: bytes, or a message.
 void put_field(std::string& out, int number, std::string_view bytes) {
   out.push_back(static_cast<char>(number << 3 | 2));
-  std::size_t size = bytes.size();
-  for (; size >= 0x80; size >>= 7) out.push_back(static_cast<char>(size | 0x80));
-  out.push_back(static_cast<char>(size));
+  put_varint(out, bytes.size());
   out.append(bytes);
+}
+
+void put_field(std::string& out, int number, std::uint64_t value) {
+  out.push_back(static_cast<char>(number << 3));
+  put_varint(out, value);
+}
+
+std::uint64_t take_varint(std::string_view& in) {
+  std::uint64_t value = 0;
+  for (unsigned shift = 0; !in.empty() && shift < 64; shift += 7) {
+    const auto byte = static_cast<unsigned char>(in.front());
+    in.remove_prefix(1);
+    value |= std::uint64_t{byte & 0x7fU} << shift;
+    if (byte < 0x80) break;
+  }
+  return value;
+}
+
+/// Skips to the next field with that number, and returns its bytes; of an integer, its varint. Empty at the
+/// end.
+std::string_view take_field(std::string_view& message, std::uint64_t number) {
+  while (!message.empty()) {
+    const std::uint64_t tag = take_varint(message);
+    std::string_view bytes = message;
+    const std::uint64_t value = take_varint(message);
+    if ((tag & 7) == 2) {
+      bytes = message.substr(0, value);
+      message.remove_prefix(bytes.size());
+    }
+    if (tag >> 3 == number) return bytes;
+  }
+  return {};
+}
+
+std::string_view field_of(std::string_view message, std::uint64_t number) {
+  return take_field(message, number);
+}
+
+struct Account {
+  std::string_view key;
+  std::uint64_t revision = 0;
+  std::int64_t balance = 0;
+};
+
+/// The records in the RangeResponses of a TxnResponse.
+std::vector<Account> accounts_in(std::string_view answer) {
+  std::vector<Account> accounts;
+  while (!answer.empty()) {
+    const std::string_view record = field_of(field_of(take_field(answer, 3), 1), 2);
+    if (record.empty()) continue;
+    std::string_view revision = field_of(record, 3);
+    accounts.push_back(
+        {field_of(record, 1), take_varint(revision), std::stoll(std::string(field_of(record, 5)))});
+  }
+  return accounts;
+}
+
+/// Adds a serializable RangeRequest to a TxnRequest's `success` (2) or `failure` (3).
+void add_read(std::string& transaction, int branch, std::string_view key) {
+  std::string range;
+  put_field(range, 1, key);
+  put_field(range, 7, std::uint64_t{1});
+  std::string operation;
+  put_field(operation, 1, range);
+  put_field(transaction, branch, operation);
+}
+
+void add_write(std::string& transaction, std::string_view key, std::int64_t balance) {
+  std::string put;
+  put_field(put, 1, key);
+  put_field(put, 2, std::to_string(balance));
+  std::string operation;
+  put_field(operation, 2, put);
+  put_field(transaction, 2, operation);
+}
+
+/// The Txn that moves 1 between the two accounts of an answer. An answer without accounts is a commit's.
+std::string continue_transfer(std::string_view answer) {
+  std::string transaction;
+  std::int64_t amount = -1;
+  for (const Account& account : accounts_in(answer)) {
+    std::string compare;
+    put_field(compare, 2, std::uint64_t{2});  // the target is MOD
+    put_field(compare, 3, account.key);
+    put_field(compare, 6, account.revision);
+    put_field(transaction, 1, compare);
+    add_write(transaction, account.key, account.balance + std::exchange(amount, 1));
+    add_read(transaction, 3, account.key);
+  }
+  return transaction;
 }
 
 /// Makes messages of etcd's rpc.proto.
@@ -84,14 +177,19 @@ struct Calls {
   std::size_t least_bytes = 1;
   std::size_t connections = 1;
   std::size_t under_way = 1;
+  GrpcConnection::Continuation continuation{};
 };
 
 template <class Next>
 Result<Outcome> drive_etcd(const Calls& calls, Next next) {
   auto connections = connect<GrpcConnection>(calls.endpoint, calls.connections, calls.endpoint, calls.method,
-                                             calls.least_bytes);
+                                             calls.least_bytes, calls.continuation);
   if (!connections) return connections.error();
-  return drive(*connections, calls.under_way, next);
+  auto outcome = drive(*connections, calls.under_way, next);
+  if (!outcome || !calls.continuation) return outcome;
+  for (const GrpcConnection& connection : *connections)
+    outcome->ops_by_client.push_back(connection.finished());
+  return outcome;
 }
 
 /// The most keys in one call.
@@ -105,7 +203,43 @@ Result<void> check(const KeySpace& space, std::size_t batch) {
   return Error{Errc::too_large, "a call to etcd is limited to 100 distinct keys and 16,000 bytes"};
 }
 
+/// Fills or verifies every account.
+Result<Outcome> visit_etcd_accounts(const Transfers& transfers) {
+  const bool fills = transfers.step == Transfers::Step::fill;
+  std::int64_t sum = 0;
+  const auto add_up = [&](std::string_view answer) {
+    for (const Account& account : accounts_in(answer)) sum += account.balance;
+    return std::string();
+  };
+  std::uint64_t next = 0;
+  auto outcome = drive_etcd({transfers.endpoint, kTxn, 1, kFillConnections, kFillUnderWay, add_up}, [&] {
+    Call call;
+    for (const auto end = std::min(next + kMostInTransaction, transfers.accounts); next < end; ++next) {
+      fills ? add_write(call.message, transfers.key(next), kOpeningBalance)
+            : add_read(call.message, 2, transfers.key(next));
+    }
+    return call;
+  });
+  if (auto right = transfers.check_sum(sum); outcome && !fills && !right) return right.error();
+  return outcome;
+}
+
 }  // namespace
+
+Result<Outcome> run_etcd_transfers(const Transfers& transfers) {
+  if (transfers.step != Transfers::Step::run) return visit_etcd_accounts(transfers);
+  Random random(std::random_device{}());
+  const auto end = Clock::now() + std::chrono::duration<double>(transfers.seconds);
+  return drive_etcd({transfers.endpoint, kTxn, 1, transfers.clients, transfers.in_flight, continue_transfer},
+                    [&] {
+                      Call call;
+                      if (Clock::now() >= end) return call;
+                      const auto [from, to] = transfers.random_pair(random);
+                      for (const std::uint64_t account : {from, to})
+                        add_read(call.message, 2, transfers.key(account));
+                      return call;
+                    });
+}
 
 Result<Outcome> run_etcd(const EtcdLoad& load) {
   if (auto good = check(load.space, load.batch); !good) return good.error();

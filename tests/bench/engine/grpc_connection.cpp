@@ -40,8 +40,8 @@ void put_header(std::string& out, std::string_view name, std::string_view value)
 }  // namespace
 
 GrpcConnection::GrpcConnection(int socket, std::string_view authority, std::string_view method,
-                               std::size_t least_bytes)
-    : stream_(socket), least_bytes_(least_bytes) {
+                               std::size_t least_bytes, Continuation continuation)
+    : stream_(socket), least_bytes_(least_bytes), continuation_(std::move(continuation)) {
   using namespace std::string_view_literals;
   headers_ = "\x83\x86";                                   // :method POST, :scheme http
   put_header(headers_, "\x04"sv, method);                  // :path
@@ -69,6 +69,10 @@ void GrpcConnection::give_room(std::uint32_t bytes) {
 }
 
 void GrpcConnection::call(std::string_view message, std::size_t operations) {
+  send(message, {Clock::now(), operations});
+}
+
+void GrpcConnection::send(std::string_view message, Call call) {
   DKV_ASSERT(message.size() <= kMostBytes);
   put_frame(kHeaders, kEndHeaders, next_stream_, headers_);
   std::string body(1, '\0');  // not compressed
@@ -76,7 +80,7 @@ void GrpcConnection::call(std::string_view message, std::size_t operations) {
   body.append(message);
   put_frame(kData, kEndStream, next_stream_, body);
   room_ -= static_cast<std::int64_t>(body.size());
-  calls_[next_stream_] = {Clock::now(), operations, 0};
+  calls_[next_stream_] = std::move(call);
   next_stream_ += 2;
 }
 
@@ -115,6 +119,7 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
       unreturned_ += static_cast<std::uint32_t>(frame.body.size());
       if (unreturned_ >= kReturnedTogether) give_room(std::exchange(unreturned_, 0));
       calls_[frame.stream].received += frame.body.size();
+      if (continuation_) calls_[frame.stream].answer.append(frame.body);
       return {};
     case kHeaders:
       break;
@@ -122,10 +127,18 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
       return {};
   }
   if ((frame.flags & kEndStream) == 0) return {};
-  const Call call = calls_[frame.stream];
+  const Call call = std::move(calls_[frame.stream]);
   calls_.erase(frame.stream);
   if (call.received < kMessageHeaderBytes + least_bytes_)
     return Error{Errc::unavailable, "the server refused a call, or a key is missing"};
+  if (continuation_) {
+    const std::string next = continuation_(std::string_view(call.answer).substr(kMessageHeaderBytes));
+    if (!next.empty()) {
+      send(next, {call.start, call.operations});
+      return {};
+    }
+  }
+  ++finished_;
   outcome.add(call.operations, now - call.start);
   return {};
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -18,11 +19,16 @@ class GrpcConnection {
   /// The longest message that call() takes.
   static constexpr std::size_t kMostBytes = 16'000;
 
+  /// Returns the message that continues a call after this answer, or nothing if its work is done.
+  using Continuation = std::function<std::string(std::string_view answer)>;
+
   /// Takes a connected socket. An answer counts from `least_bytes` of its message on.
-  GrpcConnection(int socket, std::string_view authority, std::string_view method, std::size_t least_bytes);
+  GrpcConnection(int socket, std::string_view authority, std::string_view method, std::size_t least_bytes,
+                 Continuation continuation);
 
   int socket() const { return stream_.socket(); }
   std::size_t under_way() const { return calls_.size(); }
+  std::uint64_t finished() const { return finished_; }
   bool has_unsent() const { return !stream_.unsent.empty(); }
   /// Whether the server takes another message now.
   bool has_room() const { return room_ >= static_cast<std::int64_t>(kMessageHeaderBytes + kMostBytes); }
@@ -41,6 +47,7 @@ class GrpcConnection {
     Clock::time_point start;
     std::size_t operations = 0;
     std::size_t received = 0;
+    std::string answer{};  // kept only for a continuation
   };
   struct Frame {
     std::uint8_t type = 0;
@@ -50,11 +57,14 @@ class GrpcConnection {
   };
 
   void put_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream, std::string_view body);
+  void send(std::string_view message, Call call);
   void give_room(std::uint32_t bytes);
   Result<void> take(const Frame& frame, Clock::time_point now, Outcome& outcome);
 
   Stream stream_;
   std::size_t least_bytes_;
+  Continuation continuation_;  // optional
+  std::uint64_t finished_ = 0;
   std::string headers_;  // the same for every call
   std::unordered_map<std::uint32_t, Call> calls_;
   std::uint32_t next_stream_ = 1;

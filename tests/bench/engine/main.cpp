@@ -9,6 +9,7 @@
 #include "tests/bench/engine/load.hpp"
 #include "tests/bench/engine/redis.hpp"
 #include "tests/bench/engine/round_trip.hpp"
+#include "tests/bench/engine/transfers.hpp"
 #include "tests/bench/engine/trickle.hpp"
 
 namespace dkv::bench {
@@ -28,6 +29,7 @@ int report(const Result<Outcome>& outcome) {
                               {"p999_ms", outcome->latency.percentile_ms(0.999)},
                               {"cpu_seconds", outcome->cpu_seconds},
                               {"checkpoints", outcome->checkpoints}};
+  if (!outcome->ops_by_client.empty()) json["ops_by_client"] = outcome->ops_by_client;
   if (outcome->course) {
     json["began_ns"] = outcome->course->began().time_since_epoch() / std::chrono::nanoseconds(1);
     for (const Course::Step& step : outcome->course->steps())
@@ -45,6 +47,8 @@ struct Arguments {
   Trickle trickle;
   EtcdLoad etcd;
   RedisLoad redis;
+  Transfers transfers;
+  bool on_etcd = false;
   bool fills = false;
   bool shuffled = false;
   bool between = false;
@@ -167,6 +171,31 @@ void add_redis_command(CLI::App& app, Arguments& given) {
       [&] { given.code = report(given.fills ? fill_redis(redis.endpoint, redis.space) : run_redis(redis)); });
 }
 
+void add_transfers_command(CLI::App& app, Arguments& given) {
+  using Step = Transfers::Step;
+  using Pairs = Transfers::Pairs;
+  Transfers& transfers = given.transfers;
+  CLI::App& command = *app.add_subcommand("transfers", "Run transfers between two accounts");
+  command.add_option("--endpoint", transfers.endpoint, "The server, as HOST:PORT")->required();
+  command.add_option("--accounts", transfers.accounts, "Number of accounts")
+      ->check(CLI::Range(2UL, 1UL << 31));
+  command.add_option("--step", transfers.step, "fill the accounts, run transfers, or verify the sum")
+      ->transform(CLI::CheckedTransformer(
+          std::map<std::string, Step>{{"fill", Step::fill}, {"run", Step::run}, {"verify", Step::verify}}));
+  CLI::Option* etcd = command.add_flag("--etcd", given.on_etcd, "The server is etcd");
+  command.add_option("--pairs", transfers.pairs, "Which two accounts: any, across-shards or one-slot")
+      ->transform(CLI::CheckedTransformer(std::map<std::string, Pairs>{
+          {"any", Pairs::any}, {"across-shards", Pairs::across_shards}, {"one-slot", Pairs::one_slot}}))
+      ->excludes(etcd);
+  add_count(command, "--clients", transfers.clients, "Clients");
+  add_count(command, "--in-flight", transfers.in_flight, "Concurrent transfers per client");
+  command.add_flag("--transact", transfers.transact, "Use transact(), not a batch of two increments")
+      ->excludes(etcd, "--in-flight");
+  add_seconds(command, transfers.seconds);
+  command.callback(
+      [&] { given.code = report(given.on_etcd ? run_etcd_transfers(transfers) : run_transfers(transfers)); });
+}
+
 void add_append_command(CLI::App& app, Arguments& given) {
   Load& load = given.load;
   CLI::App& command = *app.add_subcommand("append", "Append batches to a file, with fdatasync after each");
@@ -186,6 +215,7 @@ int run(int argc, char** argv) {
   add_round_trip_commands(app, given);
   add_etcd_command(app, given);
   add_redis_command(app, given);
+  add_transfers_command(app, given);
   add_append_command(app, given);
   try {
     app.parse(argc, argv);

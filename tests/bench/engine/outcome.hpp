@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "messages/result.hpp"
 #include "tests/bench/engine/course.hpp"
@@ -23,6 +24,7 @@ struct Outcome {
   std::uint64_t checkpoints = 0;  // that the server was seen to finish
   Histogram latency;
   std::optional<Course> course;  // only for a load that runs until standard input ends
+  std::vector<std::uint64_t> ops_by_client;  // only for transfers
 };
 
 /// Measures from its construction until finish().
