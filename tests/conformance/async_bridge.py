@@ -2,7 +2,8 @@
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Awaitable, Iterator
+import types
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import distrikv
@@ -22,6 +23,13 @@ class AsyncBridge:
         self._loop.call_soon_threadsafe(self._loop.stop)
         self._thread.join()
         self._loop.close()
+
+    def transact(self, function: Callable[[Any], Any], **options: Any) -> Any:
+        """The function is synchronous, and runs on a third thread."""
+        async def call(txn: distrikv.AsyncTransaction) -> Any:
+            reads = {name: lambda what, read=getattr(txn, name): self._wait(read(what)) for name in ("get", "get_many", "scan")}
+            return await asyncio.to_thread(function, types.SimpleNamespace(put=txn.put, delete=txn.delete, add=txn.add, **reads))
+        return self._wait(self._client.transact(call, **options))
 
     def __getattr__(self, name: str) -> Any:
         def method(*arguments: Any, **options: Any) -> Any:

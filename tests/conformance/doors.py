@@ -1,7 +1,8 @@
 """The ways into a cluster, each made to look the same: an operation in, an Answer out.
 
-Operations are dictionaries: {"op": "get" | "put" | "delete" | "increment" | "touch", "key": bytes, "value": bytes,
-"by": int, "condition": None | "exists" | "missing" | (epoch, seq), "ttl": None | "forever" | "keep" | seconds,
+Operations are dictionaries: {"op": "get" | "put" | "delete" | "increment" | "touch" | "check", "key": bytes,
+"prefix": whether the key is one, "value": bytes, "by": int, "min": int, "max": int,
+"condition": None | "exists" | "missing" | (epoch, seq) | the value as bytes, "ttl": None | "forever" | "keep" | seconds,
 "once": a name by which it is done once, "session": whether it is of the door's session, "replica": of a get}.
 """
 
@@ -12,12 +13,13 @@ import os
 import subprocess
 import tempfile
 import urllib.parse
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple, Union
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, Tuple, Union
 
 import zmq
 
 import distrikv
 from async_bridge import AsyncBridge
+from cpp_transaction import CppTransaction
 from distrikv import protocol
 from distrikv.client import _once_id
 
@@ -34,6 +36,7 @@ class Answer(NamedTuple):
     version: Optional[Version] = None
     created: Optional[bool] = None
     ttl_ms: Optional[int] = None
+    items: Optional[List[Tuple[bytes, Optional[bytes]]]] = None  # of a prefix, whose ETag is the version
 
 
 class Unfit(Exception):
@@ -67,6 +70,8 @@ def version_of(text: Optional[str]) -> Optional[Version]:
 def condition_fields(condition: Any) -> Dict[str, str]:
     if condition is None:
         return {}
+    if isinstance(condition, bytes):
+        return {"if_value_b64": base64.b64encode(condition).decode()}
     if condition == "missing":
         return {"if_none_match": "*"}
     return {"if_match": "*" if condition == "exists" else etag(condition)}
@@ -76,15 +81,19 @@ def ttl_text(ttl: Any) -> str:
     return ttl if isinstance(ttl, str) else f"{round(ttl * 1000)}ms"
 
 
+def bounds_of(operation: Dict[str, Any]) -> Dict[str, int]:
+    return {name: operation[name] for name in ("min", "max") if name in operation}
+
+
 def batch_json(operations: List[Dict[str, Any]], atomic: bool, **more: Any) -> str:
     all_ = []
     for operation in operations:
         one: Dict[str, Any] = {"op": operation["op"]}
-        set_bytes(one, "key", operation["key"])
+        set_bytes(one, "prefix" if operation.get("prefix") else "key", operation["key"])
         if operation["op"] == "put":
             set_bytes(one, "value", operation["value"])
         if operation["op"] == "increment":
-            one["by"] = operation["by"]
+            one.update(by=operation["by"], **bounds_of(operation))
         if operation.get("ttl") is not None:
             one["ttl"] = ttl_text(operation["ttl"])
         one.update(condition_fields(operation.get("condition")))
@@ -101,7 +110,7 @@ def batch_answers(text: str, operations: List[Dict[str, Any]]) -> List[Answer]:
         code = result["error"]["code"] if "error" in result else "ok"
         created = result["status"] == 201 if operation["op"] == "put" and code == "ok" else None
         answers.append(Answer(code, get_bytes(result, "value"), version_of(result.get("etag")), created,
-                              result.get("ttl_ms")))
+                              result.get("ttl_ms"), list(map(pair_of, result["items"])) if "items" in result else None))
     return answers
 
 
@@ -132,6 +141,13 @@ class Door:
 
     def delete_all(self, **options: Any) -> Union[int, str]:
         """How many were deleted, or the code of a refusal."""
+        raise NotImplementedError
+
+    def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
+        """As distrikv.Client.transact(). The function may use this door too."""
+        raise Unfit("only the client libraries have transact")
+
+    def add(self, txn: Any, operation: Dict[str, Any]) -> None:
         raise NotImplementedError
 
 
@@ -173,7 +189,10 @@ class Http(Door):
         if "session" in operation:
             headers["X-Session"] = self.session
         if op == "increment":
-            response = self._ask("POST", f"{path}/incr?by={operation['by']}", b"", headers)
+            query = {"by": operation["by"], **bounds_of(operation)}
+            if operation.get("ttl") is not None:
+                query["ttl"] = ttl_text(operation["ttl"])
+            response = self._ask("POST", f"{path}/incr?{urllib.parse.urlencode(query)}", b"", headers)
         elif op == "touch":
             response = self._ask("POST", f"{path}/touch?ttl={ttl_text(operation['ttl'])}", b"", headers)
         else:
@@ -236,6 +255,8 @@ CODES = {"get": protocol.GET, "put": protocol.PUT, "delete": protocol.REMOVE, "i
 def python_condition(condition: Any) -> Optional[distrikv.Condition]:
     if condition is None:
         return None
+    if isinstance(condition, bytes):
+        return distrikv.if_value(condition)
     if condition == "missing":
         return distrikv.if_missing()
     return distrikv.if_exists() if condition == "exists" else distrikv.if_version(condition)
@@ -244,13 +265,15 @@ def python_condition(condition: Any) -> Optional[distrikv.Condition]:
 def python_operation(operation: Dict[str, Any]) -> distrikv.Operation:
     key, condition = operation["key"], python_condition(operation.get("condition"))
     if operation["op"] == "get":
-        return distrikv.get(key)
-    if operation["op"] == "increment":
-        return distrikv.increment(key, operation["by"], condition=condition)
+        return distrikv.get_prefix(key) if operation.get("prefix") else distrikv.get(key)
+    if operation["op"] == "check":
+        return distrikv.check_prefix(key, condition.version) if operation.get("prefix") else distrikv.check(key, condition)
     if operation["op"] == "delete":
         return distrikv.delete(key, condition=condition)
     ttl = operation.get("ttl")
     seconds = None if ttl in (None, "forever", "keep") else ttl
+    if operation["op"] == "increment":
+        return distrikv.increment(key, operation["by"], condition=condition, ttl=seconds, **bounds_of(operation))
     if operation["op"] == "touch":
         return distrikv.touch(key, seconds, condition=condition)
     return distrikv.put(key, operation["value"], True, condition=condition, ttl=seconds, keep_ttl=ttl == "keep")
@@ -258,6 +281,8 @@ def python_operation(operation: Dict[str, Any]) -> distrikv.Operation:
 
 def python_answer(operation: Dict[str, Any], result: distrikv.Result) -> Answer:
     ok = result.code == 0
+    if ok and operation.get("prefix") and operation["op"] == "get":
+        return Answer("ok", version=result.etag, items=[(item.key, item.value) for item in result.items])
     has_value = ok and operation["op"] in ("get", "increment")
     version = result.version if result.version not in (None, (0, 0)) and result.code in (0, 14) else None
     return Answer(NAMES.get(result.code, str(result.code)), result.value if has_value else None, version,
@@ -303,6 +328,12 @@ class Python(Door):
             return self.client.delete_all(**options)
         except ValueError:
             return "bad_request"
+
+    def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
+        return self.client.transact(function, timeout=timeout)
+
+    def add(self, txn: Any, operation: Dict[str, Any]) -> None:
+        txn.add(python_operation(operation))
 
 
 class Asyncio(Python):
@@ -416,6 +447,12 @@ class Cpp(Door):
         answer = self._ask_range("remove_all", options)
         return answer["error"]["code"] if "error" in answer else answer["deleted"]
 
+    def transact(self, function: Callable[[Any], Any], timeout: float = 60.0) -> Any:
+        return CppTransaction(lambda line: json.loads(self._ask(json.dumps(line)))).run(function, timeout)
+
+    def add(self, txn: Any, operation: Dict[str, Any]) -> None:
+        txn.add(batch_json([operation], True))
+
     def _ask_range(self, what: str, options: Dict[str, Any]) -> Dict[str, Any]:
         asked: Dict[str, Any] = {}
         for name, value in options.items():
@@ -446,7 +483,8 @@ class CommandLine(Door):
         if condition is not None:
             words = [b"--if-" + condition.encode()] if isinstance(condition, str) else [
                 b"--if-version", etag(condition).strip('"').encode()]
-        if op == "put" and operation.get("ttl") is not None:
+        words += [f"--{name}={bound}".encode() for name, bound in bounds_of(operation).items()]
+        if op in ("put", "increment") and operation.get("ttl") is not None:
             words += [b"--ttl", ttl_text(operation["ttl"]).encode()]
         if "once" in operation:
             words += [b"--once", operation["once"].encode()]

@@ -1,6 +1,10 @@
 // The C++ client behind lines of JSON, for run.py: a batch, as POST /v1/batch takes it, beside which there
 // may be "once", a name, and "session", whether it is of this process's session; or {"scan": {...}}, or
 // {"remove_all": {...}}. A line of answer for each.
+//
+// {"transact": TIMEOUT_MS} is answered with {"run": true} each time that the function starts, and at last
+// with
+// {} or an error. The function takes the lines of step(), and all others too, until {"return": SUCCEEDS}.
 #include <cstdio>
 #include <iostream>
 
@@ -66,21 +70,74 @@ std::string batch(Client& client, nlohmann::json& json, const std::shared_ptr<Se
   return http::batch_json(request->operations, results);
 }
 
+std::string decoded(const nlohmann::json& text) { return from_base64(text.get<std::string>()).value(); }
+
+/// One call of the transaction. Nothing if the line is none.
+std::optional<std::string> step(Transaction& transaction, const nlohmann::json& json) {
+  nlohmann::json answer = nlohmann::json::object();
+  if (json.contains("get_many")) {
+    std::vector<std::string> keys;
+    for (const auto& key : json["get_many"]) keys.push_back(decoded(key));
+    const auto values = transaction.get_many(keys);
+    if (!values) return error_line(values.error());
+    for (const auto& value : *values)
+      answer["values"].push_back(value ? nlohmann::json(to_base64(*value)) : nullptr);
+  } else if (json.contains("scan_prefix")) {
+    const auto records = transaction.scan(decoded(json["scan_prefix"]));
+    if (!records) return error_line(records.error());
+    answer["records"] = nlohmann::json::array();
+    for (const auto& [key, value] : *records)
+      answer["records"].push_back(nlohmann::json::array({to_base64(key), to_base64(value)}));
+  } else if (json.contains("put")) {
+    transaction.put(decoded(json["put"][0]), decoded(json["put"][1]));
+  } else if (json.contains("remove")) {
+    transaction.remove(decoded(json["remove"]));
+  } else if (json.contains("add")) {
+    const auto request = http::read_batch(json["add"].get<std::string>());
+    if (!request) return error_line(request.error());
+    for (const Operation& operation : request->operations) transaction.add(operation);
+  } else {
+    return std::nullopt;
+  }
+  return answer.dump() + "\n";
+}
+
+void print_answer(const std::string& line) {
+  std::fputs(line.c_str(), stdout);
+  std::fflush(stdout);
+}
+
+/// Answers lines until the input ends, or until the function of `transaction` is to return.
+Result<void> serve(Client& client, const std::shared_ptr<Session>& session, Transaction* transaction) {
+  const auto function = [&](Transaction& begun) {
+    print_answer("{\"run\":true}\n");
+    return serve(client, session, &begun);
+  };
+  for (std::string line; std::getline(std::cin, line);) {
+    auto json = nlohmann::json::parse(line, nullptr, false);
+    const auto is = [&](const char* what) { return json.is_object() && json.contains(what); };
+    if (is("return") && json["return"] == true) return {};
+    if (is("return")) break;
+    if (is("transact")) {
+      const auto done = client.transact(function, {}, std::chrono::milliseconds(json["transact"].get<int>()));
+      print_answer(done ? "{}\n" : error_line(done.error()));
+    } else if (const auto answer = transaction != nullptr ? step(*transaction, json) : std::nullopt) {
+      print_answer(*answer);
+    } else {
+      print_answer(is("scan")         ? scan(client, json["scan"])
+                   : is("remove_all") ? remove_all(client, json["remove_all"])
+                                      : batch(client, json, session));
+    }
+  }
+  return Error{Errc::internal, "the function failed"};
+}
+
 }  // namespace
 }  // namespace dkv
 
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   dkv::Client client({.seeds = {argv[1]}});
-  const auto session = std::make_shared<dkv::Session>();
-  for (std::string line; std::getline(std::cin, line);) {
-    auto json = nlohmann::json::parse(line, nullptr, false);
-    const auto is = [&](const char* what) { return json.is_object() && json.contains(what); };
-    const std::string answer = is("scan")         ? dkv::scan(client, json["scan"])
-                               : is("remove_all") ? dkv::remove_all(client, json["remove_all"])
-                                                  : dkv::batch(client, json, session);
-    std::fputs(answer.c_str(), stdout);
-    std::fflush(stdout);
-  }
+  static_cast<void>(dkv::serve(client, std::make_shared<dkv::Session>(), nullptr));
   return 0;
 }

@@ -7,16 +7,21 @@ what the case asks; FAILED. Exit codes: 0 all hold, 1 not.
 """
 
 import argparse
+import contextlib
 import os
 import sys
 import time
 import traceback
+import unittest
 import uuid
 from typing import Any, Callable, Dict, List, Optional
 
+import distrikv
 from doors import Answer, Asyncio, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
 
 BINARY = bytes(range(256))
+SPREAD = [bytes([byte]) for byte in b"abcdefgh"]  # names that hardly ever share a shard
+raises = unittest.TestCase().assertRaises
 
 
 class Keys:
@@ -43,13 +48,19 @@ class Keys:
     def delete(self, name: bytes, condition: Any = None) -> Answer:
         return self._one("delete", name, condition=condition)
 
-    def increment(self, name: bytes, by: int = 1, condition: Any = None) -> Answer:
-        return self._one("increment", name, by=by, condition=condition)
+    def increment(self, name: bytes, by: int = 1, condition: Any = None, **more: Any) -> Answer:
+        return self._one("increment", name, by=by, condition=condition, **more)
 
-    def batch(self, *operations: Dict[str, Any], atomic: bool = True, once: Optional[str] = None) -> List[Answer]:
+    def batch(self, *operations: Dict[str, Any], atomic: bool = True, once: Optional[str] = None,
+              spread: bool = False) -> List[Answer]:
+        """The keys of an atomic batch get one hash tag, unless it is `spread`."""
         self.calls += 1
-        tag = b"{" + self.prefix + b"}" if atomic else self.prefix
+        tag = b"{" + self.prefix + b"}" if atomic and not spread else self.prefix
         return self.door.batch([{**operation, "key": tag + operation["key"]} for operation in operations], atomic, once)
+
+    def transact(self, function: Callable[[Any], Any], **options: Any) -> Any:
+        self.calls += 1
+        return self.door.transact(function, **options)
 
     def once(self, op: str, name: bytes, once: str, **more: Any) -> Answer:
         return self._one(op, name, once=self.prefix.decode() + once, **more)
@@ -247,14 +258,137 @@ def an_atomic_batch_that_fails_leaves_nothing(keys: Keys) -> None:
     expect(too_large[1], "too_large")
 
 
-def an_atomic_batch_is_of_one_slot(keys: Keys) -> None:
-    keys.calls += 1
-    refused = keys.door.batch([{"op": "put", "key": keys.prefix + bytes([byte]), "value": b"v"} for byte in b"abcdef"],
-                              True)
-    for answer in refused:
-        expect(answer, "bad_request")
-    for byte in b"abcdef":
-        expect(keys.get(bytes([byte])), "not_found")
+def an_atomic_batch_is_of_any_keys(keys: Keys) -> None:
+    adds = [{"op": "increment", "key": name, "by": 1} for name in SPREAD]
+    for _ in range(2):
+        done = keys.batch({"op": "check", "key": b"z", "condition": "missing"}, *adds, spread=True, once=keys.prefix.decode())
+        assert [answer.value for answer in done[1:]] == [b"1"] * len(adds), done
+    failed = keys.batch(*adds, {"op": "put", "key": b"z", "value": b"v", "condition": "exists"}, spread=True)
+    assert [answer.code for answer in failed] == ["aborted"] * len(adds) + ["condition_failed"], failed
+    for written, read in zip(done[1:], keys.batch(*({"op": "get", "key": name} for name in SPREAD), spread=True)):
+        assert (read.value, read.version) == (b"1", written.version), (written, read)
+
+
+def a_check_tests_a_condition_and_writes_nothing(keys: Keys) -> None:
+    version = expect(keys.put(b"k", BINARY), "ok").version
+    for condition, holds in ((version, True), ("exists", True), (BINARY, True), ((1, 2**40), False), ("missing", False),
+                             (BINARY[1:], False), (b"", False)):
+        done = keys.batch({"op": "check", "key": b"k", "condition": condition}, {"op": "increment", "key": b"n", "by": 1},
+                          spread=True)
+        assert [answer.code for answer in done] == (["ok", "ok"] if holds else ["condition_failed", "aborted"]), (condition, done)
+    expect(keys.get(b"k"), "ok", BINARY, version=version)
+    expect(keys.get(b"n"), "ok", b"3")
+
+
+def a_condition_is_a_value(keys: Keys) -> None:
+    def swap(old: bytes, new: bytes) -> Answer:
+        return keys.batch({"op": "put", "key": b"k", "value": new, "condition": old}, atomic=False)[0]
+    expect(swap(b"", b"1"), "condition_failed", version="none")
+    expect(keys.put(b"k", b""), "ok")
+    version = expect(swap(b"", b"1"), "ok").version
+    expect(swap(b"", b"2"), "condition_failed", version=version)
+    expect(keys.get(b"k"), "ok", b"1")
+
+
+def a_counter_has_bounds_and_a_first_ttl(keys: Keys) -> None:
+    expect(keys.increment(b"n", -1, min=0), "condition_failed")
+    expect(keys.get(b"n"), "not_found")
+    expect(keys.increment(b"n", 2, max=3, ttl=3600), "ok", b"2")
+    expect(keys.increment(b"n", 2, max=3), "condition_failed")
+    expect(keys.increment(b"n", 1, max=3, ttl=7200), "ok", b"3")
+    expect(keys.increment(b"n", -8, min=-5, max=-5), "ok", b"-5")
+    assert 3_000_000 < expect(keys.get(b"n"), "ok", b"-5").ttl_ms <= 3_600_000
+    expect(keys.increment(b"n", min=1, max=0), "bad_request")
+
+
+def a_prefix_has_an_etag_that_detects_phantoms(keys: Keys) -> None:
+    def read() -> Answer:
+        return expect(keys.batch({"op": "get", "key": b"p/", "prefix": True}, spread=True)[0], "ok")
+
+    def write_if(seen: Answer, name: bytes) -> str:
+        return keys.batch({"op": "check", "key": b"p/", "prefix": True, "condition": seen.version},
+                          {"op": "put", "key": name, "value": BINARY}, spread=True)[0].code
+    empty = read()
+    assert empty.items == []
+    assert [write_if(empty, b"p/a"), write_if(empty, b"p/b")] == ["ok", "condition_failed"]
+    keys.batch(*({"op": "put", "key": b"p/" + name, "value": BINARY} for name in SPREAD), atomic=False)
+    full = read()
+    assert full.items == [(keys.prefix + b"p/" + name, BINARY) for name in SPREAD], full
+    assert [write_if(full, b"p"), write_if(full, b"p/a"), write_if(full, b"p")] == ["ok", "ok", "condition_failed"]
+    expect(keys.batch({"op": "get", "key": b"p/", "prefix": True}, atomic=False)[0], "bad_request")
+
+
+def a_transaction_sees_its_own_writes(keys: Keys) -> None:
+    a, b, c, d, e = (keys.prefix + name for name in SPREAD[:5])
+    keys.batch(*({"op": "put", "key": name, "value": b"1"} for name in SPREAD[:3]), atomic=False)
+    written = {b: b"3", c: b"", d: BINARY, e: b"-1"}
+
+    def function(txn: Any) -> str:
+        assert txn.get_many([a, d, a]) == [b"1", None, b"1"]
+        txn.delete(a)
+        txn.put(c, b"")
+        txn.put(d, BINARY)
+        keys.door.add(txn, {"op": "increment", "key": b, "by": 2})
+        keys.door.add(txn, {"op": "increment", "key": e, "by": -1})
+        assert txn.get_many([a, *written]) == [None, *written.values()]
+        assert list(txn.scan(keys.prefix).items()) == list(written.items())
+        expect(keys.get(b"a"), "ok", b"1")
+        return "result"
+    assert keys.transact(function) == "result"
+    assert dict(keys.door.scan(prefix=keys.prefix)) == written
+
+
+def a_transaction_never_sees_a_torn_state(keys: Keys) -> None:
+    seen: List[Any] = []
+
+    def function(txn: Any) -> None:
+        first = txn.get(keys.prefix + b"a")
+        if not seen:
+            keys.batch(*({"op": "put", "key": name, "value": b"1"} for name in SPREAD), spread=True)
+        for name in b"b", b"a":  # not even if it catches the conflict, and reads on
+            try:
+                seen.append((first, txn.get(keys.prefix + name)))
+            except distrikv.Conflict:
+                seen.append("conflict")
+        keys.door.add(txn, {"op": "increment", "key": keys.prefix + b"runs", "by": 1})
+    keys.transact(function)
+    assert seen == ["conflict", "conflict", (b"1", b"1"), (b"1", b"1")], seen
+    expect(keys.get(b"runs"), "ok", b"1")
+
+
+def a_transaction_reruns_after_a_phantom(keys: Keys) -> None:
+    def function(txn: Any) -> None:
+        count = len(txn.scan(keys.prefix + b"p/"))
+        if count < 3:
+            keys.put(b"p/%d" % count, b"v")
+        txn.put(keys.prefix + b"count", b"%d" % count)
+    keys.transact(function)
+    expect(keys.get(b"count"), "ok", b"3")
+
+
+def a_transaction_that_fails_writes_nothing(keys: Keys) -> None:
+    runs: List[str] = []
+
+    def function(txn: Any, problem: str) -> None:
+        runs.append(problem)
+        txn.get(keys.prefix + b"read")
+        txn.put(keys.prefix + b"written", b"v")
+        if problem == "exception":
+            raise KeyError
+        if problem == "condition":
+            keys.door.add(txn, {"op": "increment", "key": keys.prefix + b"n", "by": -1, "min": 0})
+        if problem == "read":
+            with contextlib.suppress(distrikv.TooLarge):
+                txn.get(b"k" * 481)
+        if problem == "conflict":
+            keys.increment(b"read")
+    errors = {"exception": KeyError, "condition": distrikv.ConditionFailed, "read": distrikv.TooLarge,
+              "conflict": distrikv.Conflict}
+    for problem, error in errors.items():
+        with raises(error):
+            keys.transact(lambda txn: function(txn, problem), timeout=0.05 if problem == "conflict" else 60)
+    assert runs[:4] == list(errors), runs
+    expect(keys.get(b"written"), "not_found")
 
 
 def a_batch_is_of_any_keys(keys: Keys) -> None:
@@ -405,7 +539,10 @@ CASES: List[Callable[[Keys], None]] = [
     a_condition_is_that_there_is_a_record_or_none, a_touch_takes_conditions, an_increment_takes_conditions,
     a_counter_counts, what_is_no_number_stays,
     a_record_lives_as_long_as_it_was_given, a_record_whose_time_is_over_is_gone,
-    an_atomic_batch_is_done_as_a_whole, an_atomic_batch_that_fails_leaves_nothing, an_atomic_batch_is_of_one_slot,
+    an_atomic_batch_is_done_as_a_whole, an_atomic_batch_that_fails_leaves_nothing, an_atomic_batch_is_of_any_keys,
+    a_check_tests_a_condition_and_writes_nothing, a_condition_is_a_value, a_counter_has_bounds_and_a_first_ttl,
+    a_prefix_has_an_etag_that_detects_phantoms, a_transaction_sees_its_own_writes, a_transaction_never_sees_a_torn_state,
+    a_transaction_reruns_after_a_phantom, a_transaction_that_fails_writes_nothing,
     a_batch_is_of_any_keys, a_scan_is_in_order, a_prefix_has_direct_children,
     all_keys_of_a_range_are_counted_and_deleted, a_write_with_a_name_is_done_once,
     a_write_that_was_not_done_stays_so_by_its_name, a_batch_with_a_name_is_done_once,

@@ -84,6 +84,9 @@ class Attempt:
     def _is_replaced(self, key: bytes) -> bool:
         return key in self._writes and self._writes[key][0].code in (PUT, REMOVE)
 
+    def _was_read(self, read: Operation) -> bool:
+        return read.key in self._prefixes if read.is_prefix else read.key in self._values
+
     def _visible(self, key: bytes, value: Optional[bytes]) -> Optional[bytes]:
         """The stored value after the buffered writes."""
         for write in self._writes.get(key, ()):
@@ -101,7 +104,7 @@ class Attempt:
         self._require_running()
         if self.failure is not None:
             raise self.failure
-        new = [one for one in dict.fromkeys(gets) if one.key not in (self._prefixes if one.is_prefix else self._values)]
+        new = [one for one in dict.fromkeys(gets) if not self._was_read(one)]
         if not new:
             return
         self._is_reading = True

@@ -6,14 +6,15 @@ import random
 import unittest
 
 from distrikv import Session, protocol, slot_of
-from distrikv.call import Verdict, judge
+from distrikv.call import Verdict, home_key, judge
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 TYPES = {"operations": protocol.TYPE_OPERATIONS, "topology": protocol.TYPE_TOPOLOGY, "status": protocol.TYPE_STATUS,
          "control": protocol.TYPE_CONTROL, "scan": protocol.TYPE_SCAN}
 CODES = {"get": protocol.GET, "put": protocol.PUT, "remove": protocol.REMOVE, "increment": protocol.INCREMENT,
-         "touch": protocol.TOUCH}
-CONDITIONS = {"version": protocol.IF_VERSION, "exists": protocol.IF_EXISTS, "missing": protocol.IF_MISSING}
+         "touch": protocol.TOUCH, "check": protocol.CHECK, "delete": protocol.REMOVE}
+CONDITIONS = {"version": protocol.IF_VERSION, "exists": protocol.IF_EXISTS, "missing": protocol.IF_MISSING,
+              "value": protocol.IF_VALUE}
 
 
 def load(*path):
@@ -33,13 +34,15 @@ def operation(meaning):
                               report_created=meaning.get("report_created", False),
                               condition=condition(meaning.get("condition")), amount=meaning.get("amount", 0),
                               ttl_ms=meaning.get("ttl_ms") if isinstance(meaning.get("ttl_ms"), int) else None,
-                              keep_ttl=meaning.get("ttl_ms") == "keep")
+                              keep_ttl=meaning.get("ttl_ms") == "keep", is_prefix=meaning.get("prefix", False),
+                              bounds=(meaning.get("min", protocol.MIN_AMOUNT), meaning.get("max", protocol.MAX_AMOUNT)))
 
 
 def condition(meaning):
     if meaning is None:
         return None
-    return protocol.Condition(CONDITIONS[meaning["kind"]], (meaning.get("epoch", 0), meaning.get("seq", 0)))
+    return protocol.Condition(CONDITIONS[meaning["kind"]], (meaning.get("epoch", 0), meaning.get("seq", 0)),
+                              bytes.fromhex(meaning.get("value_hex", "")))
 
 
 def expected_moved(meaning):
@@ -136,7 +139,8 @@ class Vectors(unittest.TestCase):
                     ack=["committed", "local"].index(meaning.get("ack", "committed")),
                     client_id=meaning["client_id"], number=meaning["number"], control=expected_control(meaning),
                     atomic=meaning.get("atomic", False), scan=expected_scan(meaning), numbers=numbers_of(meaning),
-                    session=session_of(meaning), whole=meaning.get("whole", False))
+                    session=session_of(meaning), whole=meaning.get("whole", False),
+                    answers_early=meaning.get("answers_early", False))
                 self.assertEqual(data.hex(), vector["hex"])
 
     def test_answers_say_what_is_sent_again(self):
@@ -197,6 +201,16 @@ class Slots(unittest.TestCase):
         for vector in vectors:
             with self.subTest(vector):
                 self.assertEqual(slot_of(bytes.fromhex(vector["key_hex"])), vector["slot"])
+
+    def test_every_home_vector_agrees(self):
+        vectors = load("topology", "slot_vectors.json")["homes"]
+        self.assertGreater(len(vectors), 2)
+        shards = {number: protocol.Shard(number, store, 1, 1, [], [], store) for number, store in enumerate(("lmdb", "memory"))}
+        for vector in vectors:
+            with self.subTest(vector):
+                owners = [int(slot in vector["volatile_slots"]) for slot in range(protocol.SLOT_COUNT)]
+                topology = protocol.Topology(1, 1, "test", {}, shards, [], owners)
+                self.assertEqual(slot_of(home_key(topology, list(map(operation, vector["operations"])))), vector["home"])
 
 
 if __name__ == "__main__":
