@@ -314,7 +314,8 @@ void PrimaryActor::release_hold(TimePoint now, Effects& out) {
 }
 
 bool PrimaryActor::is_overloaded() const {
-  return commits_.unsent_bytes() >= state_.copy.share().waiting.cap(options_.max_owed_bytes);
+  const std::size_t limit = state_.copy.share().waiting.cap(options_.max_owed_bytes);
+  return commits_.unsent_bytes() + std::min(transactions_.bytes(), limit / 2) >= limit;
 }
 
 // ---- transactions

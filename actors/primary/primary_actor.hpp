@@ -130,7 +130,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
   void invite_retry(rpc::Reply& reply) const;
   void release_hold(TimePoint now, Effects& out);
-  /// Unsent replies and snapshot chunks have reached their memory limit.
+  /// Unsent replies and messages have reached their memory limit. Transactions may take half of it.
   bool is_overloaded() const;
 
   bool is_held(std::optional<SlotId> slot) const override;

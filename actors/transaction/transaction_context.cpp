@@ -112,12 +112,14 @@ void TransactionContext::send(const Address& to, TransactionStep&& message, Effe
 
 void TransactionContext::post(const Address& to, TransactionStep&& message, Seq depends_on,
                               bool vouches_for_writes) {
-  if (posted_->used() >= budget()) return;
+  if (posted_->used() >= budget() / 2) return;
   const auto posted = std::make_shared<std::pair<TransactionStep, MemoryCharge>>(std::move(message), posted_);
-  posted->second.set(kTransactionEntryBytes + posted->first.payload.size());
+  const std::size_t bytes = kTransactionEntryBytes + posted->first.payload.size();
+  posted->second.set(bytes);
   outbox_.post({.topic = Topic::transaction,
                 .depends_on = depends_on,
                 .needs_lease = rules.needs_lease,
+                .bytes = bytes,
                 .send = [this, to, posted, vouches_for_writes](TimePoint, Effects& out) {
                   if (!vouches_for_writes || !state.lacks_copies()) send(to, std::move(posted->first), out);
                 }});

@@ -42,7 +42,7 @@ class TransactionHost {
 
 class TransactionContext {
  public:
-  /// All references must outlive it. The copy's memory share caps `max_bytes`.
+  /// All references must outlive it. `max_bytes` is the primary's limit for unsent replies.
   TransactionContext(PrimaryState& primary, Executor& its_executor, Outbox& outbox, TransactionHost& its_host,
                      const TransactionRules& its_rules, std::size_t max_bytes)
       : state(primary),
@@ -83,6 +83,7 @@ class TransactionContext {
   /// Nothing if a new transaction or part may begin. The last one may exceed the budget.
   std::optional<Error> lacks_memory() const;
   MemoryCharge charge(std::size_t bytes) const;
+  std::size_t used_bytes() const { return used_->used(); }
 
   // Steps.
 

@@ -46,6 +46,8 @@ class Transactions {
   /// Fails all clients. Nothing may be called afterwards but status().
   void abandon(const std::string& reason, Effects& out);
 
+  /// The memory of transactions, parts and records, without unsent steps.
+  std::size_t bytes() const { return context_.used_bytes(); }
   bool has_clients() const { return driver_.size() != 0 || decisions_.has_clients(); }
   /// What this primary holds now. The counters are the member's.
   TransactionStatus status(TimePoint now) const {

@@ -126,7 +126,7 @@ TEST(PeerMessage, HasAVectorAndItsReleasedFeature) {
     if (last_of_feature != released.end()) {
       EXPECT_EQ(feature, last_of_feature->second) << type;
     } else {
-      EXPECT_TRUE(feature > peer::kIdentityFeature && feature <= peer::kNewestFeature) << type;
+      EXPECT_TRUE(feature >= peer::kIdentityFeature && feature <= peer::kNewestFeature) << type;
     }
   }
   EXPECT_EQ(peer::feature_of(peer::NodeQuery{1, compat::kAsksForUsers}), 4U);

@@ -338,6 +338,18 @@ peer::Body body_of(const json& meaning) {
     const json& answer = meaning.at("source_checked");
     return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};
   }
+  if (meaning.contains("transaction_step")) {
+    const json& step = meaning.at("transaction_step");
+    return peer::TransactionStep{
+        .shard = ShardId{step.at("shard")},
+        .from = ShardId{step.at("from")},
+        .kind = peer::TransactionStep::Kind{step.at("step").get<std::uint8_t>()},
+        .attempt = {ShardId{step.at("from")}, Epoch{step.at("epoch")}, step.at("number")},
+        .home = SlotId{step.at("home")},
+        .clock = step.at("clock"),
+        .slot = SlotId{step.at("slot")},
+        .version = {Epoch{step.at("intent_epoch")}, Seq{step.at("intent_seq")}}};
+  }
   if (meaning.contains("identity")) {
     const json& identity = meaning.at("identity");
     return peer::Identity{identity.at("founders").get<std::vector<std::uint64_t>>(),

@@ -87,6 +87,20 @@ TEST_F(Admission, ARequestThatWaitsForTheDiskBlocksOnlyItsConnection) {  // R26
   EXPECT_EQ(queue_.wake_at(), kNever);
 }
 
+TEST_F(Admission, LockedRequestsDelayTheirConnectionOnlyOnce) {
+  constexpr WaitFor kLock{WaitReason::lock};
+  submit(1, "a", kLock);
+  submit(2, "a", kLock);
+  submit(3, "a");
+  submit(4, "b", kLock);
+  EXPECT_EQ(end_turn(99ms), RequestIds{});
+  EXPECT_EQ(end_turn(1ms), RequestIds{});
+  EXPECT_EQ(end_turn(), RequestIds{3});
+  EXPECT_EQ(refusals(), (Refusals{{1, Errc::unavailable}, {2, Errc::unavailable}}));
+  end_turn(1900ms);
+  EXPECT_EQ(refusals(), (Refusals{{4, Errc::unavailable}}));
+}
+
 TEST_F(Admission, PagesThatArriveEarlyLetNoRequestOvertake) {  // R26
   submit(1, "a", kDisk);
   submit(2, "a", kDisk);
