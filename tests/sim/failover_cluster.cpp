@@ -514,12 +514,14 @@ void FailoverCluster::read_pair(std::size_t client) {
 
 // Scans.
 
-void FailoverCluster::start_scanners(std::size_t scanners, std::uint64_t seed, TimePoint until) {
+void FailoverCluster::start_scanners(std::size_t scanners, std::uint64_t seed, TimePoint until,
+                                     std::vector<std::string> transaction_keys) {
   ScannersOptions options;
   options.count = scanners;
   options.seed = seed;
   options.until = until;
   options.keys = all_keys();
+  options.keys.insert(options.keys.end(), transaction_keys.begin(), transaction_keys.end());
   options.topology = [this](std::uint64_t version) {
     return version == 0 ? newest() : topologies_.at(version);
   };
@@ -549,6 +551,7 @@ std::vector<std::string> FailoverCluster::all_keys() const {
 void FailoverCluster::note_scanned(std::size_t client, const std::string& key, const OperationResult& result,
                                    TimePoint asked) {
   if (key.starts_with(Repeaters::kKeys)) return;  // who write them know best
+  if (key.starts_with(TransactionClient::kKeys)) return transactions_.note_read(key, result, asked);
   linear::Operation read =
       linear::asked(static_cast<std::uint32_t>(client), OpCode::get, key, "", asked.time_since_epoch());
   linear::answered(read, result, false, time());
@@ -682,11 +685,12 @@ void FailoverCluster::check_prefixes() {
 // ---- what must hold in the end
 
 /// Of every shard that is led, its last event.
-std::vector<Position> FailoverCluster::heads() {
-  std::vector<Position> heads;
-  for (const ShardInfo& shard : world_.topology().shards) {
+std::map<ShardId, Position> FailoverCluster::heads() {
+  std::map<ShardId, Position> heads;
+  const TopologyPtr newest = this->newest();
+  for (const ShardInfo& shard : newest->shards) {
     const NodeId node = leader(shard.id);
-    heads.push_back(node == NodeId{} ? Position{} : member(node, shard.id)->primary()->copy().last());
+    if (node != NodeId{}) heads[shard.id] = member(node, shard.id)->primary()->copy().last();
   }
   return heads;
 }
@@ -696,6 +700,7 @@ void FailoverCluster::finish(Duration rest) {
   run_for(rest);
   owners_ = newest()->slots;
   for (const std::string& key : all_keys()) read_in_the_end(key);
+  transactions_.read_all();
   run_for(kLastReadsBefore);
   run_until("all is told of what expired last", kMostExpiries,
             [this, last = heads(), since = world_.now()]() mutable {
@@ -713,6 +718,7 @@ void FailoverCluster::finish(Duration rest) {
   check_alarms();
   add_expiries();
   judge_history();
+  transactions_.judge(heads());
   result_.trace_hash = world_.trace_hash();
 }
 
@@ -794,7 +800,7 @@ void FailoverCluster::check_slots() {
   const TopologyPtr newest = this->newest();
   if (newest->placement == 0) return;
   if (newest->slots != newest->goal) violated("in the end slots are still on their way");
-  std::map<ShardId, Position> ends;
+  const std::map<ShardId, Position> ends = heads();
   for (const ShardInfo& shard : newest->shards) {
     const NodeId node = leader(shard.id);
     if (node == NodeId{}) continue;
@@ -806,7 +812,6 @@ void FailoverCluster::check_slots() {
       return true;
     });
     if (!read) violated(shard.name + " cannot be read: " + read.error().message);
-    ends[shard.id] = member(node, shard.id)->primary()->copy().last();
   }
   if (std::none_of(newest->shards.begin(), newest->shards.end(),
                    [&](const ShardInfo& shard) { return is_weak(shard.id) || !ends.contains(shard.id); })) {
@@ -866,6 +871,7 @@ std::shared_ptr<Topology> simulated_nodes(std::uint64_t id, std::size_t nodes, s
   auto topology = std::make_shared<Topology>();
   topology->name = "simulated";
   topology->id = id;
+  topology->transactions = true;
   for (std::size_t i = 1; i <= nodes; ++i) {
     NodeInfo node;
     node.id = NodeId{static_cast<std::uint32_t>(i)};

@@ -20,6 +20,7 @@
 #include "tests/sim/replica_reads.hpp"
 #include "tests/sim/scanners.hpp"
 #include "tests/sim/sim_world.hpp"
+#include "tests/sim/transaction_client.hpp"
 #include "tests/sim/watchers.hpp"
 
 namespace dkv::sim {
@@ -34,6 +35,7 @@ struct FailoverResult {
   std::uint64_t reads = 0;
   std::uint64_t replica_reads = 0;
   std::uint64_t atomic_batches = 0;  // done
+  std::uint64_t transactions = 0;    // across shards, done
   std::uint64_t conditions_held = 0;
   std::uint64_t types_read = 0;
   std::uint64_t conditions_failed = 0;
@@ -117,8 +119,10 @@ class FailoverCluster {
   void give_types() { has_types_ = true; }
   /// Clients who send their writes until they are answered, until then.
   void start_repeaters(std::size_t repeaters, std::uint64_t seed, TimePoint until);
-  /// Clients who scan what start_clients()'s write, until then.
-  void start_scanners(std::size_t scanners, std::uint64_t seed, TimePoint until);
+  /// Clients who scan what start_clients()'s write, and these keys of transactions, until then.
+  void start_scanners(std::size_t scanners, std::uint64_t seed, TimePoint until,
+                      std::vector<std::string> transaction_keys = {});
+  TransactionClient& transactions() { return transactions_; }
   /// One operation at one node, whose outcome counts as any client's.
   void put(NodeId node, const std::string& key, const std::string& value);
   void get(NodeId node, const std::string& key);
@@ -178,7 +182,7 @@ class FailoverCluster {
   void add_expiries();
   void guess_again(ShardId shard);
   void read_in_the_end(const std::string& key);
-  std::vector<Position> heads();
+  std::map<ShardId, Position> heads();
   void check_final_state();
   void check_slots();
   void judge_watchers();
@@ -201,6 +205,7 @@ class FailoverCluster {
   std::unique_ptr<Watchers> watchers_;
   std::unique_ptr<Repeaters> repeaters_;
   std::unique_ptr<Scanners> scanners_;
+  TransactionClient transactions_{*this};
   FailoverResult result_;
   backup::Rules backup_rules_;
   std::map<std::string, Position> told_;  // the version of each key that any client was told last

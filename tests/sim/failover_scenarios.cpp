@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/keeper/keeper_actor.hpp"
+#include "tests/sim/life.hpp"
 #include "tests/sim/scenario_steps.hpp"
 #include "tests/sim/small_limits.hpp"
 #include "topology/codec.hpp"
@@ -555,7 +556,7 @@ const std::vector<Scenario>& scenarios() {
 const Scenario* find_scenario(const std::string& name) {
   for (const auto* all :
        {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
-        &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios()}) {
+        &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(), &transaction_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -579,6 +580,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
     while (node < id * scenario.members) shard.replicas.push_back(NodeId{++node});
   }
   topology->slots.fill(kShard);
+  if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;
   if (breaks) breaks(options);

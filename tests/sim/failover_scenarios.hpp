@@ -19,6 +19,7 @@ struct Scenario {
   std::size_t first_keeper = 0;  // the node of the first, others follow; 0: the one behind the members
   std::size_t shards = 1;        // all slots are the first one's
   bool has_readers = false;
+  bool spreads_slots = false;  // over all shards instead
 };
 
 const std::vector<Scenario>& scenarios();
@@ -32,6 +33,7 @@ const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
 const std::vector<Scenario>& damage_scenarios();
+const std::vector<Scenario>& transaction_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 

@@ -5,6 +5,7 @@
 #include "actors/keeper/keeper_actor.hpp"
 #include "tests/sim/backups.hpp"
 #include "tests/sim/small_limits.hpp"
+#include "tests/sim/transactors.hpp"
 #include "topology/codec.hpp"
 #include "topology/placement.hpp"
 
@@ -27,6 +28,13 @@ NodeOptions node_options(const FailoverOptions& options) {
   // So that a watch can resume after a long pause.
   if (options.watches && options.seed % 3 == 1) node.log_retain_bytes = 16 << 20;
   node.copy.has_readers = options.slow_reads;
+  if (options.transactions) {
+    // Their outcomes take room, and move with their slots.
+    node.copy.max_bytes = 1 << 20;
+    node.primary.slots_chunk_bytes = 2'000;
+    // Then a failover is over before an attempt times out.
+    if (options.seed % 3 == 0) node.timing = timing_of(Failover::fast);
+  }
   if (options.breaks) options.breaks(node);
   return node;
 }
@@ -54,9 +62,14 @@ FailoverResult Life::go() {
   world_.start_all();
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();
-  cluster_.start_clients(kClients, kKeys, until);
+  cluster_.start_clients(options_.transactions ? 1 : kClients, kKeys, until);
+  std::optional<Transactors> transactors;
+  if (options_.transactions) transactors.emplace(cluster_, options_.seed, troubles_end_);
+  if (options_.transactions && options_.causes_faults) disturb_transactions();
   if (options_.repeats) cluster_.start_repeaters(kRepeaters, options_.seed, until);
-  if (options_.scans) cluster_.start_scanners(kScanners, options_.seed, until);
+  if (options_.scans)
+    cluster_.start_scanners(kScanners, options_.seed, until,
+                            transactors ? transactors->keys() : std::vector<std::string>());
   if (options_.watches) cluster_.start_watchers(kWatchers, options_.seed);
   cluster_.backup_rules() = options_.backup_rules;
   std::optional<Backups> backups;
@@ -70,6 +83,7 @@ FailoverResult Life::go() {
   cluster_.result().page_loads = world_.read_costs().loads;
   world_.slow_reads({});
   cluster_.finish(rest_);
+  if (transactors) transactors->expect_progress();
   return cluster_.result();
 }
 
@@ -133,6 +147,26 @@ void Life::restart_move(const Topology& topology, const ShardInfo& source, NodeI
   world_.at(restart, [this, node = source.primary, shard = source.id, goal = topology.goal] {
     world_.stall_disk(node, shard, {});
     cluster_.set_goal(goal, node);
+  });
+}
+
+/// Prepares and commits come late or twice, and a primary fails just after it has promised something.
+void Life::disturb_transactions() {
+  const std::uint64_t late_per_million = setup_.below(2) * setup_.below(150'000);
+  const std::uint64_t failures_per_million = setup_.below(4'000);
+  world_.intercept([=, this](const Address& from, const peer::Body& body, const auto& deliver) {
+    using Kind = peer::TransactionStep::Kind;
+    const auto* step = std::get_if<peer::TransactionStep>(&body);
+    if (step == nullptr) return deliver();
+    const Kind kind = step->kind;
+    const bool is_promise = kind == Kind::vote || kind == Kind::commit || kind == Kind::applied;
+    if (is_promise && random().chance(failures_per_million)) {
+      ++cluster_.result().faults;
+      random().chance(500'000) ? crash(from.node) : isolate(from.node);
+    }
+    const bool is_late = (kind == Kind::prepare || kind == Kind::commit) && random().chance(late_per_million);
+    if (!is_late || random().chance(700'000)) deliver();
+    if (is_late) world_.at(world_.now() + random().between(Duration{1ms}, Duration{600ms}), deliver);
   });
 }
 

@@ -25,7 +25,8 @@ struct FailoverOptions {
   bool moves = true;                           // slots go from shard to shard
   std::function<void(NodeOptions&)> breaks{};  // a rule, to see that it would be noticed
   backup::Rules backup_rules{};
-  bool slow_reads = false;  // the stores are mostly not cached
+  bool slow_reads = false;    // the stores are mostly not cached
+  bool transactions = false;  // with clients who run them, and faults that aim at their messages
 };
 
 class Life {
@@ -68,6 +69,7 @@ class Life {
   void disturb_move();
   void restart_move(const Topology& topology, const ShardInfo& source, NodeId destination);
   void pause_watcher();
+  void disturb_transactions();
 
   FailoverOptions options_;
   Random setup_;

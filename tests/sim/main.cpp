@@ -32,6 +32,7 @@ struct Options {
   bool damage = false;
   bool mixed = false;
   bool min_in_sync = false;
+  bool transactions = false;
 };
 
 double seconds_since(std::chrono::steady_clock::time_point began) {
@@ -53,26 +54,29 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.types = asked.types;
   options.slow_reads = asked.slow_reads;
   options.backups = asked.backups;
+  options.transactions = asked.transactions;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
-  const FailoverResult result = asked.damage        ? run_damage(options)
-                                : folders           ? run_folders(options)
-                                : layout            ? run_layout(options)
-                                : asked.min_in_sync ? run_min_in_sync(options)
-                                                    : run_failover(options);
+  const FailoverResult result = asked.damage         ? run_damage(options)
+                                : folders            ? run_folders(options)
+                                : layout             ? run_layout(options)
+                                : asked.min_in_sync  ? run_min_in_sync(options)
+                                : asked.transactions ? run_transactions(options)
+                                                     : run_failover(options);
   if (asked.only_failures && result.violations.empty()) return true;
   std::printf(
       "seed %llu: trace %016llx, %llu writes, %llu reads, %llu replica reads, %llu pages, %llu replica "
       "pages, %llu scans, %llu continued, %llu faults, %llu take-overs, %llu hand-overs, %llu moves, %llu "
       "wiped, %llu "
-      "set back, %llu copies, %llu commands, %llu nodes and %llu shards removed, %llu restore points, %.3f s%s\n",
+      "set back, %llu copies, %llu commands, %llu nodes and %llu shards removed, %llu restore points, %llu "
+      "transactions, %.3f s%s\n",
       ull{seed}, ull{result.trace_hash}, ull{result.acknowledged_writes}, ull{result.reads},
       ull{result.replica_reads}, ull{result.pages}, ull{result.replica_pages}, ull{result.scans},
       ull{result.scans_continued}, ull{result.faults}, ull{result.take_overs}, ull{result.hand_overs},
       ull{result.moves}, ull{result.wiped}, ull{result.set_back}, ull{result.copies}, ull{result.commands},
-      ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, seconds_since(began),
-      result.violations.empty() ? "" : "  FAILED");
+      ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, ull{result.transactions},
+      seconds_since(began), result.violations.empty() ? "" : "  FAILED");
   return judge(result.violations);
 }
 
@@ -126,6 +130,7 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(30, 86400));
   app.add_flag("--watches", options.watches, "with clients who watch, too");
   app.add_flag("--repeats", options.repeats, "with clients who send writes again and read by sessions, too");
+  app.add_flag("--transactions", options.transactions, "with transactions across shards");
   app.add_flag("--slow-reads", options.slow_reads, "the stores are mostly not cached");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
   app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");
@@ -159,7 +164,7 @@ int main(int argc, char** argv) {
     bool held = true;
     for (const auto* all :
          {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
-          &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios()}) {
+          &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(), &transaction_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

@@ -6,6 +6,13 @@
 
 namespace dkv::sim {
 
+namespace {
+template <SafetyRule TransactionRules::*kRule>
+void without(NodeOptions& options) {
+  options.primary.transactions.*kRule = SafetyRule::disabled();
+}
+}  // namespace
+
 const std::vector<Mutation>& mutations() {
   static const std::vector<Mutation> kAll = {
       {"R1 all-ack", "commit does not wait for replicas",
@@ -247,6 +254,68 @@ const std::vector<Mutation>& mutations() {
       {"D6 trusted-only", "an unreadable copy lets any other lead",
        [](NodeOptions& o) { o.member_rules.trusted_only = SafetyRule::disabled(); }, 0,
        "stale-copy-waits-for-unopenable-one"},
+      {"T1 commit-first", "Vote leaves before its intent commits", without<&TransactionRules::vote_waits>, 0,
+       "participant-loses-its-intent"},
+      {"T1 commit-first", "Commit leaves before the decision commits",
+       without<&TransactionRules::commit_waits>, 0, "home-loses-its-decision"},
+      {"T1 commit-first", "Applied leaves before the writes commit",
+       without<&TransactionRules::applied_waits>, 0, "participant-loses-its-writes"},
+      {"T1 commit-first", "Abort leaves before the outcome commits", without<&TransactionRules::abort_waits>,
+       0, "home-loses-its-outcome"},
+      {"T1 commit-first", "an early answer leaves before the decision commits",
+       without<&TransactionRules::answer_waits>, 0, "home-loses-its-decision"},
+      {"T2 leased", "a deposed primary confirms its lock", without<&TransactionRules::needs_lease>, 0,
+       "deposed-primary-is-asked-to-confirm"},
+      {"T3 locks", "plain reads pass locks", without<&TransactionRules::reads_wait>, 0,
+       "plain-read-meets-an-intent"},
+      {"T3 locks", "plain writes pass locks", without<&TransactionRules::writes_wait>, 0,
+       "plain-write-meets-an-intent"},
+      {"T3 locks", "keys that are only read get no lock", without<&TransactionRules::locks_reads>, 0,
+       "key-changes-during-a-read"},
+      {"T3 locks", "a prefix's lock misses its absent keys", without<&TransactionRules::locks_prefixes>, 0,
+       "key-appears-during-a-prefix-read"},
+      {"T3 locks", "the home's written keys stay readable", without<&TransactionRules::locks_own_writes>, 0,
+       "home-is-read-before-the-decision"},
+      {"T4 relock", "intents lock nothing after a failover", without<&TransactionRules::failover_relocks>, 0,
+       "intent-survives-a-failover"},
+      {"T4 relock", "intents lock nothing after a migration", without<&TransactionRules::migration_relocks>,
+       0, "intent-moves-with-its-slot"},
+      {"T5 holds", "messages about held slots are handled", without<&TransactionRules::held_is_silent>, 0,
+       "commit-arrives-during-a-hold"},
+      {"T5 holds", "memory locks survive a hold", without<&TransactionRules::hold_drops_locks>, 0,
+       "key-moves-during-a-read"},
+      {"T5 holds", "a memory lock survives its key's expiry", without<&TransactionRules::expiry_drops_locks>,
+       0, "key-expires-during-a-read"},
+      {"T6 exact-intent", "Commit ignores the intent's version", without<&TransactionRules::exact_intent>, 0,
+       "prepare-and-commit-arrive-again"},
+      {"T7 receipts", "a decision goes after the first Applied", without<&TransactionRules::decision_stays>,
+       0, "one-commit-is-lost-for-long"},
+      {"T7 receipts", "an applied intent leaves no receipt", without<&TransactionRules::leaves_receipts>, 0,
+       "applied-is-lost"},
+      {"T8 home-decides", "an intent times out", without<&TransactionRules::intents_stay>, 0,
+       "one-commit-is-lost-for-long"},
+      {"T8 home-decides", "a wounded attempt goes on", without<&TransactionRules::abort_ends_attempt>, 0,
+       "older-batch-wounds-an-intent"},
+      {"T9 unique-attempts", "attempt ids repeat in a later epoch",
+       without<&TransactionRules::unique_attempts>, 0, "vote-of-an-earlier-epoch-arrives"},
+      {"T10 once", "a retry starts beside its running transaction", without<&TransactionRules::retry_waits>,
+       0, "retry-meets-its-transaction"},
+      {"T10 once", "a failed condition leaves no outcome", without<&TransactionRules::failure_outcomes>, 0,
+       "failed-batch-arrives-again"},
+      {"T11 progress", "nobody wounds", without<&TransactionRules::wounds>, 0,
+       "batches-lock-in-opposite-order"},
+      {"T11 progress", "old locks do not ask their home", without<&TransactionRules::asks>, 0,
+       "home-forgets-its-attempt"},
+      {"T12 fairness", "an attempt passes older waiters", without<&TransactionRules::queues>, 0,
+       "younger-batch-queues-behind-a-waiter"},
+      {"T13 confirm", "memory locks are not confirmed", without<&TransactionRules::confirms>, 0,
+       "key-expires-during-a-read"},
+      {"T13 confirm", "Confirm does not wait for all votes", without<&TransactionRules::confirm_after_votes>,
+       0, "key-changes-during-a-read"},
+      {"T13 confirm", "Confirm ignores the lock's id", without<&TransactionRules::exact_lock>, 0,
+       "lost-lock-is-taken-again"},
+      {"T14 same-slots", "a prefix is read in whatever slots a shard owns",
+       without<&TransactionRules::same_slots>, 0, "slot-moves-during-a-prefix-read"},
   };
   return kAll;
 }

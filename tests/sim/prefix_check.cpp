@@ -264,8 +264,8 @@ std::string PrefixCheck::undone(ShardId shard, Position last) const {
          ", which is not in the history up to " + to_string(last);
 }
 
-std::string PrefixCheck::copied_too_soon(const std::map<ShardId, Position>& ends) const {
-  std::set<std::pair<std::string_view, Position>> written;
+std::vector<const PrefixCheck::Step*> PrefixCheck::own_events(const std::map<ShardId, Position>& ends) const {
+  std::vector<const Step*> events;
   for (const auto& [shard, history] : histories_) {
     // Of a shard that was removed all counts: its last event is known to nobody.
     const auto last = ends.find(shard);
@@ -276,9 +276,28 @@ std::string PrefixCheck::copied_too_soon(const std::map<ShardId, Position>& ends
       --end;
     }
     for (const Step* at = end == history.end() ? nullptr : &*end; at; at = at->second.before) {
-      if (at->second.type == EventType::put && at->second.moved == Position{})
-        written.emplace(at->second.key, at->first);
+      if (at->second.moved == Position{}) events.push_back(at);
     }
+  }
+  return events;
+}
+
+linear::Writes PrefixCheck::writes(std::string_view prefix, const std::map<ShardId, Position>& ends) const {
+  linear::Writes writes;
+  for (const Step* step : own_events(ends)) {
+    const auto& [position, change] = *step;
+    if (!change.key.starts_with(prefix)) continue;
+    writes[change.key].push_back(
+        {position, change.type == EventType::put ? std::optional(change.value) : std::nullopt});
+  }
+  for (auto& [key, of_key] : writes) std::ranges::sort(of_key, {}, &linear::Write::version);
+  return writes;
+}
+
+std::string PrefixCheck::copied_too_soon(const std::map<ShardId, Position>& ends) const {
+  std::set<std::pair<std::string_view, Position>> written;
+  for (const Step* step : own_events(ends)) {
+    if (step->second.type == EventType::put) written.emplace(step->second.key, step->first);
   }
   for (const auto& [shard, history] : histories_) {
     for (const auto& [position, change] : history) {

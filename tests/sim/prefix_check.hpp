@@ -13,6 +13,7 @@
 #include "actors/store/shard_copy.hpp"
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
+#include "tests/linearizability/serializable.hpp"
 
 namespace dkv::sim {
 
@@ -57,6 +58,8 @@ class PrefixCheck {
   /// Empty, or a record that one shard has taken from another, though it is in none of the histories that end
   /// there: it was never committed.
   std::string copied_too_soon(const std::map<ShardId, Position>& ends) const;
+  /// The puts and deletes of keys with this prefix, in the histories that end there.
+  linear::Writes writes(std::string_view prefix, const std::map<ShardId, Position>& ends) const;
 
  private:
   struct Change;
@@ -81,6 +84,8 @@ class PrefixCheck {
     bool has_horizon = false;
   };
 
+  /// The events of the histories that end there, without those of migrations.
+  std::vector<const Step*> own_events(const std::map<ShardId, Position>& ends) const;
   Position event_of(ShardId shard, const rpc::ScanItem& item) const;
   std::string problem_of_moment(ShardId shard, const KeyRange& range,
                                 const std::map<std::string_view, Position>& page, Position newest,

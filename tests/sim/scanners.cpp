@@ -194,6 +194,7 @@ void Scanners::tell(std::size_t index, const KeyRange& covered, const std::vecto
     OperationResult found;
     found.version = item.version;
     found.value = item.value;
+    found.ttl_ms = item.ttl_ms;
     options_.tell(index, item.key, found, asked);
     missing.erase(item.key);
     scanner.due.erase(item.key);

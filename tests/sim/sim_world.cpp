@@ -277,6 +277,7 @@ void SimWorld::unlimit_disks(NodeId id) {
 
 void SimWorld::heal() {
   faults_ = {};
+  interceptor_ = {};
   cuts_.clear();
   delays_.clear();
   for (const auto& [id, node] : nodes_) unlimit_disks(id);
@@ -542,13 +543,18 @@ void SimWorld::send_over_network(const Address& from, const Address& to, Message
     auto received = peer::decode(corrupt ? with_flipped_bit(*bytes) : *bytes);
     DKV_ASSERT(received.has_value() != corrupt);
     if (corrupt || (to.role == Role::registrar && now_ < nodes_.at(to.node).uninformed_until)) return;
-    std::visit(
-        [&](auto& body) {
-          if constexpr (std::is_constructible_v<Message, decltype(std::move(body))>)
-            deliver({from, to, std::move(body)});
-        },
-        received->body);
+    if (!interceptor_) return receive(from, to, std::move(received->body));
+    interceptor_(from, received->body, [this, from, to, body = received->body] { receive(from, to, body); });
   });
+}
+
+void SimWorld::receive(const Address& from, const Address& to, peer::Body received) {
+  std::visit(
+      [&](auto& body) {
+        if constexpr (std::is_constructible_v<Message, decltype(std::move(body))>)
+          deliver({from, to, std::move(body)});
+      },
+      received);
 }
 
 void SimWorld::connect_subscription(const std::pair<Address, NodeId>& key, Subscription& subscription) {
@@ -584,7 +590,9 @@ SimWorld::Done SimWorld::reporting_writes(const rpc::Request& request, Done done
   return [this, keys = std::move(written), next = std::move(done)](rpc::Reply reply) {
     const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
     for (const auto& [index, key] : keys) {
-      if (results != nullptr && results->at(index).code == Errc::ok)
+      // An early answer has no versions.
+      if (results != nullptr && results->at(index).code == Errc::ok &&
+          results->at(index).version != Position{})
         on_acknowledged_(key, results->at(index).version);
     }
     next(std::move(reply));

@@ -162,6 +162,12 @@ class SimWorld {
   using Observer = std::function<void(const Envelope&)>;
   void observe(Observer observer) { observer_ = std::move(observer); }
 
+  /// Calls back with every peer message that has crossed the network, instead of delivering it. `deliver` may
+  /// be called later, repeatedly or never. heal() removes the interceptor.
+  using Interceptor =
+      std::function<void(const Address& from, const peer::Body& body, const std::function<void()>& deliver)>;
+  void intercept(Interceptor interceptor) { interceptor_ = std::move(interceptor); }
+
   /// A hash over all that was delivered, when and to whom: equal for equal seeds.
   std::uint64_t trace_hash() const { return trace_hash_; }
   /// Warnings and errors that actors logged, oldest first (bounded).
@@ -252,6 +258,7 @@ class SimWorld {
   void take_turn(NodeId node, Thread& thread);
   void carry_out(NodeId node, const Address& from, Thread& thread, Effects& effects);
   void send_over_network(const Address& from, const Address& to, Message message);
+  void receive(const Address& from, const Address& to, peer::Body received);
   void publish(const Address& from, const FrameBytes& frame);
   /// `deliver` is called with whether a bit of it is to be flipped.
   template <class Deliver>
@@ -284,6 +291,7 @@ class SimWorld {
   std::uint64_t trace_hash_ = 0;
   std::deque<std::string> alarms_;
   Observer observer_;
+  Interceptor interceptor_;
   Watcher on_news_;
   Acknowledged on_acknowledged_;
   std::function<void(NodeId, ShardId)> on_rebuild_;

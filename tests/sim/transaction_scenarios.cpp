@@ -1,0 +1,512 @@
+// Scripted transactions on three shards, for the rules T1 to T14. Each script holds back or repeats one kind
+// of message, and causes a fault meanwhile. Most only provoke an anomaly, and leave its detection to the
+// checks of TransactionClient.
+#include <algorithm>
+#include <utility>
+
+#include "tests/linearizability/batches.hpp"
+#include "tests/sim/failover_scenarios.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+namespace op = linear::op;
+using StepKind = peer::TransactionStep::Kind;
+
+// Each has two copies, on nodes of their own.
+constexpr ShardId kHome{1};
+constexpr ShardId kLeft{2};
+constexpr ShardId kRight{3};
+
+// Enough for any request that nothing blocks, and less than the interval at which messages are repeated.
+constexpr Duration kMoment = 60ms;
+// Longer than a decision's cleanup waits, and shorter than a lease.
+constexpr Duration kPastCleanup = 300ms;
+
+/// A settled cluster whose transaction messages the script controls.
+class Stage {
+ public:
+  using Call = TransactionClient::CallId;
+
+  explicit Stage(FailoverCluster& staged)
+      : cluster(staged), world(staged.world()), client(staged.transactions()) {
+    world.start_all();
+    cluster.run_until("all copies are in sync", 20s, [&] {
+      const TopologyPtr newest = cluster.newest();
+      return std::ranges::all_of(newest->shards, [&](const ShardInfo& shard) {
+        return cluster.leader(shard.id) == shard.primary && !shard.in_sync.empty();
+      });
+    });
+    cluster.run_for(500ms);
+    world.intercept([this](const Address&, const peer::Body& body, const auto& deliver) {
+      const auto* step = std::get_if<peer::TransactionStep>(&body);
+      if (step == nullptr) return deliver();
+      Lane& lane = lanes_[{step->kind, step->shard}];
+      if (!lane.first) lane.first = deliver;
+      lane.is_held ? lane.held.push_back(deliver) : deliver();
+    });
+  }
+  ~Stage() { world.intercept({}); }
+  Stage(const Stage&) = delete;
+  Stage& operator=(const Stage&) = delete;
+
+  /// A new key of that shard. All have the prefix TransactionClient::kKeys.
+  std::string_view key_in(ShardId shard) {
+    for (;;) {
+      std::string key = std::string(TransactionClient::kKeys) + std::to_string(++numbers_);
+      if (world.topology().owner_of(key) == shard) return client.keep(std::move(key));
+    }
+  }
+
+  // Requests. Each is sent once, and then a moment passes.
+
+  Call run(Batch batch) {
+    const Call call = client.submit(std::move(batch));
+    cluster.run_for(kMoment);
+    return call;
+  }
+  Call run_atomically(std::vector<Operation> operations) { return run({std::move(operations)}); }
+  Call run_plain(const Operation& operation) { return run({.operations = {operation}, .is_atomic = false}); }
+  Call write(std::string_view key) {
+    return run_plain(op::put(key, client.keep(std::to_string(++numbers_))));
+  }
+  Call read(std::string_view key) { return run_plain(op::get(key)); }
+  void await(Call call, Duration most) {
+    cluster.run_until("a batch is answered: " + describe(client[call]), most,
+                      [&] { return client.is_answered(call); });
+  }
+
+  // Messages, by their kind and the shard that they go to.
+
+  void hold(StepKind kind, ShardId to) { lanes_[{kind, to}].is_held = true; }
+  /// Discards the messages held so far, of which there must be one. Later ones pass.
+  std::vector<std::function<void()>> drop(StepKind kind, ShardId to) {
+    Lane& lane = lanes_[{kind, to}];
+    if (lane.held.empty()) cluster.violated("the script has held no message");
+    lane.is_held = false;
+    return std::exchange(lane.held, {});
+  }
+  /// Delivers them, and lets a moment pass.
+  void release(StepKind kind, ShardId to) {
+    for (const auto& deliver : drop(kind, to)) deliver();
+    cluster.run_for(kMoment);
+  }
+  /// Delivers the first such message again, and lets a moment pass.
+  void repeat_first(StepKind kind, ShardId to) {
+    const Lane& lane = lanes_[{kind, to}];
+    lane.first ? lane.first() : cluster.violated("the script has seen no message");
+    cluster.run_for(kMoment);
+  }
+
+  // Faults.
+
+  /// The replica gets no more frames, so whatever the primary logs is lost in fail_over().
+  void stop_commits(ShardId shard) {
+    const ShardInfo info = cluster.newest_of(shard);
+    world.cut(info.primary, info.replicas[0], true);
+  }
+  void await_takeover(const ShardInfo& before) {
+    cluster.run_until("the replica takes over", 6s,
+                      [&] { return cluster.leader(before.id) == before.replicas[0]; });
+    cluster.run_for(kMoment);
+  }
+  void fail_over(ShardId shard) {
+    const ShardInfo before = cluster.newest_of(shard);
+    cluster.crash(before.primary);
+    await_takeover(before);
+  }
+  void hand_over(ShardId shard) {
+    const ShardInfo before = cluster.newest_of(shard);
+    cluster.hand_over(shard, before.primary, before.replicas[0]);
+    await_takeover(before);
+    cluster.run_until("the old primary is in sync", 6s,
+                      [&] { return !cluster.newest_of(shard).in_sync.empty(); });
+  }
+  void start_move(std::string_view key, ShardId to) {
+    SlotMap goal = cluster.newest()->slots;
+    goal[slot_of(key).value] = to;
+    cluster.set_goal(goal, cluster.leader(to));
+  }
+  void await_move(std::string_view key, ShardId to) {
+    cluster.run_until("the slot has moved", 6s, [&] { return cluster.newest()->owner_of(key) == to; });
+    cluster.run_for(kMoment);
+  }
+  void move(std::string_view key, ShardId to) {
+    start_move(key, to);
+    await_move(key, to);
+  }
+  /// Its primary learns of no failover or migration for a while.
+  void keep_uninformed(ShardId shard) { world.hide_topologies(cluster.leader(shard), world.now() + 3s); }
+
+  FailoverCluster& cluster;
+  SimWorld& world;
+  TransactionClient& client;
+
+ private:
+  struct Lane {
+    bool is_held = false;
+    std::vector<std::function<void()>> held;
+    std::function<void()> first;
+  };
+  std::map<std::pair<StepKind, ShardId>, Lane> lanes_;
+  std::uint64_t numbers_ = 0;
+
+ public:
+  const std::string_view home = key_in(kHome);
+  const std::string_view left = key_in(kLeft);
+  const std::string_view right = key_in(kRight);
+};
+
+/// Each application shows, because it increments.
+Batch transfer(const Stage& stage) {
+  return {.operations = {op::add(stage.home, -7), op::add(stage.left, 7)}, .is_idempotent = true};
+}
+
+Batch early_transfer(const Stage& stage) {
+  Batch batch = transfer(stage);
+  batch.answers_early = true;
+  return batch;
+}
+
+/// Reads `left` at once, and `right` when finish_slow_read() lets it.
+void start_slow_read(Stage& stage) {
+  stage.hold(StepKind::prepare, kRight);
+  stage.run_atomically({op::get(stage.home), op::get(stage.left), op::get(stage.right)});
+}
+
+/// Whoever sees this write must also see all that has happened to `left` before.
+void finish_slow_read(Stage& stage) {
+  stage.write(stage.right);
+  stage.release(StepKind::prepare, kRight);
+}
+
+// ---- T1: a primary loses what it has not committed
+
+void participant_loses_its_intent(Stage& stage) {
+  stage.stop_commits(kLeft);
+  stage.run(transfer(stage));
+  stage.fail_over(kLeft);
+}
+
+void home_loses_its_decision(Stage& stage) {
+  stage.stop_commits(kHome);
+  Batch batch = early_transfer(stage);
+  batch.ack = AckMode::local;  // which is ignored
+  stage.run(std::move(batch));
+  stage.fail_over(kHome);
+}
+
+void participant_loses_its_writes(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.run(transfer(stage));
+  stage.stop_commits(kLeft);
+  stage.release(StepKind::commit, kLeft);
+  stage.cluster.run_for(kPastCleanup);
+  stage.fail_over(kLeft);
+}
+
+void home_loses_its_outcome(Stage& stage) {
+  stage.hold(StepKind::applied, kHome);
+  const Stage::Call call = stage.run(transfer(stage));
+  stage.stop_commits(kHome);
+  stage.release(StepKind::applied, kHome);
+  stage.cluster.run_for(kPastCleanup);
+  stage.fail_over(kHome);
+  stage.client.resend(call);
+  stage.await(call, 1s);
+}
+
+// ---- T2
+
+void deposed_primary_is_asked_to_confirm(Stage& stage) {
+  const ShardInfo left = stage.cluster.newest_of(kLeft);
+  stage.keep_uninformed(kHome);
+  stage.cluster.cut_off(left.primary, true);
+  stage.cluster.set_cut(left.primary, stage.cluster.leader(kHome), true, true, false);
+  stage.cluster.run_for(500ms);  // so that the attempt outlasts the failover
+  start_slow_read(stage);
+  stage.await_takeover(left);
+  stage.write(stage.left);
+  finish_slow_read(stage);
+}
+
+// ---- T3: what locks stop
+
+void plain_read_meets_an_intent(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.await(stage.run(early_transfer(stage)), kMoment);
+  const Stage::Call read = stage.read(stage.left);
+  stage.release(StepKind::commit, kLeft);
+  stage.await(read, kMoment);
+}
+
+void plain_write_meets_an_intent(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.run(transfer(stage));
+  const Stage::Call write = stage.run_plain(op::add(stage.left, 100));
+  stage.release(StepKind::commit, kLeft);
+  stage.await(write, kMoment);
+}
+
+void key_changes_during_a_read(Stage& stage) {
+  start_slow_read(stage);
+  stage.write(stage.left);
+  finish_slow_read(stage);
+}
+
+void key_appears_during_a_prefix_read(Stage& stage) {
+  stage.hold(StepKind::prepare, kRight);
+  const Stage::Call read =
+      stage.run_atomically({op::get(stage.home), op::on_prefix(op::get(TransactionClient::kKeys))});
+  stage.write(stage.left);
+  finish_slow_read(stage);
+  stage.await(read, 1s);
+}
+
+/// The batch precedes the write of `left`, so the later read must see its write.
+void home_is_read_before_the_decision(Stage& stage) {
+  stage.hold(StepKind::confirmed, kHome);
+  stage.run_atomically({op::add(stage.home, 1), op::get(stage.left), op::get(stage.right)});
+  stage.write(stage.left);
+  stage.read(stage.home);
+  stage.release(StepKind::confirmed, kHome);
+}
+
+// ---- T4 and T5: failovers, migrations and expiry
+
+void intent_survives_a_failover(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.await(stage.run(early_transfer(stage)), kMoment);
+  stage.fail_over(kLeft);
+  stage.read(stage.left);
+}
+
+void intent_moves_with_its_slot(Stage& stage) {
+  for (const ShardId shard : {kLeft, kRight}) stage.hold(StepKind::commit, shard);
+  stage.await(stage.run(early_transfer(stage)), kMoment);
+  stage.move(stage.left, kRight);
+  stage.read(stage.left);
+}
+
+void decision_moves_with_its_slot(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  const Stage::Call call = stage.run(transfer(stage));
+  stage.move(stage.home, kRight);
+  stage.client.resend(call);
+  stage.drop(StepKind::commit, kLeft);
+  stage.await(call, 1s);
+}
+
+void commit_arrives_during_a_hold(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.run(transfer(stage));
+  const NodeId destination = stage.cluster.leader(kRight);
+  for (const Keeper& keeper : stage.world.topology().keepers)
+    stage.world.delay(keeper.node, destination, 30ms);
+  stage.start_move(stage.left, kRight);
+  stage.cluster.run_until("the destination asks for the slot", 6s,
+                          [&] { return stage.cluster.member(destination, kRight)->has_pending(); });
+  stage.release(StepKind::commit, kLeft);
+  stage.await_move(stage.left, kRight);
+}
+
+void key_moves_during_a_read(Stage& stage) {
+  stage.keep_uninformed(kHome);
+  start_slow_read(stage);
+  stage.move(stage.left, kRight);
+  stage.write(stage.left);
+  finish_slow_read(stage);
+}
+
+void expire_left_during_a_read(Stage& stage) {
+  stage.run_plain(op::with_ttl(op::put(stage.left, "1"), 200));
+  start_slow_read(stage);
+  stage.cluster.run_for(200ms);
+  stage.read(stage.left);
+}
+
+void key_expires_during_a_read(Stage& stage) {
+  expire_left_during_a_read(stage);
+  finish_slow_read(stage);
+}
+
+void lost_lock_is_taken_again(Stage& stage) {
+  expire_left_during_a_read(stage);
+  stage.repeat_first(StepKind::prepare, kLeft);
+  finish_slow_read(stage);
+}
+
+// ---- T6 to T10: lost, late and repeated messages
+
+void prepare_and_commit_arrive_again(Stage& stage) {
+  stage.await(stage.run(transfer(stage)), kMoment);
+  stage.cluster.run_for(kPastCleanup);
+  stage.hold(StepKind::abort, kLeft);
+  stage.repeat_first(StepKind::prepare, kLeft);
+  stage.repeat_first(StepKind::commit, kLeft);
+}
+
+/// For longer than any deadline. The other slot applies its writes at once.
+void one_commit_is_lost_for_long(Stage& stage) {
+  stage.hold(StepKind::commit, kRight);
+  stage.run_atomically({op::add(stage.home, -2), op::add(stage.left, 1), op::add(stage.right, 1)});
+  stage.cluster.run_for(6s);
+  stage.drop(StepKind::commit, kRight);
+}
+
+void applied_is_lost(Stage& stage) {
+  stage.hold(StepKind::applied, kHome);
+  const Stage::Call call = stage.run(transfer(stage));
+  stage.drop(StepKind::applied, kHome);
+  stage.await(call, 1s);
+}
+
+void older_batch_wounds_an_intent(Stage& stage) {
+  // The home hears of the older batch first, and so gives the next one a higher ticket.
+  stage.hold(StepKind::prepare, kLeft);
+  stage.run_atomically(
+      {op::add(stage.key_in(kRight), 1), op::add(stage.key_in(kHome), 1), op::add(stage.left, 10)});
+  const auto older = stage.drop(StepKind::prepare, kLeft);
+  stage.hold(StepKind::prepare, kRight);
+  stage.run_atomically({op::add(stage.home, 1), op::add(stage.left, 1), op::add(stage.right, 1)});
+  for (const auto& deliver : older) deliver();
+  stage.cluster.run_for(kMoment);
+  stage.release(StepKind::prepare, kRight);
+}
+
+/// The same node is the home's primary again when the vote arrives.
+void vote_of_an_earlier_epoch_arrives(Stage& stage) {
+  for (const StepKind kind : {StepKind::vote, StepKind::ask}) stage.hold(kind, kHome);
+  stage.hold(StepKind::abort, kLeft);
+  stage.run(transfer(stage));
+  for (int times = 0; times < 2; ++times) stage.hand_over(kHome);
+  stage.hold(StepKind::prepare, kLeft);
+  stage.run_atomically({op::add(stage.home, -1), op::add(stage.left, 1)});
+  stage.release(StepKind::vote, kHome);
+}
+
+void retry_meets_its_transaction(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  const Stage::Call call = stage.run(transfer(stage));
+  stage.client.resend(call);
+  stage.cluster.run_for(kMoment);
+  stage.release(StepKind::commit, kLeft);
+  stage.await(call, kMoment);
+}
+
+void failed_batch_arrives_again(Stage& stage) {
+  const Stage::Call call = stage.run(
+      {.operations = {op::add(stage.home, 1), op::add(stage.left, -1, {.min = 0})}, .is_idempotent = true});
+  stage.await(call, kMoment);
+  stage.write(stage.left);
+  stage.client.resend(call);
+}
+
+// ---- T11 and T12: progress
+
+void batches_lock_in_opposite_order(Stage& stage) {
+  const Stage::Call first = stage.client.submit({{op::add(stage.home, 1), op::add(stage.left, 1)}});
+  const Stage::Call second = stage.client.submit({{op::add(stage.left, 10), op::add(stage.home, 10)}});
+  for (const Stage::Call call : {first, second}) stage.await(call, 500ms);
+}
+
+void home_forgets_its_attempt(Stage& stage) {
+  stage.hold(StepKind::vote, kHome);
+  stage.run(transfer(stage));
+  stage.fail_over(kHome);
+}
+
+void younger_batch_queues_behind_a_waiter(Stage& stage) {
+  const std::string_view free = stage.key_in(kLeft);
+  stage.hold(StepKind::commit, kLeft);
+  stage.run(transfer(stage));
+  // Reads at the home make it theirs, and block nobody.
+  const Stage::Call older = stage.run_atomically({op::get(stage.home), op::get(stage.left), op::get(free)});
+  const Stage::Call younger = stage.run_atomically({op::add(stage.key_in(kHome), 1), op::add(free, 1)});
+  stage.release(StepKind::commit, kLeft);
+  for (const Stage::Call call : {older, younger}) stage.await(call, 1s);
+  if (stage.client.is_answered(older) && stage.client[older].results.back().code == Errc::ok)
+    stage.cluster.violated("a younger batch has overtaken one that waited");
+}
+
+// ---- T14
+
+/// The slot leaves a shard that is read late for one that was read early.
+void slot_moves_during_a_prefix_read(Stage& stage) {
+  stage.write(stage.right);
+  stage.keep_uninformed(kHome);
+  stage.hold(StepKind::prepare, kRight);
+  stage.run_atomically({op::get(stage.home), op::on_prefix(op::get(TransactionClient::kKeys))});
+  stage.move(stage.right, kLeft);
+  stage.release(StepKind::prepare, kRight);
+}
+
+// ---- lost commits: transactions may tear, but nothing stays
+
+void forced_promotion_loses_a_decision(Stage& stage) {
+  const ShardInfo home = stage.cluster.newest_of(kHome);
+  stage.cluster.crash(home.replicas[0]);
+  stage.cluster.run_until("the replica is dropped", 6s,
+                          [&] { return stage.cluster.newest_of(kHome).in_sync.empty(); });
+  stage.hold(StepKind::commit, kRight);
+  stage.run_atomically({op::add(stage.home, -2), op::add(stage.left, 1), op::add(stage.right, 1)});
+  stage.cluster.crash(home.primary);
+  stage.drop(StepKind::commit, kRight);
+  stage.world.start(home.replicas[0]);
+  stage.cluster.run_for(3s);
+  stage.cluster.force_promotion(kHome, home.replicas[0]);
+  stage.await_takeover(home);
+}
+
+template <void (*kScript)(Stage&)>
+Scenario staged(const char* name) {
+  return {.name = name,
+          .script =
+              [](FailoverCluster& cluster) {
+                Stage stage(cluster);
+                kScript(stage);
+                cluster.run_for(kPastCleanup);
+              },
+          .shards = 3,
+          .spreads_slots = true};
+}
+
+}  // namespace
+
+const std::vector<Scenario>& transaction_scenarios() {
+  static const std::vector<Scenario> kAll = {
+      staged<participant_loses_its_intent>("participant-loses-its-intent"),
+      staged<home_loses_its_decision>("home-loses-its-decision"),
+      staged<participant_loses_its_writes>("participant-loses-its-writes"),
+      staged<home_loses_its_outcome>("home-loses-its-outcome"),
+      staged<deposed_primary_is_asked_to_confirm>("deposed-primary-is-asked-to-confirm"),
+      staged<plain_read_meets_an_intent>("plain-read-meets-an-intent"),
+      staged<plain_write_meets_an_intent>("plain-write-meets-an-intent"),
+      staged<key_changes_during_a_read>("key-changes-during-a-read"),
+      staged<key_appears_during_a_prefix_read>("key-appears-during-a-prefix-read"),
+      staged<home_is_read_before_the_decision>("home-is-read-before-the-decision"),
+      staged<intent_survives_a_failover>("intent-survives-a-failover"),
+      staged<intent_moves_with_its_slot>("intent-moves-with-its-slot"),
+      staged<decision_moves_with_its_slot>("decision-moves-with-its-slot"),
+      staged<commit_arrives_during_a_hold>("commit-arrives-during-a-hold"),
+      staged<key_moves_during_a_read>("key-moves-during-a-read"),
+      staged<key_expires_during_a_read>("key-expires-during-a-read"),
+      staged<lost_lock_is_taken_again>("lost-lock-is-taken-again"),
+      staged<prepare_and_commit_arrive_again>("prepare-and-commit-arrive-again"),
+      staged<one_commit_is_lost_for_long>("one-commit-is-lost-for-long"),
+      staged<applied_is_lost>("applied-is-lost"),
+      staged<older_batch_wounds_an_intent>("older-batch-wounds-an-intent"),
+      staged<vote_of_an_earlier_epoch_arrives>("vote-of-an-earlier-epoch-arrives"),
+      staged<retry_meets_its_transaction>("retry-meets-its-transaction"),
+      staged<failed_batch_arrives_again>("failed-batch-arrives-again"),
+      staged<batches_lock_in_opposite_order>("batches-lock-in-opposite-order"),
+      staged<home_forgets_its_attempt>("home-forgets-its-attempt"),
+      staged<younger_batch_queues_behind_a_waiter>("younger-batch-queues-behind-a-waiter"),
+      staged<slot_moves_during_a_prefix_read>("slot-moves-during-a-prefix-read"),
+      staged<forced_promotion_loses_a_decision>("forced-promotion-loses-a-decision"),
+  };
+  return kAll;
+}
+
+}  // namespace dkv::sim
