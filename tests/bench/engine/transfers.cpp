@@ -1,5 +1,6 @@
 #include "tests/bench/engine/transfers.hpp"
 
+#include <deque>
 #include <future>
 #include <map>
 #include <mutex>
@@ -46,6 +47,18 @@ class Teller {
  public:
   Teller(const Transfers& transfers, const Topology& topology, Outcome& outcome, std::mutex& mutex)
       : transfers_(transfers), topology_(topology), outcome_(outcome), mutex_(mutex) {}
+
+  /// Fetches the topology and connects to the primaries, which is not to be measured.
+  void connect() {
+    constexpr std::uint64_t kAccountsOnAllShards = 32;
+    for (std::uint64_t account = 0; account < kAccountsOnAllShards; ++account) {
+      const std::string key = transfers_.key(account);
+      const Operation get{OpCode::get, key, {}};
+      client_.submit({&get, 1});
+    }
+    while (client_.wait_any(std::chrono::hours(1))) {
+    }
+  }
 
   /// Returns the number of its transfers.
   Result<std::uint64_t> run(Clock::time_point end) {
@@ -137,15 +150,18 @@ Result<Outcome> run_tellers(const Transfers& transfers) {
     return Error{Errc::bad_request, "all accounts are on one shard"};
   Outcome outcome;
   std::mutex mutex;
+  std::deque<Teller> tellers;
+  while (tellers.size() < transfers.clients)
+    tellers.emplace_back(transfers, **topology, outcome, mutex).connect();
   const Meter meter;
   const auto end = Clock::now() + std::chrono::duration_cast<Clock::duration>(
                                       std::chrono::duration<double>(transfers.seconds));
-  std::vector<std::future<Result<std::uint64_t>>> tellers(transfers.clients);
-  for (auto& teller : tellers)
-    teller = std::async(std::launch::async,
-                        [&] { return Teller(transfers, **topology, outcome, mutex).run(end); });
-  for (auto& teller : tellers) {
-    const auto count = teller.get();
+  std::vector<std::future<Result<std::uint64_t>>> threads;
+  threads.reserve(tellers.size());
+  for (Teller& teller : tellers)
+    threads.push_back(std::async(std::launch::async, &Teller::run, &teller, end));
+  for (auto& thread : threads) {
+    const auto count = thread.get();
     if (!count) return count.error();
     outcome.ops_by_client.push_back(*count);
   }
