@@ -46,7 +46,7 @@ class ClientTransaction : public ::testing::Test {
 
   /// Reads a key of the first shard, and writes one of the second.
   Result<int> copy(const CallOptions& options = {}) {
-    const auto function = [&](Transaction& txn) -> Result<int> {
+    const auto function = [&](dkv::Transaction& txn) -> Result<int> {
       ++runs_;
       const auto value = txn.get(key_a_);
       if (!value) return value.error();
@@ -106,7 +106,7 @@ TEST_F(ClientTransaction, AVolatileShardIsTheHomeOnlyOfVolatileWrites) {
 
 TEST_F(ClientTransaction, OnlyTheHomeGetsTheReleases) {
   for (int i = 0; i < 2; ++i) {
-    ASSERT_TRUE(client_.transact([&](Transaction& txn) -> Result<void> {
+    ASSERT_TRUE(client_.transact([&](dkv::Transaction& txn) -> Result<void> {
       txn.put(key_b_, "v");
       for (int more = 0; more < 511; ++more) txn.put(key_a_, "v");
       return {};
@@ -161,7 +161,7 @@ TEST_F(ClientTransaction, RefusesAnIdempotencyKeyAndAnAddedGet) {
   CallOptions options;
   options.once = OnceId::of("order-17");
   EXPECT_EQ(copy(options).error().code, Errc::bad_request);
-  const auto done = client_.transact([&](Transaction& txn) -> Result<void> {
+  const auto done = client_.transact([&](dkv::Transaction& txn) -> Result<void> {
     txn.add(put_a_);
     txn.add({OpCode::get, key_a_, {}});
     return {};
