@@ -342,6 +342,18 @@ TEST(RpcReply, CarriesDamageOnlyWithTheDisksHealth) {
   EXPECT_EQ(std::get<NodeStatus>(decoded->body), status);
 }
 
+TEST(Rpc, TransactionsAreInAStatusOnlyWithTheDisk) {
+  NodeStatus status{
+      .node = "a", .version = {}, .keepers = {}, .members = {{}, {}}, .security = open_node_status()};
+  const std::string for_released_clients = rpc::encode(rpc::Reply{1, status});
+  status.members[1].transactions = {5, 2, 1, {{"delhi", 3, 2500}}};
+  EXPECT_EQ(rpc::encode(rpc::Reply{1, status}), for_released_clients);
+  status.disk.emplace();
+  const auto decoded = rpc::decode_reply(rpc::encode(rpc::Reply{1, status}), {});
+  ASSERT_TRUE(decoded);
+  EXPECT_EQ(std::get<NodeStatus>(decoded->body), status);
+}
+
 TEST(RpcReply, PeeksTheIdInWhicheverFormItIs) {
   for (const std::string& id : {"\x05"s, "\xcc\x05"s, "\xcf\0\0\0\0\0\0\0\x05"s, "\xd0\x05"s, "\xd1\0\x05"s,
                                 "\xd3\0\0\0\0\0\0\0\x05"s}) {

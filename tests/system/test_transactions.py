@@ -215,3 +215,16 @@ class Grants(TransactionTest):
             refused = self.nodes.cli("batch", text=body_of([forbidden, add(x, 1)]), credentials=login)
             self.assertEqual((refused.returncode, "grant" in refused.stdout + refused.stderr), (2, True), refused)
         self.assertEqual(self.values(x, y, shared), ["2", "2", "1"])
+
+
+class Transport(TransactionTest):
+    def test_large_parts_reach_shards_on_the_same_and_on_another_node(self):
+        self.start({"s1": ["a"], "s2": ["a"], "s3": ["b"]})
+        home, near, far = self.keys("large")
+        large = "v" * ((4 << 20) - 1024)
+        for key in (near, far):
+            self.expect(200, put(home, "1"), put(key, large), once=key)
+            self.assertEqual(self.expect(200, get(home), get(key))[1]["value"], large)
+        written = self.expect(200, *(add(f"many/{number}", 1) for number in range(4096)), once="many")
+        read = self.expect(200, *(get(f"many/{number}") for number in range(4096)))
+        self.assertEqual([result["etag"] for result in read], [result["etag"] for result in written])
