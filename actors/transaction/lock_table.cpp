@@ -1,7 +1,7 @@
 #include "actors/transaction/lock_table.hpp"
 
 #include <algorithm>
-#include <ranges>
+#include <iterator>
 
 #include "messages/reserved/keys.hpp"
 
@@ -62,17 +62,15 @@ bool LockTable::blocks(const Operation& operation) const {
 std::optional<std::string> LockTable::written_key(std::string_view low, std::string_view high, bool last,
                                                   const KeyFilter& counts) const {
   if (!high.empty() && low >= high) return std::nullopt;
-  const auto first_in = [&](auto entries) -> std::optional<std::string> {
-    for (const auto& [key, entry] : entries) {
-      if (entry.is_exclusive && counts(key)) return std::string(key);
+  const auto first_in = [&](auto at, auto end) -> std::optional<std::string> {
+    for (; at != end; ++at) {
+      if (at->second.is_exclusive && counts(at->first)) return std::string(at->first);
     }
     return std::nullopt;
   };
-  const Keys& keys = held_.keys;
-  const auto begin = keys.lower_bound(low);
-  const auto end = high.empty() ? keys.end() : keys.lower_bound(high);
-  return last ? first_in(std::ranges::subrange(std::reverse_iterator(end), std::reverse_iterator(begin)))
-              : first_in(std::ranges::subrange(begin, end));
+  const auto lower = held_.keys.lower_bound(low);
+  const auto upper = high.empty() ? held_.keys.end() : held_.keys.lower_bound(high);
+  return last ? first_in(std::reverse_iterator(upper), std::reverse_iterator(lower)) : first_in(lower, upper);
 }
 
 bool LockTable::defer_expiry(std::string_view key) {
