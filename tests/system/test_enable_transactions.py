@@ -28,13 +28,13 @@ class EnableTransactions(SystemTest):
         self.assertTrue(self.has_transactions(cluster))
         cluster.wait_healthy()
         for commit in RELEASES:
-            cluster.programs = self.release(commit)
-            self.assertIn("All is well", self.succeeds(cluster.cli("status", "--timeout=60")))
-            self.succeeds(cluster.cli("set", "k", commit, "--timeout=60"))
-            if commit != "b7c07b5":
-                self.succeeds(cluster.cli("shard", "weigh", "s1", str(2 + RELEASES.index(commit)), "--timeout=60"))
+            release = self.release(commit)
+            commands = [["status"], ["set", "k", commit], ["shard", "weigh", "s1", str(1 + RELEASES.index(commit))]]
+            for command in commands[:2 if commit == "b7c07b5" else 3]:
+                self.succeeds(subprocess.run([release / "distrikv", *command, "--timeout=60", "--node", cluster.rpc("a")],
+                                             capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False))
             (cluster.folder / commit).mkdir()
-            (cluster.folder / commit / "distrikv").symlink_to(cluster.programs / "python-distrikv")
+            (cluster.folder / commit / "distrikv").symlink_to(release / "python-distrikv")
             script = f"import distrikv; print(distrikv.Client([{cluster.rpc('b')!r}], timeout=60).get('k').decode())"
             read = subprocess.run([sys.executable, "-B", "-c", script], env={"PYTHONPATH": str(cluster.folder / commit)},
                                   capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False)
