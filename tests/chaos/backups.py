@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import isolation
 from history import LINEAR, Call
 from load import Load
 from machines import Machines
@@ -20,11 +21,6 @@ from workload import ANSWERS, CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, TTL_TOL
 
 CLOCK_TOLERANCE_S = 0.1  # between the wall clock of a point and the monotonic clock of the history
 Records = dict[bytes, dict[str, Any]]
-
-
-def has_backups() -> bool:
-    """False for the programs of an older release."""
-    return " restore " in subprocess.run([PROGRAMS / "distrikv", "--help"], capture_output=True, text=True, check=False).stdout
 
 
 def may_have_left(write: Call, value: bytes | None) -> bool:
@@ -109,6 +105,8 @@ class Backups:
             target.wait_ready("t")
             for point in choice.sample(under_faults, min(points_per_folder, len(under_faults))):
                 self._check_point(target, folder, point)
+            if self.load.transactions:
+                self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
         target.close()
 
     @staticmethod
@@ -119,18 +117,29 @@ class Backups:
         assert done.returncode == 0, f"distrikv {arguments}: {done.stdout}{done.stderr}"
         return done.stdout
 
-    def _check_point(self, target: Cluster, folder: pathlib.Path, point: dict[str, Any]) -> None:
+    def _check_point(self, target: Cluster, folder: pathlib.Path, point: dict[str, Any], *only_transactions: str) -> None:
         self._succeed(target, "del-all", "--everything")
         began = time.monotonic()
-        self._succeed(target, "restore", str(folder), "--at", point["time"])
+        self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions)
         records = {one["key"].encode(): one for one in map(json.loads, self._succeed(target, "export").splitlines())}
         aged_s, taken_at = time.monotonic() - began, point["time_ms"] / 1000 - self._unix_time_at_zero
         values = {key: record["value"].encode() for key, record in records.items() if key.startswith(LINEAR)}
         earliest = self._began.get((folder, point["number"]), self.load.fixed_at[1])
-        problems = cut_problems(self.load.history.linear(), values, earliest, taken_at + CLOCK_TOLERANCE_S)
-        for problem in [*problems, *self._record_problems(records, earliest, taken_at + aged_s)]:
+        problems = self._transaction_problems(records, earliest, taken_at + CLOCK_TOLERANCE_S)
+        if not only_transactions:
+            problems += cut_problems(self.load.history.linear(), values, earliest, taken_at + CLOCK_TOLERANCE_S)
+            problems += self._record_problems(records, earliest, taken_at + aged_s)
+        for problem in problems:
             self.journal.violation("backup", f"{folder.name} at {point['time']}: {problem}")
         self.journal.count("restores")
+
+    def _transaction_problems(self, records: Records, earliest: float, latest: float) -> list[str]:
+        state = {key.decode(): record["value"] for key, record in records.items() if key.startswith(isolation.KEYS.encode())}
+        history = self.load.transactions.history if self.load.transactions else []
+        entries = [record for key, record in records.items() if key.startswith(isolation.ENTRIES.encode())]
+        return [*isolation.state_problems(history, state, earliest, latest),
+                *(f"{entry} has lost its content type or TTL" for entry in entries
+                  if entry.get("content_type") != CONTENT_TYPE or not LONG_TTL_S / 2 < entry.get("ttl_ms", 0) / 1000 <= LONG_TTL_S)]
 
     def _record_problems(self, records: Records, aged_from: float, aged_until: float) -> list[str]:
         """Atomic batches, content types and TTLs. A TTL stands still between the cut and the restore."""

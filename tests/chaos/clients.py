@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+import cpp_transaction
 import distrikv
 import doors
 import zmq
@@ -19,6 +20,7 @@ CODES = {**doors.NAMES, 2: "moved", 5: "wrong_version", 6: "overloaded", 7: "una
          9: "disk_full", 10: "io_error", 11: "corrupt", 13: "internal", 18: "unauthenticated", 19: "forbidden"}
 TRANSIENT = ("overloaded", "unavailable", "unknown_outcome", "disk_full")
 doors.NAMES.update(CODES)
+cpp_transaction.ERRORS.update(overloaded=distrikv.Overloaded, disk_full=distrikv.DiskFull)
 Hosts = Callable[[], list[str]]
 
 

@@ -64,6 +64,14 @@ class Commands:
             self.journal.violation("command", f"distrikv {line} reported success without effect: {topology}")
         return code == 0
 
+    def enable_transactions(self) -> bool:
+        """It must fail while a node runs a release."""
+        time.sleep(0.5)
+        is_enabled = self.run("enable transactions --timeout 1", 4)
+        left = set(self.cluster.old_nodes) & set(self.cluster.nodes())
+        assert not (is_enabled and left), f"transactions were enabled before the upgrade of {left}"
+        return is_enabled
+
     def give_one(self, choice: random.Random) -> None:
         with self._turns:
             if self._is_paused:

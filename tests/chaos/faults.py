@@ -32,7 +32,9 @@ class Faults:
 
     def inject(self) -> None:
         self._injected += 1
-        if self._rotations and self._injected % 3 == 1:
+        if self.cluster.old_nodes:
+            faults = [self.upgrade, *self.choice.choices(self._overlapping, k=self.choice.choice([0, 1]))]
+        elif self._rotations and self._injected % 3 == 1:
             self._rotations.reverse()
             faults = self._rotations[:1]
         elif self._strangers and self._injected % 6 == 2:
@@ -66,6 +68,15 @@ class Faults:
         self._stop(node)
         yield
         self.cluster.revive(node)
+
+    def upgrade(self, _: str) -> Iterator[None]:
+        """Up to two nodes, one after the other. A removed node may still be running."""
+        for node in self.choice.sample(sorted(self.cluster.old_nodes), min(2, len(self.cluster.old_nodes))):
+            self.journal.note(f"upgrade {node}")
+            self._stop(node)
+            del self.cluster.old_nodes[node]
+            self.cluster.revive(node)
+        yield
 
     def _stop(self, *nodes: str) -> None:
         processes = [self.cluster.processes[node] for node in nodes]

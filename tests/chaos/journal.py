@@ -8,7 +8,7 @@ import traceback
 from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
-TOTALS = ("operations", "scans", "events", "gaps", "commands", "faults", "damaged files", "takeovers", "restores")
+TOTALS = ("operations", "transactions", "scans", "events", "gaps", "commands", "faults", "damaged files", "takeovers", "restores")
 
 
 class Journal:

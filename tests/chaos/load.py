@@ -3,6 +3,7 @@
 import json
 import pathlib
 import random
+import subprocess
 import threading
 import time
 
@@ -14,10 +15,16 @@ from async_bridge import AsyncBridge
 from history import History
 from journal import Journal
 from nodes import PROGRAMS, eventually, request
+from transaction_load import TransactionLoad
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
 BATCH = 1000
 CATCH_UP_S = 40  # a watch leaves a silent node after 25 s
+
+
+def has_command(name: str) -> bool:
+    """The programs of an older release lack some."""
+    return f" {name} " in subprocess.run([PROGRAMS / "distrikv", "--help"], capture_output=True, text=True, check=False).stdout
 
 
 class Load:
@@ -41,6 +48,7 @@ class Load:
             eventually(lambda: worker.attempt(worker.count), f"the {worker.client.name} client is connected")
         self._threads = [journal.repeat(worker.step, 0.1 if worker.client.name == "cli" else 0.02, self._stop)
                          for worker in self.workers]
+        self.transactions = TransactionLoad(hosts, tools, seed, journal, self._stop) if has_command("enable") else None
 
     def _store_fixed(self) -> tuple[float, float]:
         body = json.dumps({"operations": [
@@ -49,6 +57,14 @@ class Load:
         began = time.monotonic()
         eventually(lambda: request(f"{self.hosts()[0]}:8080", "POST", "/v1/batch", body).json().get("done"), "records are stored")
         return began, time.monotonic()
+
+    def start_transactions(self) -> None:
+        if self.transactions:
+            self.transactions.start()
+
+    def await_progress(self) -> None:
+        if self.transactions:
+            self.transactions.await_progress()
 
     def finish(self, folder: pathlib.Path, allows_gaps: bool, allows_refused_deletes: bool) -> None:
         self._stop.set()
@@ -62,6 +78,10 @@ class Load:
         for first in range(0, len(keys), BATCH):
             eventually(lambda: reader.attempt(lambda: reader.send(*map(get, keys[first:first + BATCH]))), "all keys are read")
         self.history.check(self.tools / "chaos_judge", folder, self.journal)
+        if self.transactions:
+            self.transactions.finish(folder)
+            self.history.extend(self.transactions.acknowledged_puts())
+            keys += map(str.encode, self.transactions.final)
         self._check_watches(allows_gaps)
         self._check_replicas([*keys, *FIXED])
         refused = [call for call in self.history if call.operation["op"] == "delete" and call.answer.code == "disk_full"]

@@ -19,6 +19,8 @@ NETWORK = "10.77.0."
 NAME_PREFIX = "host-"  # host-5 is the name of 10.77.0.5
 DISK_BYTES = 96 << 20
 RESERVE_BYTES = DISK_BYTES // 16  # a node refuses writes when less is free
+# Small limits make checkpoints and new log segments frequent.
+SMALL_LIMITS = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
 NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for it vanish
 
 
@@ -56,8 +58,8 @@ class Machines(Cluster):
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
         self._may_refuse: set[subprocess.Popen[bytes]] = set()
         super().__init__(folder, shards, keepers, network=NAME_PREFIX if named else NETWORK)
-        # Small limits make checkpoints and new log segments frequent.
-        self.options = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
+        self.old_nodes: dict[str, pathlib.Path] = {}  # those that still run a release, with its folder
+        self.options = list(SMALL_LIMITS)
         if short_of_memory:
             self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
         self.scrubs = "--scrub-interval" in subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
@@ -85,6 +87,11 @@ class Machines(Cluster):
 
     def launcher(self, node: str) -> list[str]:
         return ["nsenter", f"--net=/run/netns/{node}"]
+
+    def command_line(self, node: str, arguments: Sequence[str]) -> list[str]:
+        if release := self.old_nodes.get(node):
+            return [*self.launcher(node), str(release / "distrikvd"), *arguments, *SMALL_LIMITS]
+        return super().command_line(node, arguments)
 
     def join(self, node: str, *through: str) -> None:
         with self.lock:

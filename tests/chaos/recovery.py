@@ -41,6 +41,16 @@ def heal(cluster: Machines, commands: Commands) -> None:
     cluster.wait_ready(*cluster.nodes())
 
 
+def check_nothing_is_locked(cluster: Machines) -> None:
+    """After the clients have stopped, no primary keeps a lock, a waiter, a receipt or a decision."""
+    def is_clear() -> bool:
+        nodes = cluster.status().get("nodes", [])
+        copies = [copy for node in nodes for copy in node.get("status", {}).get("members", [])]
+        return any("transactions" in copy for copy in copies) and not any(copy.get("transactions", {}).get("pending") for copy in copies)
+
+    eventually(is_clear, "status shows that no transaction is pending", 20)
+
+
 def check_removed_nodes(cluster: Machines) -> None:
     """A supervisor starts them again. They must exit, and Machines checks the code."""
     removed = [node for node in cluster.processes if node not in cluster.nodes()]

@@ -35,6 +35,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--secure", action="store_true", help="encrypt all ports, change users, and rotate all credentials")
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
+    parser.add_argument("--upgrade-from", type=pathlib.Path, metavar="DIR",
+                        help="begin with distrikvd of this release (0.1.2), upgrade under faults, and enable transactions")
     parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
     arguments = parser.parse_args()
     if min(arguments.count, arguments.seconds, arguments.jobs) < 1:
@@ -44,6 +46,10 @@ def parse_arguments() -> argparse.Namespace:
     for name in ("distrikvd", "distrikv"):
         if arguments.programs and not os.access(arguments.programs / name, os.X_OK):
             parser.error(f"there is no program {arguments.programs / name}")
+    if arguments.upgrade_from and not os.access(arguments.upgrade_from / "distrikvd", os.X_OK):
+        parser.error(f"there is no program {arguments.upgrade_from / 'distrikvd'}")
+    if arguments.upgrade_from and arguments.cities:
+        parser.error("--cities does not upgrade; leave out --upgrade-from")
     return arguments
 
 
@@ -55,7 +61,8 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
-               "cities" if arguments.cities else str(arguments.seconds), "secure" if arguments.secure else "open"]
+               "cities" if arguments.cities else str(arguments.seconds), "secure" if arguments.secure else "open",
+               *([arguments.upgrade_from.resolve()] if arguments.upgrade_from else [])]
     environment.pop("DISTRIKV_CREDENTIALS", None)
     try:
         done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

@@ -1,4 +1,4 @@
-"""One seed of the chaos test, in namespaces that run.py makes: trial.py FOLDER TOOLS SEED SECONDS|cities open|secure"""
+"""One seed of the chaos test, in namespaces that run.py makes: trial.py FOLDER TOOLS SEED SECONDS|cities open|secure [RELEASE]"""
 
 import functools
 import os
@@ -10,15 +10,17 @@ import threading
 import time
 
 import recovery
-from backups import Backups, has_backups
+from backups import Backups
 from commands import Commands
 from faults import Faults
 from journal import Journal
-from load import Load
+from load import Load, has_command
 from machines import Machines, system
-from nodes import PROGRAMS, ROOT
+from nodes import PROGRAMS, ROOT, eventually
 from strangers import Strangers
 from users import Users, add_client_user
+
+UPGRADE_S = 120
 
 
 def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal, named: bool, short_of_memory: bool) -> Machines:
@@ -27,12 +29,15 @@ def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal
     return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named, short_of_memory)
 
 
-def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float) -> None:
+def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float,
+          release: pathlib.Path | None) -> None:
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
-    is_current = PROGRAMS == tools.resolve()  # other programs may be too old for host names, --memory and strangers
+    is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
     cluster = random_cluster(folder, choice("cluster"), journal, is_current and seed % 3 == 0, is_current and seed % 4 == 0)
+    if release:
+        cluster.old_nodes = dict.fromkeys(cluster.first_nodes, release)
     if secure:
         cluster.secure()
     strangers = Strangers(cluster, choice("strangers")) if is_current else None
@@ -44,7 +49,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
     load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal)
-    backups = Backups(cluster, load, choice) if has_backups() else None
+    if not release:
+        load.start_transactions()
+    backups = Backups(cluster, load, choice) if has_command("restore") else None
     commands, stop = Commands(cluster), threading.Event()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
@@ -53,7 +60,11 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     users = Users(cluster, commands, choice("users"))
     if secure:
         threads.append(journal.repeat(users.change_one, 1.5, stop))
-    time.sleep(seconds)
+    if release:
+        eventually(commands.enable_transactions, "transactions are enabled", UPGRADE_S)
+        load.start_transactions()
+    time.sleep(seconds * 0.6 if release else seconds)
+    load.await_progress()
     stop.set()
     for thread in threads:
         thread.join()
@@ -62,6 +73,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         if backups:
             backups.stop()
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        if load.transactions:
+            recovery.check_nothing_is_locked(cluster)
         restores = journal.spawn(lambda: backups and backups.check(choice("restore"), 1 + int(seconds) // 20))
         users.check()
         commands.run("verify", 30)
@@ -85,9 +98,11 @@ def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journa
     if secure:
         os.environ["DISTRIKV_CREDENTIALS"] = str(folder / "run/credentials/admin.json")
     load = Load(lambda: [f"127.0.0.{number}" for number in (2, 3, 4, 5)], tools, seed, journal)
+    load.start_transactions()
     for name in ("add-shard", "remove-shard"):
         time.sleep(2)
         script(name, "pune")
+    load.await_progress()
     load.finish(folder, allows_gaps=False, allows_refused_deletes=False)
 
 
@@ -96,7 +111,8 @@ def main() -> None:
     system("ip link set lo up")
     folder, tools, seed, length = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
     journal = Journal(folder)
-    run = cities if length == "cities" else functools.partial(chaos, seconds=float(length))
+    release = pathlib.Path(sys.argv[6]) if sys.argv[6:] else None
+    run = cities if length == "cities" else functools.partial(chaos, seconds=float(length), release=release)
     journal.guard(lambda: run(folder, tools, seed, journal, sys.argv[5] == "secure"))
     print(journal.summary(), flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client

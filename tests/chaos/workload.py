@@ -213,9 +213,9 @@ class Worker:
             self.expect(int(value or 0) <= BULK_INCREMENTS, "idempotent write", f"{key!r} has reached {value!r}")
 
     def send_bad_input(self) -> None:
-        """Keys of different slots, or a key that is too long, fail an atomic batch before its first write."""
+        """A key that is too long fails an atomic batch before its first write."""
         key = b"refused/{a}" + self.unique()
-        batch = [put(key, b"x"), put(self.choice.choice([b"refused/{b}", key + b"x" * 480]), b"x")]
+        batch = [put(key, b"x"), put(self.choice.choice([b"refused/{b}", key]) + b"x" * 480, b"x")]
         codes = {answer.code for answer in call(self.client.batch, batch, True)}
         self.expect(codes <= {"bad_request", "too_large", "aborted", *TRANSIENT}, "bad input", f"a bad batch returned {codes}")
         self.expect(self.send(get(key))[0].code == "not_found", "bad input", "a refused batch wrote a key")

@@ -3,6 +3,7 @@
 Operations are dictionaries: {"op": "get" | "put" | "delete" | "increment" | "touch" | "check", "key": bytes,
 "prefix": whether the key is one, "value": bytes, "by": int, "min": int, "max": int,
 "condition": None | "exists" | "missing" | (epoch, seq) | the value as bytes, "ttl": None | "forever" | "keep" | seconds,
+"content_type": of a put in a batch,
 "once": a name by which it is done once, "session": whether it is of the door's session, "replica": of a get}.
 """
 
@@ -96,6 +97,8 @@ def batch_json(operations: List[Dict[str, Any]], atomic: bool, **more: Any) -> s
             one.update(by=operation["by"], **bounds_of(operation))
         if operation.get("ttl") is not None:
             one["ttl"] = ttl_text(operation["ttl"])
+        if "content_type" in operation:
+            one["content_type"] = operation["content_type"]
         one.update(condition_fields(operation.get("condition")))
         all_.append(one)
     return json.dumps({"operations": all_, "atomic": atomic, **more})
@@ -276,7 +279,8 @@ def python_operation(operation: Dict[str, Any]) -> distrikv.Operation:
         return distrikv.increment(key, operation["by"], condition=condition, ttl=seconds, **bounds_of(operation))
     if operation["op"] == "touch":
         return distrikv.touch(key, seconds, condition=condition)
-    return distrikv.put(key, operation["value"], True, condition=condition, ttl=seconds, keep_ttl=ttl == "keep")
+    return distrikv.put(key, operation["value"], True, condition=condition, ttl=seconds, keep_ttl=ttl == "keep",
+                        content_type=operation.get("content_type"))
 
 
 def python_answer(operation: Dict[str, Any], result: distrikv.Result) -> Answer:

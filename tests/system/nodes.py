@@ -200,6 +200,9 @@ class Cluster:
         """The words before `distrikvd` on the node's command line."""
         return []
 
+    def command_line(self, node: str, arguments: Sequence[str]) -> list[str]:
+        return [*self.launcher(node), str(self.programs / "distrikvd"), *arguments, *self.options]
+
     def start(self, *nodes: str, source: Sequence[str] | None = None) -> None:
         """Does not wait. `source` replaces `--topology FILE`, at later starts too."""
         for node in nodes:
@@ -207,12 +210,10 @@ class Cluster:
                 self._sources[node] = source
             self.data(node).parent.mkdir(exist_ok=True)
             security = ["--credentials", str(self.node_credentials(node))] if self.credentials else []
+            arguments = [*self._sources.get(node, ["--topology", str(self.topology_file)]),
+                         "--node", node, "--data", str(self.data(node)), *security]
             with open(self.folder / f"{node}.log", "ab") as log:
-                self.processes[node] = subprocess.Popen(
-                    [*self.launcher(node), str(self.programs / "distrikvd"),
-                     *self._sources.get(node, ["--topology", str(self.topology_file)]),
-                     "--node", node, "--data", str(self.data(node)), *security, *self.options],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                self.processes[node] = subprocess.Popen(self.command_line(node, arguments), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def join(self, node: str, *through: str) -> None:
         """Starts a new node that adds itself. Does not wait. Later starts leave `--host` out."""
