@@ -201,6 +201,35 @@ void failover_keeps_the_chain(FailoverCluster& cluster) {
   cluster.world().start(kA);
 }
 
+/// The cut is taken while the transaction's messages of this kind are lost. Its home is the first shard.
+void cut_a_transaction(FailoverCluster& cluster, peer::TransactionStep::Kind lost, bool is_decided) {
+  settle_two_shards(cluster);
+  give_to_second_shard(cluster, "txn/other");
+  Backups from_log(cluster);
+  from_log.take_point();
+  cluster.world().intercept([lost](const Address&, const peer::Body& body, const auto& deliver) {
+    const auto* step = std::get_if<peer::TransactionStep>(&body);
+    if (step == nullptr || step->kind != lost) deliver();
+  });
+  cluster.transactions().submit({{{OpCode::put, "txn/home", "1"}, {OpCode::put, "txn/other", "2"}}});
+  cluster.run_for(100ms);
+  Backups from_bases(cluster);
+  for (Backups* one : {&from_log, &from_bases}) {
+    one->take_point();
+    if (one->has_restored("txn/home") != is_decided || one->has_restored("txn/other") != is_decided)
+      cluster.violated("a restored transaction is torn");
+  }
+  cluster.world().intercept({});
+}
+
+void cut_between_decision_and_writes(FailoverCluster& cluster) {
+  cut_a_transaction(cluster, peer::TransactionStep::Kind::commit, true);
+}
+
+void cut_between_intent_and_decision(FailoverCluster& cluster) {
+  cut_a_transaction(cluster, peer::TransactionStep::Kind::vote, false);
+}
+
 }  // namespace
 
 const std::vector<Scenario>& backup_scenarios() {
@@ -216,6 +245,8 @@ const std::vector<Scenario>& backup_scenarios() {
       {.name = "promotion-loses-a-record-of-the-base", .script = promotion_loses_a_record_of_the_base},
       {.name = "another-history-repeats-the-positions", .script = another_history_repeats_the_positions},
       {.name = "failover-keeps-the-chain", .script = failover_keeps_the_chain},
+      {.name = "cut-between-decision-and-writes", .script = cut_between_decision_and_writes, .shards = 2},
+      {.name = "cut-between-intent-and-decision", .script = cut_between_intent_and_decision, .shards = 2},
   };
   return kAll;
 }
