@@ -96,7 +96,7 @@ class ReleasedBackupTool(SystemTest):
         self.succeeds(cluster.cli("set", "key", "before"))
         self.succeeds(released("backup", folder))
         self.succeeds(cluster.cli("backup", folder))
-        self.succeeds(released("restore", folder, "--everything", "--dry-run"))
+        self.succeeds(released("restore", folder, "--prefix=key", "--dry-run"))
 
         self.succeeds(cluster.cli("enable", "transactions"))
         self.succeeds(cluster.cli("set", "key", "after"))
@@ -105,10 +105,10 @@ class ReleasedBackupTool(SystemTest):
             self.assertIn("transactions are enabled, so a backup needs distrikv 0.2.0", refused.stderr)
             self.assertEqual(refused.returncode, 2)
         self.succeeds(cluster.cli("backup", folder))
-        self.assertIn("written by a newer release", released("restore", folder, "--everything", "--overwrite", "--yes").stderr)
-        self.succeeds(released("restore", folder, "--point", "2", "--everything", "--overwrite", "--yes"))
+        self.assertIn("written by a newer release", released("restore", folder, "--prefix=key", "--overwrite", "--yes").stderr)
+        self.succeeds(released("restore", folder, "--point", "2", "--prefix=key", "--overwrite", "--yes"))
         self.assertEqual(self.succeeds(cluster.cli("get", "key")), "before")
-        self.succeeds(cluster.cli("restore", folder, "--everything", "--overwrite", "--yes"))
+        self.succeeds(cluster.cli("restore", folder, "--prefix=key", "--overwrite", "--yes"))
         self.assertEqual(self.succeeds(cluster.cli("get", "key")), "after")
 
         follower.send_signal(signal.SIGCONT)
