@@ -42,6 +42,7 @@ struct Batch {
   bool answers_early = false;         // see CallOptions
   std::size_t value_room = SIZE_MAX;  // for what gets find
   Time deadline;
+  Time last_retry;               // see CallOptions
   OnceId once;                   // its writes may be sent again; an atomic batch's name
   std::vector<bool> unanswered;  // of those: was sent without an answer, and may have been done
   std::shared_ptr<Session> session;

@@ -72,6 +72,8 @@ struct CallOptions {
   /// An atomic batch without a session may be answered at its commit point, with zero for its writes'
   /// versions.
   bool answers_early = false;
+  /// An atomic batch that is refused as unavailable after this time is not sent again.
+  std::chrono::steady_clock::time_point last_retry = std::chrono::steady_clock::time_point::max();
 };
 
 struct Completion {

@@ -54,6 +54,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.ack = how.ack.value_or(options_.ack);
   batch.atomic = atomic;
   batch.answers_early = how.answers_early;
+  batch.last_retry = how.last_retry;
   batch.value_room = atomic ? SIZE_MAX : how.most_value_bytes;
   batch.operations.assign(operations.begin(), operations.end());
   batch.session = std::move(how.session);

@@ -140,6 +140,10 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
     (target ? elsewhere[*target] : later).push_back(place);
   }
   if (refused) cluster_.topology().want();
+  if (refused && batch.atomic && Clock::now() > batch.last_retry) {
+    batch.finish_expired({});
+    return batches_.complete_if_done(batch);
+  }
   for (const auto& [target, places] : elsewhere) {
     Share moved = batch.share_of(places);
     moved.target = target;

@@ -5,6 +5,7 @@
 #include "gateway/client/request_options.hpp"
 #include "gateway/coordinator/errors.hpp"
 #include "messages/no_reply.hpp"
+#include "topology/atomic_batch.hpp"
 
 namespace dkv {
 
@@ -17,6 +18,8 @@ constexpr std::size_t kPendingCopies = 3;
 /// The HTTP server's budget for bodies limits the requests that are larger.
 constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
 constexpr std::chrono::milliseconds kRestartPause{10};
+/// A home gives up a transaction after 2 s. One that the deadline cuts off would have an unknown outcome.
+constexpr std::chrono::milliseconds kTimeForTransaction{2250};
 
 std::size_t pending_bytes_of(const rpc::Request& request) {
   std::size_t payload = 0;
@@ -130,6 +133,8 @@ void RequestLoop::start(Client& client, PendingMap::iterator pending) {
   const rpc::Request& request = entry.call.request;
   CallOptions options = client::call_options_of(request);
   options.most_value_bytes = kMaxReplyValueBytes;
+  if (request.atomic && rpc::has_writes(request) && spans_slots(request.operations))
+    options.last_retry = entry.call.deadline - kTimeForTransaction;
   if (request.session) options.session = entry.session = std::make_shared<Session>(*request.session);
   if (entry.call.reserve_value) {
     options.reserve_value = [this, reserve = entry.call.reserve_value](Ticket ticket, std::size_t bytes) {

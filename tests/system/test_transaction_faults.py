@@ -18,7 +18,7 @@ class Faults(TransactionTest):
         self.start()
         x, y, z = self.keys("k")
         self.assertEqual(self.nodes.stop("c"), 0)
-        self.assertIn(self.send(put(x, "1"), put(y, "1"), put(z, "1")).status, (503, 504))  # 504: it timed out in an attempt
+        eventually(lambda: self.send(put(x, "1"), put(y, "1"), put(z, "1")).status == 503, "it is refused")  # a slow machine gives 504
         self.assertEqual(self.values(x, y), [None, None])
         self.expect(200, put(x, "2"), put(y, "2"))
         self.nodes.start("c")
