@@ -19,6 +19,7 @@ class OperatorTest(ScriptedTest):
         shown = json.loads(self.distrikv("status", "--json").stdout)
         self.assertEqual(shown["shards"], [{"name": "city", "served": True, "primary": "alpha", "epoch": 5,
                                             "in_sync": ["beta"], "weight": 1, "slot_count": 16384, "writable": True,
+                                            "transactions": {"commits": 0, "restarts": 0, "pending": 0, "locked": []},
                                             "replicas": [{"node": "beta", "sync": "in_sync", "lag_events": 0},
                                                          {"node": "gamma", "sync": "behind", "lag_events": 0}]}])
         self.assertEqual(shown["keepers"][0], {"node": "alpha", "reached_by": 3})
