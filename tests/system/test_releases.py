@@ -95,7 +95,7 @@ class ReleasedBackupTool(SystemTest):
         cluster.wait_healthy()
         self.succeeds(cluster.cli("set", "key", "before"))
         self.succeeds(released("backup", folder))
-        self.succeeds(cluster.cli("backup", folder))
+        before = json.loads(self.succeeds(cluster.cli("backup", folder, "--json")))["point"]["time"]
         self.succeeds(released("restore", folder, "--prefix=key", "--dry-run"))
 
         self.succeeds(cluster.cli("enable", "transactions"))
@@ -106,7 +106,7 @@ class ReleasedBackupTool(SystemTest):
             self.assertEqual(refused.returncode, 2)
         self.succeeds(cluster.cli("backup", folder))
         self.assertIn("written by a newer release", released("restore", folder, "--prefix=key", "--overwrite", "--yes").stderr)
-        self.succeeds(released("restore", folder, "--point", "2", "--prefix=key", "--overwrite", "--yes"))
+        self.succeeds(released("restore", folder, "--at", before, "--prefix=key", "--overwrite", "--yes"))
         self.assertEqual(self.succeeds(cluster.cli("get", "key")), "before")
         self.succeeds(cluster.cli("restore", folder, "--prefix=key", "--overwrite", "--yes"))
         self.assertEqual(self.succeeds(cluster.cli("get", "key")), "after")
