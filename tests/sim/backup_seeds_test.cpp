@@ -12,11 +12,11 @@ TEST(Backup, EveryRestorePointIsOneMomentOfTheCluster) {
   const std::uint64_t seeds = seed_count() < kManySeeds ? 2 : seed_count() / 16;
   FailoverResult total;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
-    const FailoverOptions options{.seed = seed, .types = true, .backups = true};
+    const FailoverOptions options{.seed = seed, .types = true, .backups = true, .transactions = true};
     const bool changes_layout = seed % 2 == 0;
     const FailoverResult result = changes_layout ? run_layout(options) : run_failover(options);
-    ASSERT_EQ(all_of(result.violations), "")
-        << "distrikv-sim --backups --types --seed " << seed << (changes_layout ? " --layout" : "");
+    ASSERT_EQ(all_of(result.violations), "") << "distrikv-sim --backups --types --transactions --seed "
+                                             << seed << (changes_layout ? " --layout" : "");
     total.restore_points += result.restore_points;
     total.chains_restarted += result.chains_restarted;
   }
