@@ -166,7 +166,7 @@ std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
   return begun;
 }
 
-/// M12: a watch may start in the destination after a move, and in the source before it.
+/// M12: a watch may start, or go on after a gap, in the destination after a move and in the source before it.
 void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
   const ShardInfo& info = *topology_->find_shard(shard);
   ShardStream& stream = streams_.at(shard);
@@ -248,7 +248,10 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
     --watch->second.unbegun;
     open_if_begun(number, watch->second, out);
   }
-  for (ShardStream::Told& told : news.told) tell(news, shard, told, out);
+  for (ShardStream::Told& told : news.told) {
+    tell(news, shard, told, out);
+    if (news.kind != WatchNews::Kind::events) hold_if_ahead(told.watch, shard);
+  }
   // The resume token must show that nothing is missing of the source, which may be removed soon.
   for (const std::uint64_t number : news.passed_move) {
     if (number != kPort) tell_progress(number, out);

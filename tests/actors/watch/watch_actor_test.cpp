@@ -414,6 +414,23 @@ TEST_F(WatcherOfTwoShards, WhoBeginsDuringAMoveIsToldInOrder) {  // M12
   EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
 }
 
+TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kShard;
+  changed->shards[1].gained_upto = at(3, 12);
+  learn(changed);
+  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+  EXPECT_EQ(asked_of(kTaker).from, at(4, 5)) << "it has asked for changes that follow those of the source";
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+}
+
 TEST_F(WatcherOfTwoShards, WhereTheShardIsGoneWithWhatWasNotToldThatIsAGap) {
   world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
