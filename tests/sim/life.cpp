@@ -32,6 +32,7 @@ NodeOptions node_options(const FailoverOptions& options) {
     // Their outcomes take room, and move with their slots.
     node.copy.max_bytes = 1 << 20;
     node.primary.slots_chunk_bytes = 2'000;
+    if (options.seed % 7 == 0) node.primary.max_owed_bytes = 16 << 10;
     // Then a failover is over before an attempt times out.
     if (options.seed % 3 == 0) node.timing = timing_of(Failover::fast);
   }
@@ -39,12 +40,19 @@ NodeOptions node_options(const FailoverOptions& options) {
   return node;
 }
 
+/// Transactions need several shards.
+TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology make, Random& random) {
+  TopologyPtr topology = make(random);
+  while (options.transactions && topology->shards.size() == 1) topology = make(random);
+  return topology;
+}
+
 }  // namespace
 
 Life::Life(const FailoverOptions& options, MakeTopology make_topology, Duration rest)
     : options_(options),
       setup_(options.seed),
-      topology_(make_topology(setup_)),
+      topology_(draw_topology(options, make_topology, setup_)),
       cluster_(setup_.next(), topology_, node_options(options)),
       world_(cluster_.world()),
       rest_(rest),

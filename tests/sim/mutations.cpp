@@ -284,6 +284,11 @@ const std::vector<Mutation>& mutations() {
        "key-appears-during-a-prefix-read"},
       {"T3 locks", "the home's written keys stay readable", without<&TransactionRules::locks_own_writes>, 0,
        "home-is-read-before-the-decision"},
+      {.rule = "T3 locks",
+       .what = "plain reads and scans pass locks, in random runs",
+       .breaks = without<&TransactionRules::reads_wait>,
+       .seed = 1,
+       .transactions = true},
       {"T4 relock", "intents lock nothing after a failover", without<&TransactionRules::failover_relocks>, 0,
        "intent-survives-a-failover"},
       {"T4 relock", "intents lock nothing after a migration", without<&TransactionRules::migration_relocks>,
@@ -318,6 +323,11 @@ const std::vector<Mutation>& mutations() {
        "younger-batch-queues-behind-a-waiter"},
       {"T13 confirm", "memory locks are not confirmed", without<&TransactionRules::confirms>, 0,
        "key-expires-during-a-read"},
+      {.rule = "T13 confirm",
+       .what = "the same, in random runs",
+       .breaks = without<&TransactionRules::confirms>,
+       .seed = 1,
+       .transactions = true},
       {"T13 confirm", "Confirm does not wait for all votes", without<&TransactionRules::confirm_after_votes>,
        0, "key-changes-during-a-read"},
       {"T13 confirm", "Confirm ignores the lock's id", without<&TransactionRules::exact_lock>, 0,
@@ -343,13 +353,15 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
   options.watches = mutation.watches;
   options.backups = mutation.backup_rule != nullptr;
   options.backup_rules = backup_rules_of(mutation);
-  const FailoverResult result = mutation.folders  ? run_folders(options)
-                                : mutation.layout ? run_layout(options)
-                                                  : run_failover(options);
+  const FailoverResult result = mutation.folders        ? run_folders(options)
+                                : mutation.layout       ? run_layout(options)
+                                : mutation.transactions ? run_transactions(options)
+                                                        : run_failover(options);
   if (result.violations.empty()) return std::nullopt;
-  return Noticed{(mutation.folders  ? "--folders seed "
-                  : mutation.layout ? "--layout seed "
-                                    : "seed ") +
+  return Noticed{(mutation.folders        ? "--folders seed "
+                  : mutation.layout       ? "--layout seed "
+                  : mutation.transactions ? "--transactions seed "
+                                          : "seed ") +
                      std::to_string(seed),
                  result.violations[0]};
 }

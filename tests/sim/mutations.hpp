@@ -21,6 +21,7 @@ struct Mutation {
   bool watches = false;            // with clients who watch
   bool layout = false;             // the runs are those with layout commands
   SafetyRule backup::Rules::*backup_rule = nullptr;  // that is off; the runs have a backup
+  bool transactions = false;                         // the runs are those with transactions
 };
 
 const std::vector<Mutation>& mutations();

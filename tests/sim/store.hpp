@@ -77,6 +77,7 @@ class SimStore : public MemoryStore {
 
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override {
+    if (from == kTransactionPrefix) return scan(from, choose, visit);  // only when a copy is opened
     const auto guarded = [&](std::string_view key) {
       return is_cached(key, missing) ? choose(key) : Step::stop;
     };

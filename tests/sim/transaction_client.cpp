@@ -42,7 +42,7 @@ TransactionClient::CallId TransactionClient::submit(Batch batch, std::function<v
   const TopologyPtr topology = batch.topology ? std::exchange(batch.topology, nullptr) : cluster_.newest();
   history_.push_back({.operations = batch.operations,
                       .invoked = cluster_.world().now().time_since_epoch(),
-                      .needs_versions = !batch.answers_early});
+                      .needs_versions = !batch.answers_early || batch.has_session});
   calls_.push_back({std::move(batch), std::move(done)});
   send(calls_.size() - 1, *topology);
   return calls_.size() - 1;
@@ -59,6 +59,7 @@ void TransactionClient::send(CallId id, const Topology& topology) {
   request.atomic = batch.is_atomic;
   request.answers_early = batch.answers_early;
   request.ack = batch.ack;
+  if (batch.has_session) request.session = std::make_shared<const Session>();
   if (batch.is_idempotent) {
     request.client_id = kTransactionClientId;
     (batch.is_atomic ? request.number : request.operations.front().number) = id + 1;
@@ -77,6 +78,8 @@ void TransactionClient::on_reply(CallId id, std::size_t send_number, const rpc::
   call.replies += failure.code != Errc::unknown_outcome;
   switch (failure.code) {
     case Errc::ok:
+      if (call.batch.has_session) read_own_writes(call.batch, reply);
+      [[fallthrough]];
     case Errc::condition_failed:
       return on_answer(id, std::get<std::vector<OperationResult>>(reply.body));
     case Errc::moved:
@@ -102,7 +105,8 @@ void TransactionClient::on_answer(CallId id, std::vector<OperationResult> result
   linear::Transaction& transaction = history_[id];
   if (is_answered(id)) {
     const auto is_same = [&](const OperationResult& a, const OperationResult& b) {
-      return a.code == b.code && a.value == b.value && (a.version == b.version || call.batch.answers_early);
+      return a.code == b.code && a.value == b.value &&
+             (a.version == b.version || !transaction.needs_versions);
     };
     if (!call.batch.is_idempotent || std::ranges::equal(results, transaction.results, is_same)) return;
     linear::Transaction second = transaction;
@@ -124,6 +128,25 @@ void TransactionClient::on_setback(CallId id, std::size_t send_number) {
   if (is_answered(id) || send_number != call.sends) return;
   if (call.batch.is_retried) return resend(id);
   if (call.done) std::exchange(call.done, {})(id);
+}
+
+void TransactionClient::read_own_writes(const Batch& batch, const rpc::Reply& reply) {
+  if (!reply.session) return cluster_.violated("an answer lacks its session");
+  const auto& results = std::get<std::vector<OperationResult>>(reply.body);
+  const TopologyPtr newest = cluster_.newest();
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const std::string_view key = batch.operations[i].key;
+    const ShardInfo& shard = *newest->find_shard(newest->owner_of(key));
+    if (!writes(batch.operations[i]) || results[i].code != Errc::ok || shard.replicas.empty()) continue;
+    rpc::Request read;
+    read.operations = {linear::op::get(key)};
+    read.read = ReadMode::replica;
+    read.session = reply.session;
+    cluster_.world().ask(shard.replicas[cluster_.random().below(shard.replicas.size())], std::move(read),
+                         [this, key, written = results[i].version](const rpc::Reply& answer) {
+                           session_reads_.push_back({key, written, single_result(answer)});
+                         });
+  }
 }
 
 void TransactionClient::release(CallId id) {
@@ -164,9 +187,22 @@ void TransactionClient::judge(const std::map<ShardId, Position>& ends) {
     return;
   if (!second_outcome_.empty())
     cluster_.violated("an idempotent batch has two outcomes:\n    " + second_outcome_);
-  const std::string problem =
-      check_serializable(history_, cluster_.logs().writes(kKeys, ends), kExpiryClockError);
-  if (!problem.empty()) cluster_.violated("not serializable: " + problem);
+  const linear::Writes committed = cluster_.logs().writes(kKeys, ends);
+  const std::string problem = check_serializable(history_, committed, kExpiryClockError);
+  problem.empty() ? check_session_reads(committed) : cluster_.violated("not serializable: " + problem);
+}
+
+void TransactionClient::check_session_reads(const linear::Writes& committed) {
+  for (const SessionRead& read : session_reads_) {
+    const auto explains = [&](const linear::Write& write) {
+      return write.version >= read.written &&
+             (read.result.code == Errc::ok ? write.version == read.result.version : !write.value);
+    };
+    if (!is_answer(read.result.code) || std::ranges::any_of(committed.at(std::string(read.key)), explains))
+      continue;
+    cluster_.violated("a replica shows a session an older " + std::string(read.key) + " than its write of " +
+                      to_string(read.written));
+  }
 }
 
 void TransactionClient::check_nothing_stays(ShardId shard) {

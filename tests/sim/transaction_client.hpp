@@ -1,6 +1,7 @@
 // Sends atomic batches to a simulated cluster, and records their history. In the end it checks that the
-// history is strictly serializable, that an idempotent batch has one outcome, and that no transaction has
-// left a trace. Where acknowledged writes may be lost, only the last of these is promised.
+// history is strictly serializable, that an idempotent batch has one outcome, that sessions cover all shards,
+// and that no transaction has left a trace. Where acknowledged writes may be lost, only the last of these is
+// promised.
 #pragma once
 
 #include <deque>
@@ -24,6 +25,8 @@ struct Batch {
   bool answers_early = false;
   /// It is sent until it is answered. Requires that it is idempotent or writes nothing.
   bool is_retried = false;
+  /// Then its writes are read at replicas, with the session of its answer.
+  bool has_session = false;
   AckMode ack = AckMode::committed;
   TopologyPtr topology{};  ///< routes its first send; null: the newest
 };
@@ -67,11 +70,19 @@ class TransactionClient {
     bool is_released = false;
   };
 
+  struct SessionRead {
+    std::string_view key;
+    Position written;
+    OperationResult result;
+  };
+
   void send(CallId id, const Topology& topology);
   void on_reply(CallId id, std::size_t send_number, const rpc::Reply& reply);
   void on_answer(CallId id, std::vector<OperationResult> results);
   /// That send was refused, or has timed out.
   void on_setback(CallId id, std::size_t send_number);
+  void read_own_writes(const Batch& batch, const rpc::Reply& reply);
+  void check_session_reads(const linear::Writes& committed);
   void check_nothing_stays(ShardId shard);
 
   FailoverCluster& cluster_;
@@ -79,6 +90,7 @@ class TransactionClient {
   std::set<std::string_view> keys_;
   std::deque<Call> calls_;
   std::vector<linear::Transaction> history_;  // as `calls_`
+  std::vector<SessionRead> session_reads_;
   std::string second_outcome_;                // the first that was noticed
 };
 

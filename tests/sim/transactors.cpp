@@ -103,6 +103,7 @@ Batch Transactors::random_batch() {
   batch.is_idempotent = has_writes && !may_get;
   batch.is_retried = (batch.is_idempotent || !has_writes) && !one_in(4);
   batch.answers_early = batch.is_atomic && one_in(2);
+  batch.has_session = one_in(4);
   return batch;
 }
 
