@@ -92,7 +92,10 @@ std::optional<Response> Transactions::scan(ClientCall& call, TimePoint now, Effe
   auto* page = std::get_if<rpc::ScanReply>(&response.reply.body);
   if (page == nullptr || !page->ended) return response;
   if (page->items.empty()) {
-    enqueue(call, {.shared = {*locked}});
+    // It stays queued for the keys that it has met before, or younger transactions could lock them in turn.
+    Footprint keys = call.lock ? call.lock->keys() : Footprint{};
+    keys.shared.push_back(*locked);
+    enqueue(call, std::move(keys));
     return std::nullopt;
   }
   page->ended = false;

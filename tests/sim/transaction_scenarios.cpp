@@ -430,6 +430,28 @@ void younger_batch_queues_behind_a_waiter(Stage& stage) {
     stage.cluster.violated("a younger batch has overtaken one that waited");
 }
 
+/// The scan ends one attempt after the other. The first must not lock its key again meanwhile.
+void scan_meets_two_younger_batches(Stage& stage) {
+  std::vector keys{stage.left, stage.key_in(kLeft), stage.key_in(kLeft)};
+  std::ranges::sort(keys);
+  stage.write(keys[0]);
+  stage.hold(StepKind::commit, kLeft);
+  stage.run_atomically({op::add(stage.home, 1), op::remove(keys[0])});
+  rpc::Request scan;
+  scan.type = rpc::Type::scan;
+  scan.scan = std::make_shared<const rpc::Scan>(rpc::Scan{kLeft, std::string(keys[0]), ""});
+  const auto has_page = std::make_shared<bool>(false);
+  stage.world.ask(stage.cluster.leader(kLeft), std::move(scan), [has_page](const rpc::Reply& reply) {
+    *has_page = std::holds_alternative<rpc::ScanReply>(reply.body);
+  });
+  stage.hold(StepKind::prepare, kRight);
+  for (const std::string_view key : {keys[1], keys[2]})
+    stage.run_atomically({op::add(key, 1), op::add(stage.right, 1)});
+  stage.release(StepKind::commit, kLeft);
+  if (!*has_page) stage.cluster.violated("the scan still waits for younger batches");
+  stage.drop(StepKind::prepare, kRight);
+}
+
 // ---- T14
 
 /// The slot leaves a shard that is read late for one that was read early.
@@ -503,6 +525,7 @@ const std::vector<Scenario>& transaction_scenarios() {
       staged<batches_lock_in_opposite_order>("batches-lock-in-opposite-order"),
       staged<home_forgets_its_attempt>("home-forgets-its-attempt"),
       staged<younger_batch_queues_behind_a_waiter>("younger-batch-queues-behind-a-waiter"),
+      staged<scan_meets_two_younger_batches>("scan-meets-two-younger-batches"),
       staged<slot_moves_during_a_prefix_read>("slot-moves-during-a-prefix-read"),
       staged<forced_promotion_loses_a_decision>("forced-promotion-loses-a-decision"),
   };
