@@ -39,6 +39,14 @@ void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
     for (const LockedKeys& locked : transactions_of(view, shard.id).locked)
       diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
   }
+  // Such a node can still register itself with --join, like a released `distrikv node add`.
+  for (const Answer& answer : view.answers) {
+    if (view.topology->transactions && answer.status && answer.status->version.starts_with("0.1."))
+      diagnosis.problems.push_back("node " + answer.node->name +
+                                   " runs a release before 0.2.0, which cannot serve in a cluster with "
+                                   "transactions. Upgrade it, or run: distrikv node remove " +
+                                   answer.node->name);
+  }
   // The release that knows transactions is the first to report its disk.
   const auto is_upgraded = [](const Answer& answer) { return answer.status && answer.status->disk; };
   if (view.topology->transactions || !diagnosis.problems.empty() ||

@@ -9,8 +9,8 @@ namespace dkv {
 /// The counts of all the shard's copies that answer, each since its node started, and its primary's locks.
 TransactionStatus transactions_of(const ClusterView& view, ShardId shard);
 
-/// Adds a problem for keys that stay locked. Call it last: it suggests enabling transactions only in a
-/// cluster without problems.
+/// Adds a problem for keys that stay locked, and for a node that is too old for transactions. Call it last:
+/// it suggests enabling them only in a cluster without problems.
 void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis);
 
 }  // namespace dkv

@@ -55,6 +55,15 @@ class EnableTransactions(SystemTest):
         cluster.wait_ready("a", "b")
         self.assertFalse(self.has_transactions(cluster))
 
+    def test_status_names_a_released_node_that_joins_later(self) -> None:
+        cluster = self.cluster(PAIR, ["a"])
+        cluster.wait_healthy()
+        cluster.programs = self.release("1bbb26c")
+        cluster.join("old", "a")
+        cluster.programs = PROGRAMS
+        eventually(lambda: "node old runs a release before 0.2.0" in cluster.cli("status").stdout, "status names the node")
+        self.assertNotIn("All is well", cluster.cli("status").stdout)
+
     def test_an_upgraded_cluster_needs_the_command_and_every_node(self) -> None:
         cluster = self.upgrade_from("1bbb26c", self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False))
         self.assertFalse(self.has_transactions(cluster))
