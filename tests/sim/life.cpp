@@ -44,7 +44,9 @@ NodeOptions node_options(const FailoverOptions& options) {
 TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology make, Random& random) {
   TopologyPtr topology = make(random);
   while (options.transactions && topology->shards.size() == 1) topology = make(random);
-  return topology;
+  auto changed = std::make_shared<Topology>(*topology);
+  changed->transactions = !options.upgraded;
+  return changed;
 }
 
 }  // namespace

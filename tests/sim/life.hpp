@@ -27,6 +27,7 @@ struct FailoverOptions {
   backup::Rules backup_rules{};
   bool slow_reads = false;    // the stores are mostly not cached
   bool transactions = false;  // with clients who run them, and faults that aim at their messages
+  bool upgraded = false;      // from an older release, so transactions are not enabled
 };
 
 class Life {

@@ -33,6 +33,7 @@ struct Options {
   bool mixed = false;
   bool min_in_sync = false;
   bool transactions = false;
+  bool upgraded = false;
 };
 
 double seconds_since(std::chrono::steady_clock::time_point began) {
@@ -55,6 +56,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.slow_reads = asked.slow_reads;
   options.backups = asked.backups;
   options.transactions = asked.transactions;
+  options.upgraded = asked.upgraded;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
@@ -131,6 +133,8 @@ int main(int argc, char** argv) {
   app.add_flag("--watches", options.watches, "with clients who watch, too");
   app.add_flag("--repeats", options.repeats, "with clients who send writes again and read by sessions, too");
   app.add_flag("--transactions", options.transactions, "with transactions across shards");
+  app.add_flag("--upgraded", options.upgraded, "a cluster in which transactions are not enabled")
+      ->excludes("--transactions");
   app.add_flag("--slow-reads", options.slow_reads, "the stores are mostly not cached");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
   app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");
