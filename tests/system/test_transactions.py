@@ -152,6 +152,28 @@ class Api(TransactionTest):
         self.assertEqual((reply.status, b"prefix" in reply.body), (400, True), reply.body)
         self.assertEqual(self.values(x, y), [None, None])
 
+    def rule_a_missing_key_does_not_fail_a_touch(self, x, y, _):
+        results = self.expect(200, put(x, "1"), {"op": "touch", "key": y, "ttl": "1h"})
+        self.assertEqual(([one["status"] for one in results], self.values(x, y)), ([201, 404], ["1", None]))
+
+    def rule_an_error_of_the_whole_batch_is_in_every_result(self, x, y, _):
+        self.expect(200, put(x, "1"), put(y, "1"), once=x)
+        results = self.expect(422, put(x, "2"), put(y, "2"), once=x)
+        self.assertEqual([one["error"]["code"] for one in results], ["reused", "reused"])
+
+    def rule_a_repeated_field_is_refused(self, x, y, _):
+        guard, write = json.dumps(check(x, if_match="*")), json.dumps(put(y, "1"))
+        for name, body in (("operations", f'{{"operations": [{guard}], "atomic": true, "operations": [{write}]}}'),
+                           ("atomic", f'{{"atomic": true, "operations": [{guard}, {write}], "\\u0061tomic" : false}}'),
+                           ("key", f'{{"operations": [{guard}, {{"key": "\\\\", {write[1:]}]}}')):
+            reply, run = self.nodes.http("a", "POST", "/v1/batch", body.encode()), self.nodes.cli("batch", text=body)
+            self.assertEqual((reply.status, run.returncode), (400, 2), body)
+            for error in reply.body.decode(), run.stderr:
+                self.assertIn(f"the field '{name}' is given twice", error)
+        self.assertEqual(self.values(y), [None])
+        lookalikes = ["key", '", "key": "}', '\\"{"op":1,"op":2}\\', ""]
+        self.expect(200, *(put(f"{y}/{number}", value) for number, value in enumerate(lookalikes)))
+
     def rule_an_increment_has_bounds_and_a_ttl_only_when_it_is_new(self, x, y, _):
         for query, status in (("by=3&max=2", 412), ("by=2&max=2&ttl=1h", 200), ("by=-3&min=0", 412), ("by=-1&min=1&ttl=9d", 200),
                               ("min=a", 400), ("max=", 400), ("min=2&max=1", 400)):

@@ -215,6 +215,8 @@ Result<rpc::Request> read_batch(std::string_view body) {
   const JsonVerdict verdict = check_json(body, kBatchJsonLimits);
   if (verdict == JsonVerdict::too_complex)
     return bad("the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations");
+  if (const auto name = verdict == JsonVerdict::valid ? repeated_field(body) : std::nullopt)
+    return bad("the field '" + escape_controls(name->substr(0, kQuotedFieldBytes)) + "' is given twice");
   Tree json = verdict == JsonVerdict::valid ? Tree::parse(body, nullptr, false) : Tree();
   if (!json.is_object()) return bad("the body must be a JSON object: {\"operations\": [...]}");
   auto operations = take(json, "operations");
