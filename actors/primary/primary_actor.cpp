@@ -291,6 +291,11 @@ std::optional<WaitFor> PrimaryActor::reply_later(ClientCall& call, Response&& re
 /// The earlier attempt that a retry has waited for may still commit.
 rpc::Reply PrimaryActor::refusal(const rpc::Request& request, WaitReason reason, Error error) const {
   if (reason == WaitReason::transaction) error.code = Errc::unknown_outcome;
+  if (reason == WaitReason::lock) {
+    const std::vector<LockedKeys> locked = transactions_.status(kNever).locked;  // of any age
+    const auto oldest = std::ranges::max_element(locked, {}, &LockedKeys::oldest_ms);
+    if (oldest != locked.end()) error.message += ". The oldest lock here waits for shard " + oldest->home;
+  }
   return {request.request_id, std::move(error)};
 }
 

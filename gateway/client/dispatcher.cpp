@@ -7,6 +7,8 @@ namespace dkv::client {
 namespace {
 // A node that never stops talking must not keep time from passing.
 constexpr int kMostRounds = 64;
+/// Longer replies, such as pages of a scan, are not decoded twice.
+constexpr std::size_t kMaxLateRefusalBytes = 512;
 }  // namespace
 
 Dispatcher::Dispatcher(ClientOptions options)
@@ -112,8 +114,15 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
     reply.emplace(rpc::decode_reply(bytes, open.codes));
     return reply->has_value() || reply->error().code == Errc::wrong_version;
   });
-  if (!flight) return questions_.on_message(peer, *id, bytes);
+  if (!flight) {
+    // A request waits for a locked key for longer than its try time, so the refusal is late.
+    if (bytes.size() <= kMaxLateRefusalBytes) {
+      if (const auto late = rpc::decode_reply(bytes, {})) recovery_.note_refusal(peer, *late);
+    }
+    return questions_.on_message(peer, *id, bytes);
+  }
   if (!*reply) return replies_.on_error(*flight, reply->error());
+  recovery_.note_refusal(peer, reply->value());
   const auto* topology = std::get_if<rpc::TopologyReply>(&reply->value().body);
   if (topology != nullptr && flight->type == rpc::Type::topology)
     return cluster_.transport().identify(peer, on_topology(*topology, peer));

@@ -4,6 +4,35 @@
 
 namespace dkv::client {
 
+namespace {
+/// A refusal that is forgotten only makes an error message less helpful.
+constexpr std::size_t kMaxKeptRefusals = 1024;
+}  // namespace
+
+void Recovery::note_refusal(Peer peer, const rpc::Reply& reply) {
+  const std::string* message = nullptr;
+  if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
+    const auto refused = std::ranges::find(*results, Errc::unavailable, &OperationResult::code);
+    if (refused != results->end()) message = &refused->message;
+  } else if (const auto* error = std::get_if<Error>(&reply.body)) {
+    if (error->code == Errc::unavailable) message = &error->message;
+  }
+  if (message == nullptr) return;
+  refusals_.insert_or_assign(reply.request_id, Refusal{peer, *message});
+  if (refusals_.size() > kMaxKeptRefusals) refusals_.erase(refusals_.begin());
+}
+
+/// The message for a timeout, if the peer has refused an attempt of the batch.
+std::optional<std::string> Recovery::earlier_refusal(const Batch& batch, Peer peer) const {
+  for (auto id = batch.flights.rbegin(); id != batch.flights.rend(); ++id) {
+    const auto found = refusals_.find(*id);
+    if (found != refusals_.end() && found->second.peer == peer)
+      return "timed out; " + transport_.endpoint(peer) + " refused an earlier attempt (" +
+             found->second.message + ")";
+  }
+  return std::nullopt;
+}
+
 void Recovery::expire_flights(Time now) {
   flights_.expire(now, [&](std::uint64_t id, const Flight& flight) {
     const bool unsent = transport_.withdraw(flight.peer, id);
@@ -13,8 +42,21 @@ void Recovery::expire_flights(Time now) {
     cluster_.topology().want();
     if (!unsent && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
     retry(flight, unsent);
+    if (!unsent) explain_silence(flight);
     return true;
   });
+}
+
+/// The deadline may pass before the retry is sent. The last failure is then the result.
+void Recovery::explain_silence(const Flight& flight) {
+  for (const Share& share : flight.shares) {
+    Batch* batch = batches_.find(share.ticket);
+    const auto refusal = batch != nullptr ? earlier_refusal(*batch, flight.peer) : std::nullopt;
+    if (!refusal) continue;
+    for (const std::uint32_t place : batch->places_of(share)) {
+      if (!batch->finished[place]) batch->results[place].message = *refusal;
+    }
+  }
 }
 
 bool Recovery::expire_batches(Time now) {
@@ -39,9 +81,9 @@ void Recovery::expire(Batch& batch) {
 /// Finishes the expired batch's operations in the flight. Returns whether the flight ends too.
 bool Recovery::abandon(std::uint64_t id, const Flight& flight, Batch& batch) {
   const bool unsent = transport_.withdraw(flight.peer, id);
-  const Error why =
-      unsent ? cluster_.obstacle(flight.peer)
-             : Error{Errc::unavailable, "no answer from " + transport_.endpoint(flight.peer) + " in time"};
+  const std::string silence = "no answer from " + transport_.endpoint(flight.peer) + " in time";
+  const Error why = unsent ? cluster_.obstacle(flight.peer)
+                           : Error{Errc::unavailable, earlier_refusal(batch, flight.peer).value_or(silence)};
   bool is_shared = false;
   for (const Share& share : flight.shares) {
     if (share.ticket == batch.ticket) {

@@ -3,6 +3,10 @@
 // connection, and then end as unknown_outcome.
 #pragma once
 
+#include <map>
+#include <optional>
+#include <string>
+
 #include "gateway/client/cluster.hpp"
 #include "gateway/client/retry_queue.hpp"
 
@@ -31,8 +35,18 @@ class Recovery {
   void reroute();
   /// Retries the replica reads that wait for this peer, because another replica can serve them.
   void avoid(Peer unreachable);
+  /// Keeps the reason if the reply, which may be late, says `unavailable`. A later timeout of the same batch
+  /// reports it, so that a node that refuses slowly does not look dead.
+  void note_refusal(Peer peer, const rpc::Reply& reply);
 
  private:
+  struct Refusal {
+    Peer peer;
+    std::string message;
+  };
+
+  std::optional<std::string> earlier_refusal(const Batch& batch, Peer peer) const;
+  void explain_silence(const Flight& flight);
   bool abandon(std::uint64_t id, const Flight& flight, Batch& batch);
   bool is_well_placed(const Flight& flight);
   void retry(const Flight& flight, bool unsent);
@@ -42,6 +56,7 @@ class Recovery {
   PendingBatches& batches_;
   FlightTable& flights_;
   RetryQueue& retries_;
+  std::map<std::uint64_t, Refusal> refusals_;  // the newest, by request id
 };
 
 }  // namespace dkv::client

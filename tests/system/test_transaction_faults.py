@@ -5,6 +5,7 @@ import random
 import re
 import threading
 
+import distrikv
 from nodes import PROGRAMS, eventually
 from system_test import RELEASES, RING
 from test_transactions import APART, TransactionTest, add, check, get, put
@@ -43,9 +44,20 @@ class Faults(TransactionTest):
             self.assertEqual((locked["home"], locked["keys"]), ("s2", 1))
         self.assertIn('distrikv_locked_keys{shard="s1",home="s2"} 1\n', self.nodes.http("a", "GET", "/metrics").body.decode())
         self.assertIn("! shard s1: 1 key stays locked by transactions that wait for shard s2", self.nodes.cli("status").stdout)
-        with concurrent.futures.ThreadPoolExecutor() as pool:
+
+        def python_error(call):
+            with distrikv.Client(self.nodes.rpc("a")) as client, self.assertRaises(distrikv.DistriKVError) as raised:
+                call(client)
+            return str(raised.exception)
+
+        with concurrent.futures.ThreadPoolExecutor(7) as pool:
             replies = pool.map(lambda request: self.nodes.http("a", *request), [("GET", f"/v1/kv/{x}"), ("PUT", f"/v1/kv/{x}", b"2")])
+            runs = pool.map(lambda words: self.nodes.cli(*words).stderr, [("get", x), ("incr", x, "0", "--min=1")])
+            errors = pool.map(python_error, [lambda client: client.get(x), lambda client: client.delete(x)])
             self.assertEqual([reply.status for reply in replies], [503, 503])
+            for error in (*runs, *errors):
+                self.assertRegex(error, "transaction has locked.*shard s2")
+                self.assertNotIn("no answer", error)
         self.assertEqual(self.nodes.http("a", "PUT", f"/v1/kv/{free}", b"1").status, 201)
 
         self.nodes.start("b")
