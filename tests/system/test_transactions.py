@@ -171,6 +171,7 @@ class Api(TransactionTest):
             for error in reply.body.decode(), run.stderr:
                 self.assertIn(f"the field '{name}' is given twice", error)
         self.assertEqual(self.values(y), [None])
+        self.assertIn(self.nodes.http("a", "POST", "/v1/batch", body_of([get(y)]).encode() + b"\0}}:").status, (200, 400))
         lookalikes = ["key", '", "key": "}', '\\"{"op":1,"op":2}\\', ""]
         self.expect(200, *(put(f"{y}/{number}", value) for number, value in enumerate(lookalikes)))
 

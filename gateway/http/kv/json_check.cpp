@@ -90,7 +90,8 @@ std::optional<std::string> repeated_field(std::string_view text) {
   std::vector<std::string> names;      // of all open objects
   std::vector<std::ptrdiff_t> firsts;  // where the names of each begin
   std::string_view quoted;
-  for (std::size_t at = 0; at < text.size(); ++at) {
+  // The library ends at a NUL byte, so whatever follows one has not been checked.
+  for (std::size_t at = 0; at < text.size() && text[at] != '\0'; ++at) {
     if (text[at] == '"') {
       quoted = quoted_json_string(text, at);
       at += quoted.size() - 1;
