@@ -33,7 +33,8 @@ def heal(cluster: Machines, commands: Commands) -> None:
         assert waited_s < HEAL_S, f"the cluster does not heal, and no command that status names helps:\n{report}"
         for line in dict.fromkeys(ADVICE.findall(report)):
             if not line.startswith("promote"):
-                commands.run(line, 5)
+                if commands.run(line, 5) and line.startswith("shard remove "):
+                    break  # the next advice is its alternative, which would add the shard again
             elif waited_s > LAST_RESORT_S:
                 commands.run(line.replace(" --force", "") + " --force --yes", 30)
     cluster.look()
