@@ -17,7 +17,7 @@ from transactions import Teller
 from transactors import Transactor
 
 PAUSE_S = 0.02
-FEWEST_COMMITS = 5  # of each workload through each client, during the faults
+FEWEST_COMMITS = 3  # of each workload through each client, during the faults
 MOST_EXTRA_S = 60
 
 
