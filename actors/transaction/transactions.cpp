@@ -82,7 +82,12 @@ std::optional<Response> Transactions::scan(ClientCall& call, TimePoint now, Effe
   const rpc::Scan& range = *call.request.scan;
   const auto locked = context_.locks.written_key(
       range.down ? range.to : range.from, range.down ? range.from : range.to, range.down,
-      [&](std::string_view key) { return must_wait(call.request, key, false, now); });
+      [&](std::string_view key) {
+        const bool is_cold = call.request.read == ReadMode::replica &&
+                             !context_.state.copy.prepare({}, std::vector{HashedKey(key)}, call.disk);
+        return is_cold || must_wait(call.request, key, false, now);
+      });
+  if (call.disk.is_pending()) return Response{};
   if (!locked) return context_.executor.execute(call.request, now, out, &call.disk);
   const auto shorter = std::make_shared<rpc::Scan>(range);
   shorter->to = range.down ? *locked + '\0' : *locked;

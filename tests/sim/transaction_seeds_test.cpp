@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "tests/sim/damage_run.hpp"
+#include "tests/sim/failover_run.hpp"
 #include "tests/sim/folder_run.hpp"
 #include "tests/sim/layout_run.hpp"
 #include "tests/sim/seeds.hpp"
@@ -34,6 +35,10 @@ TEST(TransactionSeeds, SurviveCommandsDamageAndLostFolders) {
     EXPECT_EQ(all_of(run_damage(options).violations), "") << replay << " --damage";
     EXPECT_EQ(all_of(run_folders(options).violations), "") << replay << " --folders";
   }
+}
+
+TEST(TransactionSeeds, AReplicaScanOfALockedColdKeyBlocksNoMainThread) {
+  EXPECT_EQ(all_of(run_transactions({.seed = 1100, .slow_reads = true}).violations), "");
 }
 
 TEST(TransactionSeeds, RepeatExactly) {
