@@ -326,7 +326,7 @@ const std::vector<Mutation>& mutations() {
       {.rule = "T13 confirm",
        .what = "the same, in random runs",
        .breaks = without<&TransactionRules::confirms>,
-       .seed = 1,
+       .seed = 17,
        .transactions = true},
       {"T13 confirm", "Confirm does not wait for all votes", without<&TransactionRules::confirm_after_votes>,
        0, "key-changes-during-a-read"},
