@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <openssl/err.h>
@@ -10,6 +9,9 @@
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <sys/socket.h>
+#ifndef TCP_NODELAY  // in a unity build, transport.cpp has included the conflicting <linux/tcp.h>
+#include <netinet/tcp.h>
+#endif
 #include <unistd.h>
 
 #include "topology/resolver.hpp"

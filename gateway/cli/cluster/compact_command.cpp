@@ -40,6 +40,7 @@ struct CompactedCopy {
 /// Accepts an empty name, or that of one of the cluster's shards or nodes.
 Result<void> check_named(const std::string& kind, const auto& all, const std::string& name) {
   std::vector<std::string> names;
+  names.reserve(all.size());
   for (const auto& one : all) names.push_back(one.name);
   if (name.empty() || std::ranges::count(names, name) > 0) return {};
   return Error{Errc::bad_request,
