@@ -7,10 +7,11 @@ if(DKV_PROGRAMS)
   add_subdirectory(ui)
   add_subdirectory(http)
   add_subdirectory(cli)
+  add_subdirectory(salvage) # not joined, because the node's sandbox forbids some of its system calls
+  dkv_cold(dkv_salvage -O1)
 
   dkv_join(dkv_node_parts)
   add_subdirectory(diagnosis)
-  add_subdirectory(salvage)
   add_subdirectory(node)
   dkv_cold(dkv_node_parts -O1)
 endif()
