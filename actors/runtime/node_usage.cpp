@@ -12,7 +12,7 @@ bool is_server_failure(Errc code) {
          code == Errc::disk_full || code == Errc::io_error || code == Errc::corrupt || code == Errc::internal;
 }
 
-/// A request that mixes operations counts as writes, since there is only one operation that reads.
+/// A request that mixes operations counts as writes.
 bool counts_as_read(Asked asked) {
   return asked == Asked::scan || asked == asked_by(OpCode::get) || asked == asked_by(OpCode::check);
 }

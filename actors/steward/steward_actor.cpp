@@ -248,7 +248,7 @@ std::uint64_t StewardActor::format_question() const {
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
   if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
-  if (topology_->transactions) return {};  // no older release can be a member
+  if (topology_->transactions) return {};  // no older release can serve in this cluster
   std::vector<NodeId> unknown;
   const std::uint64_t format = needed_format(command.wanted);
   if (const bool users = needs_user_support(command.wanted); users || format != 0) {

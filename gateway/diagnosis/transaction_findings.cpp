@@ -39,9 +39,9 @@ void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
     for (const LockedKeys& locked : transactions_of(view, shard.id).locked)
       diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
   }
-  // Such a node can still register itself with --join, like a released `distrikv node add`.
+  // An older node can still register itself with --join, like a released `distrikv node add`.
   for (const Answer& answer : view.answers) {
-    if (view.topology->transactions && answer.status && answer.status->version.starts_with("0.1."))
+    if (view.topology->transactions && answer.status && !is_upgraded(answer))
       diagnosis.problems.push_back("node " + answer.node->name +
                                    " runs a release before 0.2.0, which cannot serve in a cluster with "
                                    "transactions. Upgrade it, or run: distrikv node remove " +
