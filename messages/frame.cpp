@@ -43,7 +43,8 @@ Event read_event(Unpacker& in) {
   const bool needs_key = event.type != EventType::epoch_start;
   if (event.type == EventType{} || needs_key == event.key.empty()) in.fail();
   if (event.type == EventType::remove && !event.value.empty()) in.fail();
-  if (event.type != EventType::put && event.expires_ms != 0) in.fail();
+  const bool is_expiry = event.type == EventType::remove && event.expires_ms == kExpired && fields == 4;
+  if (event.type != EventType::put && event.expires_ms != 0 && !is_expiry) in.fail();
   if (event.type == EventType::epoch_start && event.is_of_move()) in.fail();
   return event;
 }

@@ -29,11 +29,15 @@ enum class EventType : std::uint8_t {
   epoch_start = 3,
 };
 
+/// Event::expires_ms of a remove whose record has expired, or whose lease has ended. Released programs refuse
+/// such an event, so it needs topology format 6.
+inline constexpr std::uint64_t kExpired = 1;
+
 struct Event {
   EventType type = EventType::put;
   std::string_view key;
   std::string_view value;
-  std::uint64_t expires_ms = 0;  // put only: when it is over, in milliseconds since 1970; 0: never
+  std::uint64_t expires_ms = 0;  // a put's end, in milliseconds since 1970 (0: never); a remove's kExpired
   /// Not zero: the record has come or gone with its slot, of which nobody is told. A put's: its version,
   /// which it has from another shard. A remove's: `epoch` is the topology version by which it is not this
   /// shard's.

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,11 +17,14 @@
 namespace dkv {
 
 /// door -> watcher: from now on, until CloseWatch, tell `watch` of all that happens to keys that begin with
-/// `prefix`: after `from`, and in shards that are not in there from now on.
+/// one of `prefixes`: after `from`, and in shards that are not in there from now on.
 struct OpenWatch {
   std::uint64_t watch = 0;  // the door's, never used twice
-  std::string prefix;
+  std::set<std::string> prefixes;
   ShardPositions from;
+  /// Positions at which the client has read records. The watch is `opened` only once it has passed them, and
+  /// gets a `diverged` gap if one is not in its shard's history.
+  ShardPositions scanned{};
 };
 
 /// door -> watcher.
@@ -48,6 +52,8 @@ struct WatchedEvent {
   std::string_view key;
   std::string_view value;
   std::string_view content_type{};  // empty: none
+  std::uint64_t ttl_ms = 0;         // of a put: the time left; 0: permanent, or not known
+  bool expired = false;             // of a remove: by its TTL, or with its lease
 };
 
 /// What a door tells the watcher.
@@ -56,7 +62,7 @@ using WatchCommand = std::variant<OpenWatch, CloseWatch, WatchTaken>;
 /// watcher -> door.
 struct WatchNews {
   enum class Kind : std::uint8_t {
-    opened,    // it has begun in every shard, at `positions`
+    opened,    // it has begun in every shard and passed OpenWatch::scanned, and is at `positions`
     events,    // of `shard`, in its order, without any left out
     too_old,   // events of `shard` were left out: its log no longer reaches back. It goes on after `upto`
     diverged,  // likewise: what was seen is not in the shard's history (any more)

@@ -58,7 +58,7 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
   if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
   Response response{.reply = {request.request_id, {}}, .bytes = kReplyBytes};
   if (page) {
-    for (const std::string& key : expired) journal_.append({EventType::remove, key, {}}, out);
+    for (const std::string& key : expired) journal_.append(state_.expiry_of(key), out);
     for (const rpc::ScanItem& item : page->items)
       response.bytes += kResultBytes + item.key.size() + item.value.size();
     response.reply.body = std::move(*page);

@@ -22,7 +22,7 @@ void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out, const Shar
   const auto remove = [&](std::string_view key) {
     const bool is_owned = state_.owns(key);
     if ((!is_owned && owner_expires_) || (is_locked && is_locked(key))) return false;
-    journal_.append(is_owned ? Event{EventType::remove, key, {}} : state_.foreign_removal(key), out);
+    journal_.append(is_owned ? state_.expiry_of(key) : state_.foreign_removal(key), out);
     return true;
   };
   ExpiryScan scan(state_.copy, now, disk_);

@@ -51,7 +51,7 @@ OperationResult read_prefix(const Operation& operation, PrimaryState& state, Jou
     if (!page) return failed_result(page.error());
     if (const auto error = expired.empty() ? std::nullopt : journal.backpressure())
       return failed_result(*error);
-    for (const std::string& key : expired) journal.append({EventType::remove, key, {}}, out);
+    for (const std::string& key : expired) journal.append(state.expiry_of(key), out);
     removed += expired.size();
     for (rpc::ScanItem& item : page->items) {
       etag = add_etags(etag, etag_of_item(item));

@@ -36,6 +36,11 @@ struct PrimaryState {
     return version.epoch < epoch ? std::min(version.seq, epoch_start) : version.seq;
   }
 
+  /// Deletes a record that has expired, or whose lease has ended. Watches report the cause.
+  Event expiry_of(std::string_view key) const {
+    return {EventType::remove, key, {}, topology->transactions ? kExpired : 0};
+  }
+
   /// Deletes a record that belongs to another shard. Watches do not see this event.
   Event foreign_removal(std::string_view key) const {
     return {EventType::remove, key, {}, 0, {Epoch{topology->version}, {}}};

@@ -51,8 +51,8 @@ Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Che
   if (const auto index = batch_.find(key)) {
     const Event& event = batch_.events()[*index];
     const Position version = version_at(*index);
-    return ShardCopy::Presence{event.type == EventType::put ? std::optional(version) : std::nullopt,
-                               version.seq, event.expires_ms};
+    if (event.type == EventType::remove) return ShardCopy::Presence{std::nullopt, version.seq};
+    return ShardCopy::Presence{version, version.seq, event.expires_ms};
   }
   auto found = state_.copy.look_up(key, check);
   if (!found || !found->version) return found;
@@ -125,8 +125,8 @@ Position WorkingSet::put(const RecordWrite& record) {
   return version;
 }
 
-Position WorkingSet::remove(std::string_view key) {
-  const Position version = add({EventType::remove, key, {}});
+Position WorkingSet::remove(std::string_view key, bool is_expiry) {
+  const Position version = is_expiry ? expire(key) : add({EventType::remove, key, {}});
   if (state_.copy.has_types()) remove_content_type(key);
   depend_on(version.seq);
   return version;

@@ -62,7 +62,8 @@ class WorkingSet {
   /// writes that add data. `value_bytes` is the size of its values.
   std::optional<Error> refusal(bool adds_data, std::size_t value_bytes) const;
   Position put(const RecordWrite& record);
-  Position remove(std::string_view key);
+  /// `is_expiry`: the key's lease has ended.
+  Position remove(std::string_view key, bool is_expiry = false);
   /// Writes one of the store's own records, which have no content type. Key and value are not copied.
   Position put_reserved(std::string_view key, std::string_view value, std::uint64_t expires_ms);
   Position remove_reserved(std::string_view key);
@@ -101,7 +102,7 @@ class WorkingSet {
   template <class Stored>
   Result<std::optional<Stored>> unless_expired(std::string_view key, Result<std::optional<Stored>> found);
   Result<void> confirm_expired(std::string_view key);
-  Position expire(std::string_view key) { return add({EventType::remove, key, {}}); }
+  Position expire(std::string_view key) { return add(state_.expiry_of(key)); }
   void remove_content_type(std::string_view key);
 
   PrimaryState& state_;

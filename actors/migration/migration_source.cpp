@@ -243,8 +243,9 @@ void MigrationSource::pack_changes(const FrameView& frame, const peer::SlotsRequ
     const bool is_new = at.seq > request.from.seq && event.type != EventType::epoch_start;
     if (!is_new || !is_moving(event.key, request.taker)) continue;
     const Position version = event.is_of_move() ? event.version : at;
-    packer.add({event.type, event.key, event.value, event.expires_ms,
-                event.type == EventType::put ? version : kForwardedDelete});
+    const bool is_put = event.type == EventType::put;
+    packer.add({event.type, event.key, event.value, is_put ? event.expires_ms : 0,
+                is_put ? version : kForwardedDelete});
   }
 }
 

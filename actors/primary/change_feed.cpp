@@ -65,10 +65,11 @@ void ChangeFeed::committed(const FrameBytes& frame, Position last) {
   }
 }
 
-void ChangeFeed::answer(Position at, TimePoint now, std::uint64_t& next_token, Effects& out) {
+void ChangeFeed::answer(Position at, std::uint64_t clock_ms, TimePoint now, std::uint64_t& next_token,
+                        Effects& out) {
   if (!wanted_) return;
   std::erase_if(waiting_, [&](Question& question) {
-    if (answer_now(question, at, now, out)) return true;
+    if (answer_now(question, at, clock_ms, now, out)) return true;
     if (question.request.from == at) return false;
     const std::uint64_t token = next_token++;
     out.send({self_.node, Role::log, self_.shard},
@@ -84,7 +85,8 @@ void ChangeFeed::answer(Position at, TimePoint now, std::uint64_t& next_token, E
 }
 
 /// False: not yet, or only by the log.
-bool ChangeFeed::answer_now(const Question& question, Position at, TimePoint now, Effects& out) const {
+bool ChangeFeed::answer_now(const Question& question, Position at, std::uint64_t clock_ms, TimePoint now,
+                            Effects& out) const {
   const peer::ChangesRequest& request = question.request;
   peer::ChangesReply reply = changes_reply(request, peer::PullOutcome::ok);
   reply.upto = at;
@@ -99,6 +101,7 @@ bool ChangeFeed::answer_now(const Question& question, Position at, TimePoint now
     reply.frames.reserve(bytes);
     for (std::size_t i = first; i < end; ++i) reply.frames += *recent_[i].bytes;
     reply.upto = recent_[end - 1].last;
+    reply.clock_ms = clock_ms;
   }
   out.send(question.from, std::move(reply));
   return true;
@@ -115,7 +118,7 @@ std::size_t ChangeFeed::find_recent(Position from) const {
   return static_cast<std::size_t>(after - recent_.begin());
 }
 
-bool ChangeFeed::take(LogRead& message, Position committed, Effects& out) {
+bool ChangeFeed::take(LogRead& message, Position committed, std::uint64_t clock_ms, Effects& out) {
   const auto found = reading_.find(message.token);
   if (found == reading_.end()) return false;
   peer::ChangesReply reply = changes_reply(found->second.request, peer::outcome_of(message.reach));
@@ -126,6 +129,7 @@ bool ChangeFeed::take(LogRead& message, Position committed, Effects& out) {
     reply.upto = last;
     message.frames.resize(size);
     reply.frames = std::move(message.frames);
+    reply.clock_ms = clock_ms;
   }
   out.send(found->second.from, std::move(reply));
   reading_.erase(found);

@@ -26,10 +26,11 @@ class ChangeFeed {
   /// In the history's order, without a gap between two: `frame`, which ends at `last`, is committed.
   void committed(const FrameBytes& frame, Position last);
   /// At the end of a turn of a primary that serves, whose newest committed event is `at`, which ends a frame:
-  /// answers what can be answered, or has the log read for it. `next_token` is the member's.
-  void answer(Position at, TimePoint now, std::uint64_t& next_token, Effects& out);
+  /// answers what can be answered, or has the log read for it. `next_token` is the member's, and `clock_ms`
+  /// is ChangesReply's.
+  void answer(Position at, std::uint64_t clock_ms, TimePoint now, std::uint64_t& next_token, Effects& out);
   /// What the log read. False: not for this.
-  bool take(LogRead& message, Position committed, Effects& out);
+  bool take(LogRead& message, Position committed, std::uint64_t clock_ms, Effects& out);
   bool take(const LogReadFailed& message, Position committed, Effects& out);
   /// Refuses all.
   void refuse_all(Effects& out);
@@ -48,7 +49,8 @@ class ChangeFeed {
     FrameBytes bytes;
   };
 
-  bool answer_now(const Question& question, Position at, TimePoint now, Effects& out) const;
+  bool answer_now(const Question& question, Position at, std::uint64_t clock_ms, TimePoint now,
+                  Effects& out) const;
   std::size_t find_recent(Position from) const;
 
   Address self_;

@@ -46,6 +46,11 @@ Response verify_range(PrimaryState& state, const rpc::Request& request, DiskWait
           .depends_on = state.head.seq,
           .bytes = bytes};
 }
+
+/// See ChangesReply::clock_ms.
+std::uint64_t clock_for_watches(const PrimaryState& state, TimePoint now) {
+  return state.topology->transactions ? state.copy.wall_ms(now) : 0;
+}
 }  // namespace
 
 PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
@@ -198,7 +203,7 @@ void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
   backups_.tick(now, out);
   commits_.send_committed(Topic::backup, has_lease, now, out);
   const Position visible = commits_.visible();
-  changes_.answer(visible, now, next_token_, out);
+  changes_.answer(visible, clock_for_watches(state_, now), now, next_token_, out);
   migration_source_.tick(visible, now, next_token_, out);
   commits_.send_committed(Topic::migration, has_lease, now, out);
 }
@@ -363,7 +368,7 @@ void PrimaryActor::handle(LogFailed& message, const Address&, TimePoint, Effects
 
 void PrimaryActor::handle(LogRead& message, const Address&, TimePoint now, Effects& out) {
   if (migration_source_.on_log_read(message, commits_.visible(), now, out)) return;
-  if (changes_.take(message, commits_.visible(), out)) return;
+  if (changes_.take(message, commits_.visible(), clock_for_watches(state_, now), out)) return;
   pulls_.on_log_read(message, out);
 }
 

@@ -16,6 +16,17 @@ constexpr Duration kRefusedPause = 50ms;
 // A primary refuses who has seen a later epoch than its own. In this time every node that is not cut off has
 // heard of the newest.
 constexpr Duration kForeignPatience = 10s;
+
+/// `clock_ms` is the shard's time, or 0 if the primary did not report it.
+WatchedEvent watched_event(Position at, const Event& event, const UserWrite& write, std::uint64_t clock_ms) {
+  WatchedEvent watched{at, write.type, write.key, write.value, write.content_type, write.lease_ttl_ms};
+  if (event.type == EventType::remove) {
+    watched.expired = event.expires_ms == kExpired;
+  } else if (event.expires_ms != 0 && clock_ms != 0) {
+    watched.ttl_ms = event.expires_ms - std::min(event.expires_ms - 1, clock_ms);
+  }
+  return watched;
+}
 }  // namespace
 
 void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from) {
@@ -223,7 +234,7 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
   if (reply.outcome != peer::PullOutcome::refused) cursor->second.refused_since = kNever;
   switch (reply.outcome) {
     case peer::PullOutcome::ok:
-      go_through(cursor, std::move(reply.frames), now, may_go_on, news);
+      go_through(cursor, std::move(reply), now, may_go_on, news);
       break;
     case peer::PullOutcome::refused:
       cursor->second.question.at = now + kRefusedPause;
@@ -290,13 +301,13 @@ void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply
   meet(cursor);
 }
 
-void ShardStream::go_through(Cursors::iterator cursor, std::string frames, TimePoint now,
+void ShardStream::go_through(Cursors::iterator cursor, peer::ChangesReply reply, TimePoint now,
                              const MayGoOn& may_go_on, News& news) {
-  news.owner = std::make_shared<const std::string>(std::move(frames));
+  news.owner = std::make_shared<const std::string>(std::move(reply.frames));
   bool fits = true;
   const auto decoded = for_each_frame(*news.owner, shard_, decode_frame, [&](const FrameView& frame) {
     if (!hold_back(cursor, frame, may_go_on, news)) return false;
-    fits = go_through(cursor->second, cursor->first, frame, news);
+    fits = go_through(cursor->second, cursor->first, frame, reply.clock_ms, news);
     return fits && !meet(cursor);  // the other one's questions go on from there
   });
   // No primary says so. Ask again, but not at once.
@@ -339,9 +350,11 @@ void ShardStream::let_go_on(std::uint64_t watch) {
 }
 
 /// False when the frame does not follow where the cursor is.
-bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, News& news) {
+bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame,
+                             std::uint64_t clock_ms, News& news) {
   const bool is_within = frame.prev.seq < cursor.at.seq && frame.epoch == cursor.at.epoch;
   if (frame.prev != cursor.at && !is_within) return false;
+  if (frame.prev.epoch != frame.epoch) news.epoch_changes.emplace_back(frame.prev, frame.after(1));
   Position at = frame.prev;
   for (std::size_t index = 0; index < frame.events.size(); ++index) {
     at = {frame.epoch, Seq{at.seq.value + 1}};
@@ -357,7 +370,7 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
         std::vector<WatchedEvent>& events = news.told[follower->told - 1].events;
         // By another of its prefixes it has it already.
         if (!events.empty() && events.back().position == at) return;
-        events.push_back({at, write->type, write->key, write->value, write->content_type});
+        events.push_back(watched_event(at, frame.events[index], *write, clock_ms));
       });
     }
     if (!waiting_.empty()) let_join(cursor, number);

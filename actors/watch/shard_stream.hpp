@@ -93,6 +93,8 @@ class ShardStream {
     WatchNews::Kind kind = WatchNews::Kind::events;
     std::vector<Told> told;
     std::shared_ptr<const std::string> owner;  // of the events' bytes
+    /// For each epoch that began: the event before it, and its first. The history has none between them.
+    std::vector<std::pair<Position, Position>> epoch_changes{};
   };
   /// Whether a watch may be told what happened after those slots came.
   using MayGoOn = std::function<bool(std::uint64_t watch, const SlotsCame&)>;
@@ -128,10 +130,11 @@ class ShardStream {
   void leave_boundary(Follower& follower, Position newest, const Topology& topology, TimePoint now);
   void begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now, News& news);
   void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news);
-  void go_through(Cursors::iterator cursor, std::string frames, TimePoint now, const MayGoOn& may_go_on,
+  void go_through(Cursors::iterator cursor, peer::ChangesReply reply, TimePoint now, const MayGoOn& may_go_on,
                   News& news);
   bool hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on, News& news);
-  bool go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, News& news);
+  bool go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, std::uint64_t clock_ms,
+                  News& news);
   void let_join(Cursor& cursor, std::uint64_t number);
   bool meet(Cursors::iterator cursor);
   void merge(Cursors::iterator from, Cursors::iterator into);

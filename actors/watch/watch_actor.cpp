@@ -90,7 +90,7 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
       if (!watch.placed) continue;
       // It may have come from a node that had heard of the shard before.
       const auto named = watch.removed.find(shard.id);
-      stream.follow(number, {watch.prefix}, named != watch.removed.end() ? named->second : from);
+      stream.follow(number, watch.prefixes, named != watch.removed.end() ? named->second : from);
       if (named != watch.removed.end()) watch.removed.erase(named);
       if (watch.parked) stream.park(number);
     }
@@ -120,8 +120,11 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
   const auto [place_of, is_new] = watches_.try_emplace(message.watch);
   DKV_ASSERT(is_new);
   Watch& watch = place_of->second;
-  watch.prefix = std::move(message.prefix);
+  watch.prefixes = std::move(message.prefixes);
   watch.from = std::move(message.from);
+  watch.scanned = std::move(message.scanned);
+  std::erase_if(watch.scanned, [](const auto& one) { return is_boundary(one.second); });
+  if (!watch.scanned.empty()) catching_up_.insert(message.watch);
   if (progress_at_ == kNever) progress_at_ = now + kProgressInterval;
   if (!topology_) return;
   place(message.watch, watch);
@@ -133,7 +136,7 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
   if (is_of_replaced_cluster(watch.from, *topology_)) {
     for (auto& [shard, stream] : streams_) {
       const auto from = beginning(watch.from, *topology_->find_shard(shard));
-      stream.follow_after_gap(number, {watch.prefix}, from.value_or(Position{}));
+      stream.follow_after_gap(number, watch.prefixes, from.value_or(Position{}));
     }
     // The resume token keeps every shard that it names. A stale position would cause this gap again.
     for (const auto& [shard, position] : watch.from) {
@@ -143,7 +146,7 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
   }
   for (auto& [shard, stream] : streams_) {
     const auto from = beginning(watch.from, *topology_->find_shard(shard));
-    stream.follow(number, {watch.prefix}, from);
+    stream.follow(number, watch.prefixes, from);
     if (!from) ++watch.unbegun;
   }
   for (const auto& [shard, position] : watch.from) {
@@ -176,9 +179,38 @@ void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
   if (!may_go_on(number, came)) stream.hold(number, came);
 }
 
+/// A forced promotion may discard writes that a client has scanned, although they are after its `from`.
+void WatchActor::check_scanned(const ShardStream::News& news, ShardId shard, Effects& out) {
+  const auto is_discarded = [&](const auto& scanned) {
+    return scanned.first == shard && std::ranges::any_of(news.epoch_changes, [&](const auto& change) {
+             return change.first < scanned.second && scanned.second < change.second;
+           });
+  };
+  for (auto next = catching_up_.begin(); next != catching_up_.end();) {
+    const std::uint64_t number = *next++;
+    Watch& watch = watches_.at(number);
+    if (std::erase_if(watch.scanned, is_discarded) != 0) {
+      ShardStream::Told told{number, {}};
+      tell({{}, {}, WatchNews::Kind::diverged, {}, {}}, shard, told, out);
+    }
+    open_if_begun(number, watch, out);
+  }
+}
+
+bool WatchActor::has_passed(std::uint64_t number, ShardId shard, Position scanned) const {
+  const auto stream = streams_.find(shard);
+  if (stream != streams_.end()) return stream->second.position(number) >= scanned;
+  return scanned.epoch.value <= topology_->version;  // it was removed; otherwise it is not known here yet
+}
+
 void WatchActor::open_if_begun(std::uint64_t number, Watch& watch, Effects& out) {
   if (watch.opened || watch.unbegun > 0) return;
+  for (const auto& [shard, position] : watch.scanned) {
+    if (!has_passed(number, shard, position)) return;
+  }
   watch.opened = true;
+  watch.scanned = {};
+  catching_up_.erase(number);
   WatchNews news;
   news.watch = number;
   news.kind = WatchNews::Kind::opened;
@@ -197,6 +229,7 @@ ShardPositions WatchActor::positions(std::uint64_t number) const {
 
 void WatchActor::handle(CloseWatch message, TimePoint, Effects&) {
   if (watches_.erase(message.watch) == 0) return;
+  catching_up_.erase(message.watch);
   for (auto& [shard, stream] : streams_) stream.leave(message.watch);
   if (watches_.empty()) progress_at_ = kNever;
 }
@@ -252,6 +285,7 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
     tell(news, shard, told, out);
     if (news.kind != WatchNews::Kind::events) hold_if_ahead(told.watch, shard);
   }
+  check_scanned(news, shard, out);
   // The resume token must show that nothing is missing of the source, which may be removed soon.
   for (const std::uint64_t number : news.passed_move) {
     if (number != kPort) tell_progress(number, out);

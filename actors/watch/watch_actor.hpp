@@ -1,5 +1,5 @@
 // The watcher: one per node, on a thread of its own. It follows every shard's committed events (R17) at its
-// primary, as long as somebody watches through this node, and tells each watch what concerns its prefix, in
+// primary, as long as somebody watches through this node, and tells each watch what concerns its prefixes, in
 // the order of each shard, without a gap that is not told and without repetition. Who takes nothing is told
 // nothing until it does, and holds up nobody. README.md in this folder is the contract.
 #pragma once
@@ -31,8 +31,9 @@ class WatchActor : public Actor {
  private:
   /// A watch of a door that says what it has taken.
   struct Watch {
-    std::string prefix;
+    std::set<std::string> prefixes;
     ShardPositions from;                    // as asked for
+    ShardPositions scanned;                 // likewise, until it is opened
     std::size_t unbegun = 0;                // shards in which it has not begun
     std::map<ShardId, Position> removed{};  // where it is in shards that are no more
     bool placed = false;                    // in streams_: once the topology is known
@@ -57,6 +58,8 @@ class WatchActor : public Actor {
   void hold_if_ahead(std::uint64_t number, ShardId shard);
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);
+  void check_scanned(const ShardStream::News& news, ShardId shard, Effects& out);
+  bool has_passed(std::uint64_t number, ShardId shard, Position scanned) const;
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
   void tell_progress(Effects& out);
@@ -72,6 +75,7 @@ class WatchActor : public Actor {
   std::map<ShardId, ShardStream> streams_;
   std::vector<ShardId> empty_shards_;  // without slots
   std::map<std::uint64_t, Watch> watches_;
+  std::set<std::uint64_t> catching_up_;  // watches that have `scanned` positions
   std::set<std::string> subscriptions_;  // of the `watch` port
   TimePoint progress_at_ = kNever;
 };

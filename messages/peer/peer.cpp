@@ -54,8 +54,11 @@ void list_fields(auto& io, Is<ChangesRequest> auto& m) {
   io(Feature{0}, m.shard, m.process, m.request, m.from, m.max_bytes);
 }
 void list_fields(auto& io, Is<ChangesReply> auto& m) {
-  io(Feature{0}, m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.upto,
-     at_most(m.frames, kMaxMessageBytes));
+  const std::size_t count = io.varying_array(m.clock_ms != 0 ? 8 : 7);
+  io.elements(m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.upto,
+              at_most(m.frames, kMaxMessageBytes));
+  if (count == 8) io.elements(m.clock_ms);
+  io.require(count == (m.clock_ms != 0 ? 8 : 7));
 }
 void list_fields(auto& io, Is<Hello> auto& m) { io(Feature{0}, m.feature, m.asks); }
 void list_fields(auto& io, Is<Piece> auto& m) {
@@ -116,6 +119,8 @@ std::uint64_t checksum_of(std::string_view message) { return XXH3_64bits(message
 
 struct FeatureFinder {
   void operator()(Feature feature, const auto&...) { found = feature; }
+  std::size_t varying_array(std::size_t count) { return count; }
+  void elements(const auto&...) {}
   void require(bool) {}
   Feature found;
 };

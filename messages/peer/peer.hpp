@@ -128,6 +128,7 @@ struct ChangesReply {
   PullOutcome outcome = PullOutcome::ok;
   Position upto;       // ok: the last event told; too_old, diverged: the newest committed one
   std::string frames;  // whole frames, one after the other; the first may begin at or below `from`
+  std::uint64_t clock_ms = 0;  // the shard's time. 0 without topology format 6: released nodes refuse it
   bool operator==(const ChangesReply&) const = default;
 };
 

@@ -27,6 +27,7 @@ struct UserWrite {
   std::string_view key;
   std::string_view value;
   std::string_view content_type;  ///< empty if there is none
+  std::uint64_t lease_ttl_ms = 0;  ///< of the lease to which a put attaches the key; 0 if there is none
 };
 
 /// Event `index` of the frame as a client sees it. Nothing for an epoch start, a reserved record, or a record

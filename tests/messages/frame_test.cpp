@@ -48,6 +48,20 @@ TEST(Frame, DecodesToWhatWasPacked) {
   }));
 }
 
+TEST(Frame, ARemoveMaySayThatItIsAnExpiry) {
+  const auto packed = [](const Event& event) {
+    FramePacker packer;
+    packer.add(event);
+    return packer.finish(ShardId{1}, Epoch{2}, {}, {});
+  };
+  const FrameBytes bytes = packed({EventType::remove, "k", {}, kExpired});
+  const auto expiry = decode_frame(*bytes);
+  ASSERT_TRUE(expiry);
+  EXPECT_EQ(expiry->events.at(0).expires_ms, kExpired);
+  EXPECT_FALSE(decode_frame(*packed({EventType::remove, "k", {}, kExpired, {Epoch{1}, {}}})));
+  EXPECT_FALSE(decode_frame(*packed({EventType::epoch_start, {}, {}, kExpired})));
+}
+
 TEST(Frame, PackerBeginsAnewAfterEachFrame) {
   FramePacker packer;
   packer.add({EventType::put, "a", "1"});

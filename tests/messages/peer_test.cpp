@@ -69,7 +69,8 @@ peer::Body any_body() {
     case 8:
       return peer::ChangesReply{shard,          any(),
                                 any(),          static_cast<peer::PullOutcome>(*rc::gen::inRange(0, 4)),
-                                any_position(), any_bytes()};
+                                any_position(), any_bytes(),
+                                any()};
     case 0:
       return peer::ReplicaAck{shard, Epoch{any()}, any_position(), any(), any()};
     case 1:

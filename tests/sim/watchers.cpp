@@ -58,7 +58,7 @@ void Watchers::open(Watcher& watcher) {
     watcher.present.clear();
   }
   if (!watcher.at.empty()) ++resumed_;
-  OpenWatch open{watcher.watch, watcher.prefix, {}};
+  OpenWatch open{watcher.watch, {watcher.prefix}, {}};
   for (const auto& [shard, position] : watcher.at) open.from.emplace_back(shard, position);
   world_.tell({watcher.node, Role::client, {}}, {watcher.node, Role::watcher, {}}, std::move(open));
 }

@@ -90,7 +90,7 @@ void Streams::add(ConnectionPtr connection) {
   stream.at = asked->from;
   std::sort(stream.at.begin(), stream.at.end());
   ++shared_.streams;
-  tell_watcher_(OpenWatch{number, asked->prefix, asked->from});
+  tell_watcher_(OpenWatch{number, {asked->prefix}, asked->from});
   epoll_event event{};
   event.events = EPOLLRDHUP;
   event.data.u64 = number;

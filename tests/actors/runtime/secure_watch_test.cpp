@@ -18,7 +18,7 @@ class SecureWatch : public testing::Test {
       if (const auto* change = std::get_if<WatchSubscription>(&envelope.message))
         changes_.add((change->wanted ? "+" : "-") + change->prefix);
       if (const auto* put = std::get_if<OpenWatch>(&envelope.message)) {
-        const auto key = std::make_shared<const std::string>(put->prefix);
+        const auto key = std::make_shared<const std::string>(*put->prefixes.begin());
         out.send(kClient, WatchBroadcast{kWorldShard, {{{}, EventType::put, *key, "v"}}, key});
       }
     };
@@ -38,7 +38,7 @@ class SecureWatch : public testing::Test {
     for (const std::string& topic : topics) socket.send({'\1' + topic});
     return socket;
   }
-  void put(const std::string& key) { node_.test.world.tell_watcher(OpenWatch{0, key, {}}); }
+  void put(const std::string& key) { node_.test.world.tell_watcher(OpenWatch{0, {key}, {}}); }
   bool becomes(const std::string& change) {
     return eventually([&] {
       const auto all = changes_.now();

@@ -15,14 +15,14 @@ class WatchPort : public testing::Test {
       if (const auto* subscription = std::get_if<WatchSubscription>(&envelope.message))
         seen_.add(*subscription);
       if (const auto* opened = std::get_if<OpenWatch>(&envelope.message))
-        say(opened->prefix, opened->watch, out);
+        say(*opened->prefixes.begin(), opened->watch, out);
     };
     test_.spawn("watch", kWatcher, std::move(watcher));
     test_.start();
   }
   /// Has the watcher say that this key was put.
   void happen(const std::string& key, std::uint64_t seq) {
-    test_.world.tell_watcher(OpenWatch{seq, key, {}});
+    test_.world.tell_watcher(OpenWatch{seq, {key}, {}});
   }
   static void say(const std::string& key, std::uint64_t seq, Effects& out) {
     const auto owner = std::make_shared<const std::string>(key);

@@ -26,7 +26,7 @@ class Watcher : public testing::Test {
   void open(std::uint64_t watch, const std::string& prefix, Position from = {}) {
     ShardPositions positions;
     if (from != Position{}) positions.emplace_back(kShard, from);
-    world_.tell(OpenWatch{watch, prefix, positions});
+    world_.tell(OpenWatch{watch, {prefix}, positions});
   }
   peer::ChangesRequest asked() { return world_.said<peer::ChangesRequest>(); }
   void answer(const peer::ChangesRequest& request, Position upto, std::string frames = {},
@@ -108,6 +108,44 @@ TEST_F(Watcher, WhoComesWhileItIsAskedWhereTheHistoryIsWaitsForTheNextAnswer) {
     break;
   }
   EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
+}
+
+TEST_F(Watcher, OverlappingPrefixesGiveEachEventOnce) {
+  world_.tell(OpenWatch{1, {"a", "ab", "c"}, {{kShard, at(3, 10)}}});
+  world_.said<WatchNews>();
+  answer(asked(), at(3, 14), frame(at(3, 10), 3, {"ab1", "b", "c", "a"}));
+  EXPECT_EQ(keys(1), (Keys{"ab1", "c", "a"}));
+}
+
+TEST_F(Watcher, APutHasTheTimeLeftOnTheShardsClockAndADeleteItsCause) {
+  FramePacker packer;
+  packer.add({EventType::put, "later", "", 5'300});
+  packer.add({EventType::put, "over", "", 4'000});
+  packer.add({EventType::put, "permanent", ""});
+  packer.add({EventType::remove, "over", "", kExpired});
+  packer.add({EventType::remove, "later", ""});
+  const auto question = begin(1, "", at(3, 10));
+  world_.tell(peer::ChangesReply{kShard, kProcess, question.request, peer::PullOutcome::ok, at(3, 15),
+                                 *packer.finish(kShard, Epoch{3}, at(3, 10), {}), 5'000});
+  const auto news = world_.said<WatchNews>();
+  std::vector<std::pair<std::uint64_t, bool>> seen;
+  for (const WatchedEvent& event : news.events) seen.emplace_back(event.ttl_ms, event.expired);
+  EXPECT_EQ(seen, (decltype(seen){{300, false}, {1, false}, {0, false}, {0, true}, {0, false}}));
+}
+
+TEST_F(Watcher, OpensOnlyOnceItHasPassedWhatWasScanned) {
+  world_.tell(OpenWatch{1, {"a"}, {{kShard, at(3, 10)}}, {{kShard, at(3, 11)}, {kShard, at(4, 13)}}});
+  answer(asked(), at(4, 12), frame(at(3, 10), 3, {"a"}) + frame(at(3, 11), 4, {""}));
+  EXPECT_EQ(keys(1), Keys{"a"});
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  answer(asked(), at(4, 13), frame(at(4, 12), 4, {"other"}));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+}
+
+TEST_F(Watcher, AScannedWriteThatAPromotionDiscardedIsAGap) {
+  world_.tell(OpenWatch{1, {"a"}, {{kShard, at(3, 10)}}, {{kShard, at(3, 12)}}});
+  answer(asked(), at(4, 13), frame(at(3, 10), 3, {"b"}) + frame(at(3, 11), 4, {"", "b"}));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
 }
 
 TEST_F(Watcher, GoesOnWithinAFrame) {
@@ -246,7 +284,7 @@ TEST_F(Watcher, WhoIsBehindMeetsTheOthersAndSharesTheirQuestionsFromThen) {
 TEST_F(Watcher, ManyWhoComeBackShareAFewQuestions) {
   constexpr std::uint64_t kWatches = 100;
   for (std::uint64_t watch = 1; watch <= kWatches; ++watch) {
-    world_.deliver(OpenWatch{watch, "", {{kShard, at(3, watch)}}});
+    world_.deliver(OpenWatch{watch, {""}, {{kShard, at(3, watch)}}});
   }
   world_.end_turn();
   std::map<std::uint64_t, Keys> told;
@@ -325,7 +363,7 @@ TEST_F(Watcher, TheWatchPortIsToldOnceWhateverItsPrefixes) {
 TEST_F(Watcher, WaitsForTheTopology) {
   WatchActor young(kWatcher, kProcess);
   Conversation world(young);
-  world.tell(OpenWatch{1, "", {}});
+  world.tell(OpenWatch{1, {""}, {}});
   EXPECT_FALSE(world.has_said<peer::ChangesRequest>());
   world.tell(TopologyChanged{one_shard()});
   EXPECT_TRUE(world.has_said<peer::ChangesRequest>());
@@ -374,7 +412,7 @@ class WatcherOfTwoShards : public Watcher {
 };
 
 TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
   EXPECT_FALSE(world_.has_said<WatchNews>());
@@ -386,9 +424,17 @@ TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
   EXPECT_EQ(news.events[0].value, "new");
 }
 
+TEST_F(WatcherOfTwoShards, WaitsForAScannedShardThatItDoesNotKnowYetButNotForARemovedOne) {
+  const ShardPositions from{{kShard, at(3, 10)}, {kTaker, at(4, 5)}};
+  world_.tell(OpenWatch{1, {""}, from, {{ShardId{9}, at(10, 4)}}});
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  world_.tell(OpenWatch{2, {""}, from, {{ShardId{9}, at(8, 4)}, {kTaker, at(10, 0)}}});
+  EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
+}
+
 TEST_F(WatcherOfTwoShards, WhoIsNotBehindWaitsForNobody) {
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
-  world_.tell(OpenWatch{2, "", {{kShard, at(3, 12)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 12)}, {kTaker, at(4, 5)}}});
   world_.said<WatchNews>();
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
@@ -404,7 +450,7 @@ TEST_F(WatcherOfTwoShards, WhoBeginsDuringAMoveIsToldInOrder) {  // M12
   changed->shards[1].gained_from = kShard;
   changed->shards[1].gained_upto = at(3, 12);
   learn(changed);
-  world_.tell(OpenWatch{1, "", {}});
+  world_.tell(OpenWatch{1, {""}, {}});
   answer_for(kShard, at(3, 10));  // before the last event there
   answer_for(kTaker, at(9, 6));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
@@ -421,7 +467,7 @@ TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
   changed->shards[1].gained_from = kShard;
   changed->shards[1].gained_upto = at(3, 12);
   learn(changed);
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
@@ -432,7 +478,7 @@ TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
 }
 
 TEST_F(WatcherOfTwoShards, WhereTheShardIsGoneWithWhatWasNotToldThatIsAGap) {
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
   auto changed = two_shards();
@@ -455,7 +501,7 @@ TEST_F(WatcherOfTwoShards, AGapOfAShardThatIsGoneIsOneInAllShards) {
   ++three->version;
   three->shards.push_back({kThird, "third", 1, kReplicaNode, {}, {}});
   learn(three);
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kThird, at(5, 1)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kThird, at(5, 1)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   EXPECT_EQ(asked_of(kThird).from, at(5, 1));
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
@@ -473,7 +519,7 @@ TEST_F(WatcherOfTwoShards, AGapOfAShardThatIsGoneIsOneInAllShards) {
 }
 
 TEST_F(WatcherOfTwoShards, AShardThatIsAddedIsFollowedFromItsFirstEvent) {
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   world_.forget();
   auto changed = two_shards();
@@ -488,13 +534,13 @@ TEST_F(WatcherOfTwoShards, AShardThatIsAddedIsFollowedFromItsFirstEvent) {
   EXPECT_EQ(news.positions.back(), (std::pair{kAdded, Position{}}));
   EXPECT_EQ(asked_of(kAdded).from, peer::kBeginning);
   // Who was elsewhere then does not name it, and misses nothing either.
-  world_.tell(OpenWatch{2, "", {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
+  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
   EXPECT_EQ(world_.said<WatchNews>().positions.back(), (std::pair{kAdded, Position{}}));
 }
 
 TEST_F(WatcherOfTwoShards, GoesOnWhereItWasInAShardThatThisNodeHearsOfLater) {
   constexpr ShardId kAdded{3};
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kAdded, at(10, 4)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kAdded, at(10, 4)}}});
   auto changed = two_shards();
   ++changed->version;
   changed->shards.push_back({kAdded, "added", 1, kReplicaNode, {}, {}});
@@ -508,7 +554,7 @@ TEST_F(WatcherOfTwoShards, ARemovedShardThatAWatchNeverSawIsAGap) {  // M16
   auto changed = two_shards();
   changed->shards.erase(changed->shards.begin());
   learn(changed);
-  world_.tell(OpenWatch{1, "", {{kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{1, {""}, {{kTaker, at(4, 5)}}});
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
@@ -520,7 +566,7 @@ TEST_F(WatcherOfTwoShards, AWatchThatResumesAheadOfTheSourceWaitsForIt) {  // M1
   changed->shards[1].gained_from = kShard;
   changed->shards[1].gained_upto = at(3, 12);
   learn(changed);
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
   asked_of(kShard);
   EXPECT_FALSE(questions_.contains(kTaker));
   answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
@@ -531,7 +577,7 @@ TEST_F(WatcherOfTwoShards, AShardWithoutSlotsDelaysNoWatch) {
   auto changed = two_shards();
   changed->placement = 1;
   learn(changed);
-  world_.tell(OpenWatch{1, "", {}});
+  world_.tell(OpenWatch{1, {""}, {}});
   answer_for(kShard, at(3, 10));
   const auto news = world_.said<WatchNews>();
   EXPECT_EQ(news.kind, WatchNews::Kind::opened);
@@ -544,7 +590,7 @@ TEST_F(WatcherOfTwoShards, AWatchDoesNotStartInAnEpochThatMayHideAMove) {  // M1
   auto changed = two_shards();
   changed->placement = 1;
   learn(changed);
-  world_.tell(OpenWatch{1, "", {}});
+  world_.tell(OpenWatch{1, {""}, {}});
   answer_for(kShard, at(10, 20));
   EXPECT_FALSE(world_.has_said<WatchNews>());
   changed = std::make_shared<Topology>(*changed);
@@ -558,7 +604,7 @@ TEST_F(WatcherOfTwoShards, AWatchFromABoundaryGetsExactlyTheLaterEpochs) {
   auto changed = two_shards();
   changed->shards[1].gained = Epoch{9};
   learn(changed);
-  world_.tell(OpenWatch{1, "", {{kShard, at(3, 12)}, {kTaker, at(8, 0)}}});
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 12)}, {kTaker, at(8, 0)}}});
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 4));
   FramePacker earlier;

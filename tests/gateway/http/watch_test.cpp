@@ -65,7 +65,7 @@ class WatchTest : public ServerTest {
 TEST_F(WatchTest, EventsComeAsTheyHappenEachWithItsPlace) {
   auto client = watch("?prefix=user%2F");
   const OpenWatch asked = opened();
-  EXPECT_EQ(asked.prefix, "user/");
+  EXPECT_EQ(asked.prefixes, std::set<std::string>{"user/"});
   EXPECT_TRUE(asked.from.empty());
   say_opened(asked.watch, {{kDelhi, at(7, 10)}, {kMumbai, at(5, 33)}});
   EXPECT_EQ(lines(client, 3), (Lines{"event: open", "data: {}", "id: 1:7-10,2:5-33"}));
