@@ -12,7 +12,7 @@
 namespace dkv {
 
 /// The component that a message is from.
-enum class Topic : std::uint8_t { snapshot, backup, migration, transaction };
+enum class Topic : std::uint8_t { snapshot, backup, migration, transaction, key_lease };
 
 struct PendingMessage {
   /// Names a peer's request, which the peer may repeat.

@@ -18,6 +18,10 @@ Result<void> require_grant(const Caller& caller, Access access, std::string_view
                                     " grant that covers " + std::string(subject)};
 }
 
+Result<void> require_any_write_grant(const Caller& caller) {
+  return require_grant(caller, Access::write, "any key", [](const std::string&) { return true; });
+}
+
 }  // namespace
 
 Result<void> authorize(const Caller& caller, UserRole role) {
@@ -27,6 +31,7 @@ Result<void> authorize(const Caller& caller, UserRole role) {
 }
 
 Result<void> authorize(const Caller& caller, const Operation& operation) {
+  if (is_on_lease(operation.code)) return require_any_write_grant(caller);  // the port has set its owner
   return require_grant(caller, writes(operation) ? Access::write : Access::read,
                        operation.is_prefix ? "this whole prefix" : "this key",
                        [&](const std::string& prefix) { return operation.key.starts_with(prefix); });
@@ -59,7 +64,7 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
                        Access::read);
     }
     case rpc::Type::release:  // the port has scoped its client id to the user
-      return require_grant(caller, Access::write, "any key", [](const std::string&) { return true; });
+      return require_any_write_grant(caller);
     case rpc::Type::topology:
       return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
     case rpc::Type::status:

@@ -17,6 +17,7 @@ namespace dkv {
 Result<void> authorize(const Caller& caller, UserRole role);
 
 /// The operation table says whether the key needs read or write access. One grant must contain a prefix.
+/// An operation on a lease needs any write grant.
 Result<void> authorize(const Caller& caller, const Operation& operation);
 
 /// One grant must contain the whole range. For scans, counts and range deletes.

@@ -95,6 +95,11 @@ void part_types(std::vector<OperationResult>& results, const TypedPlaces& typed)
     of_type.version = last.version;
     of_type.moved = last.moved;
     if (last.content_type) of_type.value = *last.content_type;
+    // The lease travels in fields that older clients ignore here. Its TTL is in the get's own result.
+    if (const auto lease = parse_lease(last.lease())) {
+      of_type.version = lease->version;
+      of_type.ttl_ms = lease->slot.value + 1U;
+    }
     parted.push_back(std::move(of_type));
   }
   results = std::move(parted);
@@ -109,8 +114,12 @@ void join_types(std::vector<OperationResult>& results, const TypedPlaces& typed)
     if (next == typed.end() || *next != i || from + 1 == results.size()) continue;
     ++next;
     OperationResult& of_type = results[++from];
-    if (results[i].code == Errc::ok && of_type.code == Errc::ok && !of_type.value.empty())
+    if (results[i].code != Errc::ok || of_type.code != Errc::ok) continue;
+    if (!of_type.value.empty())
       results[i].content_type = std::make_shared<const std::string>(std::move(of_type.value));
+    if (of_type.ttl_ms == 0) continue;
+    const SlotId slot{static_cast<std::uint16_t>(of_type.ttl_ms - 1)};
+    results[i].message = to_string(LeaseId{slot, of_type.version, results[i].ttl_ms});
   }
   results.resize(results.size() - std::min(results.size(), typed.size()));
 }

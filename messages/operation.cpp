@@ -11,6 +11,22 @@
 
 namespace dkv {
 
+namespace {
+Error malformed_lease() { return {Errc::bad_request, "the lease id is malformed"}; }
+
+bool is_lease_ttl(const Ttl& ttl) { return ttl.ms >= kMinLeaseMs && ttl.ms <= kMaxLeaseMs; }
+
+Result<void> check_lease_use(const Operation& operation) {
+  if (operation.code == OpCode::lease_grant) {
+    if (operation.ttl.kind == Ttl::Kind::limited && is_lease_ttl(operation.ttl)) return {};
+    return Error{Errc::bad_request, "the TTL of a lease must be between 2 s and 24 h"};
+  }
+  if (operation.code != OpCode::put && operation.code != OpCode::touch)
+    return Error{Errc::bad_request, "only put and touch take a lease"};
+  return is_lease_ttl(operation.ttl) ? Result<void>() : malformed_lease();
+}
+}  // namespace
+
 const std::vector<OpCode>& all_operations() {
   static const std::vector<OpCode> all = [] {
     std::vector<OpCode> found;
@@ -31,6 +47,8 @@ OperationResult too_large_for_one_reply() {
 }
 
 Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
+  if (operation.code > OpCode::lease_grant && !operation.attaches())
+    return lease_in(operation.key) ? Result<void>() : malformed_lease();
   if (operation.key.empty() && !operation.is_prefix)
     return Error{Errc::bad_request, "the key is empty: it must have 1 to 480 bytes"};
   if (operation.key.size() > kMaxKeyBytes) {
@@ -61,6 +79,7 @@ Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
     return Error{Errc::too_large, "if_value has " + std::to_string(operation.condition.value.size()) +
                                       " bytes: at most " + std::to_string(max_value_bytes) + " are allowed"};
   }
+  if (operation.uses_lease()) return check_lease_use(operation);
   if (operation.bounds.min > operation.bounds.max) return Error{Errc::bad_request, "min is greater than max"};
   if (operation.code == OpCode::check && operation.condition.kind == Condition::Kind::none)
     return Error{Errc::bad_request, "a check needs a condition"};

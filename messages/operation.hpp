@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
+#include "messages/lease.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {
@@ -20,7 +21,13 @@ enum class OpCode : std::uint8_t {
   increment = 4,
   touch = 5,  ///< gives the record that is there another time to live
   check = 6,  ///< tests its condition, and writes nothing
+  // The operations on leases. The key of a grant only chooses the slot. That of the others is lease_key().
+  lease_grant = 7,  ///< with a limited TTL; the result's value is the id
+  lease_renew = 8,
+  lease_revoke = 9,
+  lease_check = 10,  ///< the result has the time that is left
 };
+constexpr bool is_on_lease(OpCode code) { return code >= OpCode::lease_grant; }
 
 /// How long a record is to live. When its time is over it is removed, as if by a delete.
 struct Ttl {
@@ -28,9 +35,10 @@ struct Ttl {
     forever = 0,
     keep = 1,     ///< what is left of the one that is there; for ever where nothing is. put only
     limited = 2,  ///< so long from when the primary takes it
+    lease = 3,    ///< as long as a lease: see Operation::attach(). put and touch only
   };
   Kind kind = Kind::forever;
-  std::uint64_t ms = 0;  // limited only: 1 to kMaxTtlMs
+  std::uint64_t ms = 0;  // limited: 1 to kMaxTtlMs; lease: the lease's
   bool operator==(const Ttl&) const = default;
 };
 /// A hundred years.
@@ -74,16 +82,20 @@ constexpr OperationKind kind_of(OpCode code) {
               .http_suffix = "/touch"};
     case OpCode::check:
       return {.name = "check", .writes = false, .http_method = ""};
+    case OpCode::lease_grant:
+      return {.name = "lease_grant", .takes_ttl = true, .answers_value = true, .http_method = ""};
+    case OpCode::lease_renew:
+      return {.name = "lease_renew", .http_method = ""};
+    case OpCode::lease_revoke:
+      return {.name = "lease_revoke", .http_method = ""};
+    case OpCode::lease_check:
+      return {.name = "lease_check", .writes = false, .http_method = ""};
   }
   return {};
 }
 
-/// Operations are numbered from 1, without gaps.
-inline constexpr std::size_t kOperationCount = [] {
-  std::size_t count = 0;
-  while (!kind_of(static_cast<OpCode>(count + 1)).name.empty()) ++count;
-  return count;
-}();
+/// The operations on keys are numbered from 1, without gaps.
+inline constexpr std::size_t kOperationCount = static_cast<std::size_t>(OpCode::check);
 
 /// Each of them, in the order of their numbers.
 const std::vector<OpCode>& all_operations();
@@ -134,19 +146,45 @@ struct Operation {
   /// Get and check, in an atomic batch: `key` is a prefix, and may be empty. The result's version is the
   /// prefix's ETag, and a get's value holds its records: see rpc::decode_items().
   bool is_prefix = false;
-  Bounds bounds{};  // increment
+  SlotId lease_slot{};  // see attach()
+  Bounds bounds{};      // increment
+
+  // A lease is kept in fields that only an increment uses, so that it makes no other operation larger.
+
+  /// Put and touch: the key is to live as long as this lease. It replaces `ttl`.
+  void attach(const LeaseId& id) {
+    ttl = {Ttl::Kind::lease, id.ttl_ms};
+    lease_slot = id.slot;
+    bounds = {static_cast<std::int64_t>(id.version.epoch.value),
+              static_cast<std::int64_t>(id.version.seq.value)};
+  }
+  bool attaches() const { return ttl.kind == Ttl::Kind::lease; }
+  /// Requires attaches().
+  LeaseId lease() const {
+    return {lease_slot,
+            {Epoch{static_cast<std::uint64_t>(bounds.min)}, Seq{static_cast<std::uint64_t>(bounds.max)}},
+            ttl.ms};
+  }
+  /// It attaches a key to a lease, or is an operation on one.
+  bool uses_lease() const { return attaches() || is_on_lease(code); }
+  /// Stands for the user whose lease it must be. The port sets it. Both require uses_lease().
+  std::uint64_t lease_owner() const { return static_cast<std::uint64_t>(amount); }
+  void set_lease_owner(std::uint64_t owner) { amount = static_cast<std::int64_t>(owner); }
 };
 
 /// What it takes in a request beyond kOperationOverhead and its content type.
 inline std::size_t payload_bytes(const Operation& operation) {
   constexpr std::size_t kBoundsBytes = 24;
+  constexpr std::size_t kLeaseBytes = 64;
   return operation.key.size() + operation.value.size() + operation.condition.value.size() +
-         (operation.bounds == Bounds{} ? 0 : kBoundsBytes);
+         (operation.attaches()           ? kLeaseBytes
+          : operation.bounds == Bounds{} ? 0
+                                         : kBoundsBytes);
 }
 
 /// Releases before 0.2.0 cannot decode it, so it requires Topology::transactions.
 inline bool needs_transactions(const Operation& operation) {
-  return operation.code == OpCode::check || operation.is_prefix ||
+  return operation.code == OpCode::check || operation.is_prefix || operation.uses_lease() ||
          operation.condition.kind == Condition::Kind::value ||
          (operation.code == OpCode::increment &&
           (operation.bounds != Bounds{} || operation.ttl.kind == Ttl::Kind::limited));
@@ -186,9 +224,12 @@ struct OperationResult {
   Position version;
   std::string value;                   // ok get: the value; ok increment: the new number, in decimal
   std::uint64_t ttl_ms = 0;            // ok get: what is left of its time to live; 0: for ever
-  std::string message;                 // an error: for people
+  std::string message;                 // an error: for people; ok: see lease()
   std::shared_ptr<const Moved> moved;  // Errc::moved only
   std::shared_ptr<const std::string> content_type{};  // ok get that asked for it: of a value that has one
+
+  /// Of an ok get that asked for the content type: the id of the key's lease, as text. Empty if it has none.
+  std::string_view lease() const { return code == Errc::ok ? std::string_view(message) : std::string_view(); }
 
   static OperationResult failed(Errc errc, std::string text) {
     OperationResult result;
@@ -211,7 +252,8 @@ Result<Ttl> parse_ttl(std::string_view text);
 /// Checks the limits that every door shares: Errc::bad_request for an empty key or a reserved one
 /// (is_reserved()), Errc::too_large for a key over kMaxKeyBytes or a value over `max_value_bytes`. Also
 /// bad_request: a remove or touch of what must be missing, a time to live out of range, a check without a
-/// condition, bounds that no sum can meet, a prefix on anything but a get or a check of its ETag.
+/// condition, bounds that no sum can meet, a prefix on anything but a get or a check of its ETag, a
+/// malformed lease.
 Result<void> check(const Operation& operation, std::size_t max_value_bytes);
 
 /// The longest number that parse_counter() takes.

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "messages/ids.hpp"
+#include "messages/lease.hpp"
 
 namespace dkv {
 
@@ -14,9 +15,10 @@ struct PlannedWrite {
   std::string key{};
   std::string value{};
   std::string content_type{};  // empty: none
-  // At most one of these is not zero. If both are zero, the record never expires.
+  // At most one of these is not zero. If all are zero, the record never expires.
   std::uint64_t ttl_ms = 0;      // a new TTL, which starts when the write is applied
   std::uint64_t expires_ms = 0;  // the expiry time of the record that it replaces, which it keeps
+  LeaseId lease{};               // to which it is attached
   bool operator==(const PlannedWrite&) const = default;
 };
 

@@ -27,7 +27,8 @@ std::string_view name_of(Errc code) {
       "aborted",
       "reused",
       "unauthenticated",
-      "forbidden"};
+      "forbidden",
+      "lease_ended"};
   static_assert(!kNames.back().empty(), "every Errc needs a name, in the order of their numbers");
   return code <= kLastErrc ? kNames[static_cast<std::size_t>(code)] : "unknown_error";
 }

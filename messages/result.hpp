@@ -32,8 +32,9 @@ enum class Errc : std::uint16_t {
   reused = 17,  ///< another write was sent by the same name for once (messages/once.hpp): nothing was done
   unauthenticated = 18,  ///< the credentials are missing, wrong or revoked: nothing was done
   forbidden = 19,        ///< the user lacks a grant or role: nothing was done
+  lease_ended = 20,      ///< the lease has expired, was revoked, or is another user's: nothing was done
 };
-inline constexpr Errc kLastErrc = Errc::forbidden;
+inline constexpr Errc kLastErrc = Errc::lease_ended;
 
 /// Done; or a missing key, which is an answer too: nothing stood in the way.
 inline bool is_answer(Errc code) { return code == Errc::ok || code == Errc::not_found; }

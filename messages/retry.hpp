@@ -30,6 +30,7 @@ constexpr Verdict judge(Errc code, Repeatable repeatable) {
     case Errc::condition_failed:
     case Errc::not_a_counter:
     case Errc::reused:
+    case Errc::lease_ended:
     case Errc::aborted:
     case Errc::bad_request:
     case Errc::too_large:

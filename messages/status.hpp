@@ -64,6 +64,14 @@ struct TransactionStatus {
   bool operator==(const TransactionStatus&) const = default;
 };
 
+/// The leases of clients, on one copy.
+struct KeyLeaseStatus {
+  std::uint64_t leases = 0;         // stored on this shard
+  std::uint64_t attached_keys = 0;  // keys of this shard that have a lease, on whichever shard
+  std::uint64_t expired = 0;  // leases that this copy has expired as the primary, since the process started
+  bool operator==(const KeyLeaseStatus&) const = default;
+};
+
 /// One local copy of a shard.
 struct MemberStatus {
   ShardId shard;
@@ -91,6 +99,7 @@ struct MemberStatus {
   std::string damage{};                 // empty, or what is damaged; over rpc, only with NodeStatus::disk
   std::uint64_t scrubbed_ms = 0;        // Unix time of the last complete scrub; 0: none. Over rpc, likewise
   TransactionStatus transactions{};     // over rpc, likewise
+  KeyLeaseStatus key_leases{};          // over rpc, likewise
   bool operator==(const MemberStatus&) const = default;
 };
 

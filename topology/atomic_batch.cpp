@@ -33,6 +33,8 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
   bool has_written = false;
   std::size_t typed = 0;
   for (const Operation& operation : operations) {
+    if (is_on_lease(operation.code) && writes(operation))
+      return Error{Errc::bad_request, "an atomic batch cannot grant, renew or revoke a lease"};
     if (operation.is_prefix && has_written)
       return Error{Errc::bad_request, "a prefix must precede the writes of its batch"};
     if (operation.is_prefix && ++prefixes > kMaxPrefixes)
@@ -84,6 +86,7 @@ Error transaction_too_large() {
 
 Result<void> check_enabled(const Topology& topology, const Operation& operation) {
   if (topology.transactions || !needs_transactions(operation)) return {};
+  if (operation.uses_lease()) return transactions_disabled("leases are refused");
   return transactions_disabled("check, if_value, prefixes, and min, max and ttl on increments are refused");
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <xxhash.h>
 
+#include "messages/lease.hpp"
 #include "messages/reserved/keys.hpp"
 #include "topology/members.hpp"
 
@@ -51,12 +52,22 @@ bool is_member(const ShardInfo& shard, NodeId node) {
 }
 
 SlotId slot_of(std::string_view key) {
+  if (const auto lease = is_reserved(key) ? lease_in(key) : std::nullopt) return lease->slot;
   const std::string_view part = hash_part(key);
   return SlotId{static_cast<std::uint16_t>(XXH3_64bits(part.data(), part.size()) % kSlotCount)};
 }
 
 std::optional<SlotId> slot_of_prefix(std::string_view prefix) {
   return hash_part(prefix).size() < prefix.size() ? std::optional(slot_of(prefix)) : std::nullopt;
+}
+
+std::string key_in_durable_slot(const Topology& topology, std::uint64_t random) {
+  constexpr int kMaxTries = 4096;  // a cluster may have no durable shard
+  for (int tries = 1;; ++tries) {
+    std::string key = std::to_string(random++);
+    const ShardInfo* shard = topology.find_shard(topology.owner_of(key));
+    if (shard == nullptr || shard->store == StoreKind::lmdb || tries == kMaxTries) return key;
+  }
 }
 
 SlotId slot_of_record(std::string_view key) {

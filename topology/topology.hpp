@@ -137,11 +137,14 @@ using TopologyPtr = std::shared_ptr<const Topology>;
 
 /// The slot of a key: XXH3-64 of its hash part, modulo 16384. The hash part is what stands between the
 /// first '{' and the next '}', or the whole key where that is absent or empty (Redis Cluster's rule:
-/// https://redis.io/docs/reference/cluster-spec/, "Hash tags").
+/// https://redis.io/docs/reference/cluster-spec/, "Hash tags"). A lease_key() names its slot.
 SlotId slot_of(std::string_view key);
 
 /// The slot of all keys with this prefix, if it contains a hash tag.
 std::optional<SlotId> slot_of_prefix(std::string_view prefix);
+
+/// A key for OpCode::lease_grant that places the lease in a random slot, durable if possible.
+std::string key_in_durable_slot(const Topology& topology, std::uint64_t random);
 
 /// The slot that a record belongs to: its key's, or, of a write's outcome, that of what was written.
 SlotId slot_of_record(std::string_view key);

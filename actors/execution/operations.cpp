@@ -194,6 +194,11 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
       return run_touch(operation, records);
     case OpCode::check:
       return run_check(operation, records);
+    case OpCode::lease_grant:
+    case OpCode::lease_renew:
+    case OpCode::lease_revoke:
+    case OpCode::lease_check:
+      break;
   }
   return OperationResult::failed(Errc::bad_request, "unknown operation");
 }

@@ -418,6 +418,8 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
   status.scrubbed_ms = options_.copy.measures->scrubbed_ms.value();
   status.transactions.commits = options_.copy.measures->transaction_commits.value();
   status.transactions.restarts = options_.copy.measures->transaction_restarts.value();
+  status.key_leases = {options_.copy.measures->leases.value(), options_.copy.measures->attached_keys.value(),
+                       options_.copy.measures->leases_expired.value()};
   if (message.with_usage && role() != nullptr)
     status.usage = copy().usage(view_.topology->slots, status.shard);
   if (store_ != nullptr && store_->space() != nullptr) {

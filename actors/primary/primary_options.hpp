@@ -7,6 +7,7 @@
 
 #include "actors/backup/cut_rules.hpp"
 #include "actors/backup/shard_history.hpp"
+#include "actors/key_lease/key_lease_rules.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
@@ -43,6 +44,7 @@ struct PrimaryOptions {
   MoveRules moves{};
   CutRules cuts{};
   TransactionRules transactions{};
+  KeyLeaseRules key_leases{};
 };
 
 }  // namespace dkv

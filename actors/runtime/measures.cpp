@@ -6,6 +6,7 @@ namespace dkv {
 
 std::string_view label_of(Asked asked) {
   if (asked == Asked::several) return "several";
+  if (asked == Asked::lease) return "lease";
   if (asked == Asked::scan) return "scan";
   if (asked == Asked::node) return "node";
   return kind_of(all_operations()[static_cast<std::size_t>(asked)]).name;

@@ -43,9 +43,16 @@ class Times {
 
 /// What clients ask for: an operation, several unlike ones in one request, a page of a scan, or something
 /// about the node.
-enum class Asked : std::uint8_t { several = kOperationCount, scan, node };  // the operations come first
+enum class Asked : std::uint8_t {
+  several = kOperationCount,
+  lease,
+  scan,
+  node
+};  // the operations come first
 inline constexpr std::size_t kAskedKinds = static_cast<std::size_t>(Asked::node) + 1;
-constexpr Asked asked_by(OpCode code) { return static_cast<Asked>(static_cast<int>(code) - 1); }
+constexpr Asked asked_by(OpCode code) {
+  return is_on_lease(code) ? Asked::lease : static_cast<Asked>(static_cast<int>(code) - 1);
+}
 /// The value of the metric label `operation`.
 std::string_view label_of(Asked asked);
 Asked asked_by(const rpc::Request& request);
@@ -78,6 +85,9 @@ struct ShardMeasures {
   Tally scrub_bytes;  // read by scrubs
   Tally transaction_commits;  // see TransactionStatus
   Tally transaction_restarts;
+  Tally leases;  // see KeyLeaseStatus
+  Tally attached_keys;
+  Tally leases_expired;
 };
 
 struct Measures {

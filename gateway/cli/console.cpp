@@ -33,6 +33,7 @@ int exit_code_of(Errc code) {
     case Errc::not_found:
     case Errc::condition_failed:
     case Errc::not_a_counter:
+    case Errc::lease_ended:
       return kNotFound;
     case Errc::bad_request:
     case Errc::too_large:

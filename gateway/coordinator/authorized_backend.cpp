@@ -29,6 +29,7 @@ Result<void> AuthorizedBackend::admit(const Operation& operation, OnceId& once) 
 
 Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
   batch.client_id = scoped_client_id(caller_, batch.client_id);
+  for (Operation& operation : batch.operations) scope_lease(caller_, operation);
   return audited(authorize(caller_, batch));
 }
 

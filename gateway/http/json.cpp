@@ -173,6 +173,8 @@ int http_status(Errc code) {
       return 401;
     case Errc::forbidden:
       return 403;
+    case Errc::lease_ended:
+      return 410;
     case Errc::condition_failed:
       return 412;
     case Errc::not_a_counter:

@@ -252,6 +252,10 @@ void list_fields(auto& io, Is<IntentVersion> auto& m) {
 void list_fields(auto& io, Is<WrittenVersion> auto& m) {
   io(at_most(m.operation, kMaxOperations), m.version);
 }
+void list_fields(auto& io, Is<LeaseId> auto& m) {
+  io(m.slot, m.version, at_most(m.ttl_ms, kMaxLeaseMs));
+  io.require(m.slot.value < kWireSlots);
+}
 void list_fields(auto& io, Is<Grant> auto& m) {
   io(at_most(m.prefix, kMaxKeyBytes), at_most(m.access, Access::write));
 }

@@ -27,20 +27,46 @@ void pack_condition(Packer& out, const Condition& condition) {
   if (has_value) out.bytes(condition.value);
 }
 
-Ttl read_ttl(Unpacker& in) {
-  Ttl ttl;
+/// A TTL is [kind], [limited, ms] or [lease, id, owner]. check() reports a malformed id.
+void read_ttl(Unpacker& in, Operation& operation) {
+  Ttl& ttl = operation.ttl;
   const std::size_t fields = in.array();
-  ttl.kind = static_cast<Ttl::Kind>(in.uint(static_cast<std::uint64_t>(Ttl::Kind::limited)));
+  ttl.kind = static_cast<Ttl::Kind>(in.uint(static_cast<std::uint64_t>(Ttl::Kind::lease)));
+  if (operation.attaches()) {
+    if (fields != 3 || operation.code == OpCode::increment) in.fail();
+    operation.attach(parse_lease(in.bytes(kMaxRequestBytes)).value_or(LeaseId{}));
+    return operation.set_lease_owner(in.uint());
+  }
   const bool is_limited = ttl.kind == Ttl::Kind::limited;
   if (fields != (is_limited ? 2 : 1)) in.fail();
   if (is_limited) ttl.ms = in.uint();
-  return ttl;
 }
 
 void pack_ttl(Packer& out, const Ttl& ttl) {
   const bool is_limited = ttl.kind == Ttl::Kind::limited;
   out.array(is_limited ? 2 : 1).uint(static_cast<std::uint64_t>(ttl.kind));
   if (is_limited) out.uint(ttl.ms);
+}
+
+void pack_ttl_or_lease(Packer& out, const Operation& operation) {
+  if (!operation.attaches()) return pack_ttl(out, operation.ttl);
+  out.array(3).uint(static_cast<std::uint64_t>(Ttl::Kind::lease));
+  out.text(to_string(operation.lease())).uint(operation.lease_owner());
+}
+
+/// An operation on a lease is [code, key, owner]. A grant adds the TTL in milliseconds.
+void read_lease_operation(Unpacker& in, std::size_t fields, Operation& operation) {
+  const bool is_grant = operation.code == OpCode::lease_grant;
+  if (operation.code > OpCode::lease_check || fields != (is_grant ? 4 : 3)) in.fail();
+  operation.set_lease_owner(in.uint());
+  if (is_grant) operation.ttl = {Ttl::Kind::limited, in.uint()};
+}
+
+void pack_lease_operation(Packer& out, const Operation& operation) {
+  const bool is_grant = operation.code == OpCode::lease_grant;
+  out.array(is_grant ? 4 : 3).uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
+  out.uint(operation.lease_owner());
+  if (is_grant) out.uint(operation.ttl.ms);
 }
 
 /// The sign goes by itself: no format of ours has negative integers.
@@ -67,7 +93,7 @@ void read_increment(Unpacker& in, std::size_t fields, Operation& increment) {
   if (fields < 4 || fields > 7) in.fail();
   increment.amount = read_amount(in);
   if (fields > 4) increment.condition = read_condition(in);
-  if (fields > 5) increment.ttl = read_ttl(in);
+  if (fields > 5) read_ttl(in, increment);
   if (fields < 7) return;
   in.array(4);
   increment.bounds.min = read_amount(in);
@@ -93,7 +119,7 @@ void read_put(Unpacker& in, std::size_t fields, Operation& put) {
   put.value = in.bytes(kMaxRequestBytes);
   if (fields > 3) put.report_created = in.boolean();
   if (fields > 4) put.condition = read_condition(in);
-  if (fields > 5) put.ttl = read_ttl(in);
+  if (fields > 5) read_ttl(in, put);
 }
 
 void pack_put(Packer& out, const Operation& put) {
@@ -102,7 +128,7 @@ void pack_put(Packer& out, const Operation& put) {
   out.array(fields).uint(static_cast<std::uint64_t>(put.code)).bytes(put.key).bytes(put.value);
   if (fields > 3) out.boolean(put.report_created);
   if (fields > 4) pack_condition(out, put.condition);
-  if (fields > 5) pack_ttl(out, put.ttl);
+  if (fields > 5) pack_ttl_or_lease(out, put);
 }
 
 /// What follows the code.
@@ -128,11 +154,15 @@ Operation read_operation(Unpacker& in) {
     read_increment(in, fields, operation);
     return operation;
   }
+  if (is_on_lease(operation.code)) {
+    read_lease_operation(in, fields, operation);
+    return operation;
+  }
   const OperationKind kind = kind_of(operation.code);
   const bool has_extra = fields == required_fields(operation.code, kind) + 1;
   if (kind.name.empty() || (fields != required_fields(operation.code, kind) && !has_extra)) in.fail();
   if (kind.takes_value) operation.value = in.bytes(kMaxRequestBytes);
-  if (kind.takes_ttl) operation.ttl = read_ttl(in);
+  if (kind.takes_ttl) read_ttl(in, operation);
   if (kind.writes ? has_extra : operation.code == OpCode::check) operation.condition = read_condition(in);
   operation.is_prefix = has_extra && !kind.writes;
   if (operation.is_prefix && !in.boolean()) in.fail();
@@ -142,13 +172,14 @@ Operation read_operation(Unpacker& in) {
 void pack_operation(Packer& out, const Operation& operation) {
   if (operation.code == OpCode::put) return pack_put(out, operation);
   if (operation.code == OpCode::increment) return pack_increment(out, operation);
+  if (is_on_lease(operation.code)) return pack_lease_operation(out, operation);
   const OperationKind kind = kind_of(operation.code);
   const bool has_extra =
       kind.writes ? operation.condition.kind != Condition::Kind::none : operation.is_prefix;
   out.array(required_fields(operation.code, kind) + (has_extra ? 1 : 0));
   out.uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
   if (kind.takes_value) out.bytes(operation.value);
-  if (kind.takes_ttl) pack_ttl(out, operation.ttl);
+  if (kind.takes_ttl) pack_ttl_or_lease(out, operation);
   if (kind.writes ? has_extra : operation.code == OpCode::check) pack_condition(out, operation.condition);
   if (has_extra && !kind.writes) out.boolean(true);
 }

@@ -51,6 +51,8 @@ void list_fields(auto& io, Is<TransactionStatus> auto& m) {
   io(m.commits, m.restarts, m.pending, at_most(m.locked, kMaxStatusMembers));
 }
 
+void list_fields(auto& io, Is<KeyLeaseStatus> auto& m) { io(m.leases, m.attached_keys, m.expired); }
+
 void list_fields(auto& io, Is<KeeperStatus> auto& m) { io(wire_name(m.node), m.reached, m.silent_ms); }
 
 void list_fields(auto& io, Is<TrustStatus> auto& m) {
@@ -69,9 +71,11 @@ void list_fields(auto& io, Is<SecurityStatus> auto& m) {
 void list_fields(auto& io, Is<NodeStatus> auto& m) {
   const bool has_transactions = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.transactions != TransactionStatus{}; });
-  const std::size_t with_disk = has_transactions ? 12 : 11;
+  const bool has_leases = std::ranges::any_of(
+      m.members, [](const MemberStatus& member) { return member.key_leases != KeyLeaseStatus{}; });
+  const std::size_t with_disk = has_leases ? 13 : has_transactions ? 12 : 11;
   const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 12);
+  io.require(count >= 8 && count <= 13);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
@@ -85,6 +89,9 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   if (count < 12) return;
   io.array(m.members.size());
   for (auto& member : m.members) io.elements(member.transactions);
+  if (count < 13) return;
+  io.array(m.members.size());
+  for (auto& member : m.members) io.elements(member.key_leases);
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

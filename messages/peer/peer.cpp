@@ -108,11 +108,16 @@ void list_fields(auto& io, Is<TransactionStep> auto& m) {
      at_most(m.payload, kMaxMessageBytes));
   io.require(m.home.value < kWireSlots && m.slot.value < kWireSlots);
 }
+void list_fields(auto& io, Is<KeyLeaseState> auto& m) { io(m.lease, at_most(m.left_ms, kMaxTimeMs)); }
+void list_fields(auto& io, Is<KeyLeaseNews> auto& m) {
+  io(Feature{6}, m.shard, m.from, m.asks, at_most(m.leases, kMaxKeyLeaseStates));
+}
 
 namespace {
 
 // A pull's answer with the most epochs, four each.
 constexpr std::size_t kMaxTokens = 32 + 4 * kMaxLogEpochs;
+static_assert(16 + 7 * kMaxKeyLeaseStates <= kMaxTokens);
 constexpr std::size_t kChecksumBytes = sizeof(std::uint64_t);
 
 std::uint64_t checksum_of(std::string_view message) { return XXH3_64bits(message.data(), message.size()); }

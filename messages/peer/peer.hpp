@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
+#include "messages/lease.hpp"
 #include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
 #include "messages/result.hpp"
@@ -442,13 +443,31 @@ struct TransactionStep {
   bool operator==(const TransactionStep&) const = default;
 };
 
+struct KeyLeaseState {
+  LeaseId lease{};
+  std::uint64_t left_ms = 0;  // 0: the lease is missing, for good. Not used in a question
+  bool operator==(const KeyLeaseState&) const = default;
+};
+inline constexpr std::size_t kMaxKeyLeaseStates = 512;
+
+/// Primary to primary, about the leases of keys (actors/key_lease/README.md). A question comes from a shard
+/// with attached keys. The lease's shard answers it, and reports a lease's end without being asked.
+struct KeyLeaseNews {
+  ShardId shard{};  // of the receiver
+  ShardId from{};
+  bool asks = false;
+  std::vector<KeyLeaseState> leases{};
+  bool operator==(const KeyLeaseNews&) const = default;
+};
+
 /// A message's type on the wire is its position in this list, counted from 1. So only append to it.
-using Body = std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
-                          RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll,
-                          RegisterState, RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply,
-                          Hello, Piece, PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest,
-                          TimeReply, NodeQuery, NodeState, SlotsRequest, SlotsReply, ReplicaRoom,
-                          RegisterCastingVote, DamageReport, SourceChecked, Identity, TransactionStep>;
+using Body =
+    std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
+                 RegisterPromise, RegisterAccept, RegisterAccepted, RegisterNack, RegisterPoll, RegisterState,
+                 RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
+                 PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
+                 NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
+                 SourceChecked, Identity, TransactionStep, KeyLeaseNews>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

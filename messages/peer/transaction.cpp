@@ -9,9 +9,12 @@ namespace dkv::peer {
 
 namespace {
 
+// Each operation of a batch may add the check of its lease.
+constexpr std::size_t kMaxPartOperations = 2 * kMaxOperations;
+
 /// Parses a payload. The parser is valid until the next call.
 Unpacker& parse_payload(std::string_view bytes) {
-  constexpr std::size_t kMaxPayloadTokens = 16 + (kMaxOperationTokens + 4) * kMaxOperations;
+  constexpr std::size_t kMaxPayloadTokens = 16 + (kMaxOperationTokens + 4) * kMaxPartOperations;
   thread_local Unpacker in;
   in.parse(bytes, kMaxPayloadTokens);
   return in;
@@ -38,7 +41,7 @@ std::optional<Part> decode_part(std::string_view bytes) {
   part.ownership = in.uint();
   part.is_last = in.boolean();
   const std::size_t count = in.array();
-  if (count == 0 || count > kMaxOperations) in.fail();
+  if (count == 0 || count > kMaxPartOperations) in.fail();
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
     in.array(4);
     part.indexes.push_back(static_cast<std::uint32_t>(in.uint(kMaxOperations - 1)));
@@ -54,8 +57,9 @@ std::string encode(const Vote& vote) {
   Packer out(bytes);
   out.array(3).array(vote.results.size());
   for (const OperationResult& result : vote.results) {
-    pack_result(out.array(2), result);
+    pack_result(out.array(3), result);
     out.text(result.content_type ? std::string_view(*result.content_type) : std::string_view());
+    out.text(result.lease());
   }
   FieldWriter(out).elements(at_most(vote.intents, kMaxOperations), vote.written_bytes);
   return bytes;
@@ -67,10 +71,11 @@ std::optional<Vote> decode_vote(std::string_view bytes) {
   in.array(3);
   const std::size_t count = in.array();
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
-    in.array(2);
+    in.array(3);
     OperationResult& result = vote.results.emplace_back(read_result(in, OpCode::get));
     if (const std::string_view type = in.bytes(kMaxWireNameBytes); !type.empty())
       result.content_type = std::make_shared<const std::string>(type);
+    if (const std::string_view lease = in.bytes(kMaxWireNameBytes); !lease.empty()) result.message = lease;
   }
   FieldReader(in).elements(at_most(vote.intents, kMaxOperations), vote.written_bytes);
   return in.done() ? std::optional(std::move(vote)) : std::nullopt;

@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "messages/lease.hpp"
 #include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
@@ -21,7 +22,18 @@ bool is_transaction_key(std::string_view key) {
   return key.size() == kTransactionKeyBytes && key.starts_with(kTransactionPrefix);
 }
 
+bool has_marker_layout(std::string_view key) {
+  return key.size() == kMarkerKeyBytes && key.starts_with(kLeasePrefix) &&
+         key[kLeasePrefix.size()] == kMarkerTag;
+}
+
 }  // namespace
+
+void append_key_hash(std::string& out, std::string_view key) {
+  XXH128_canonical_t hash;
+  XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data(), key.size()));
+  out.append(reinterpret_cast<const char*>(hash.digest), sizeof hash.digest);
+}
 
 void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes) {
   while (bytes-- > 0) out.push_back(static_cast<char>((value >> (8 * bytes)) & 0xff));
@@ -39,6 +51,8 @@ RecordKind reserved_kind(std::string_view key) {
   if (key.substr(kSlotPrefixBytes).starts_with(kNoClient))
     return key.size() == kTypeKeyBytes ? RecordKind::content_type : RecordKind::unknown;
   if (key.size() == kOutcomeKeyBytes) return RecordKind::outcome;
+  if (has_marker_layout(key)) return RecordKind::marker;
+  if (lease_in(key)) return RecordKind::lease;
   const char tag = is_transaction_key(key) ? key[kTransactionPrefix.size()] : '\0';
   return tag == kIntentTag     ? RecordKind::intent
          : tag == kDecisionTag ? RecordKind::decision
@@ -59,7 +73,9 @@ std::uint16_t slot_in(std::string_view reserved_key) {
 }
 
 std::uint16_t record_slot(std::string_view reserved_key) {
-  if (!is_transaction_key(reserved_key)) return slot_in(reserved_key);
+  static_assert(kLeasePrefix.size() == kTransactionPrefix.size());
+  if (const auto lease = lease_in(reserved_key)) return lease->slot.value;
+  if (!is_transaction_key(reserved_key) && !has_marker_layout(reserved_key)) return slot_in(reserved_key);
   return static_cast<std::uint16_t>(
       read_big_endian(reserved_key.substr(kTransactionPrefix.size() + 1, kSlotBytes)));
 }
@@ -67,9 +83,9 @@ std::uint16_t record_slot(std::string_view reserved_key) {
 std::string outcome_key(std::uint16_t slot, OnceId id) { return std::string(OutcomeKey(slot, id).view()); }
 
 std::string type_key(std::uint16_t slot, std::string_view key) {
-  XXH128_canonical_t hash;
-  XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data(), key.size()));
-  return first_type_key(slot).append(reinterpret_cast<const char*>(hash.digest), sizeof hash.digest);
+  std::string type = first_type_key(slot);
+  append_key_hash(type, key);
+  return type;
 }
 
 std::string first_type_key(std::uint16_t slot) { return reserved_key(slot).append(kNoClient); }

@@ -6,6 +6,7 @@
 //   prefix slot:2 zero:8 XXH3-128(user key):16       RecordKind::content_type
 //   prefix slot:2 client_id:8 number:8               RecordKind::outcome; client_id is not 0
 //   prefix zero:2 ff:8 't' ...                       RecordKind::intent and decision; see transactions.hpp
+//   prefix zero:2 ff:8 'l' ...                       RecordKind::lease and marker; see leases.hpp
 //
 // Give a new kind the keys `prefix slot:2 ff:8 tag:1 ...`, with any length but an outcome's. Older releases
 // hide such a record and migrate it with its slot, which must exist. They also expect a slot's content types
@@ -39,6 +40,8 @@ enum class RecordKind : std::uint8_t {
   outcome,       ///< the reply to an idempotent write: an Outcome
   intent,        ///< a transaction's planned writes in one slot, or their receipt: an Intent
   decision,      ///< a transaction has committed: a Decision
+  lease,         ///< a lease that has not ended
+  marker,        ///< one user record is attached to a lease: a Marker
   unknown,       ///< written by a newer release; store and migrate it, but do not interpret it
 };
 
@@ -53,7 +56,7 @@ inline RecordKind record_kind(std::string_view key) {
 std::string reserved_key(std::uint16_t slot);
 /// The slot by which a reserved key sorts, or 0 for kSlotsKey. Requires is_reserved(reserved_key).
 std::uint16_t slot_in(std::string_view reserved_key);
-/// The slot with which it migrates. Only for intents and decisions is that another one.
+/// The slot with which it migrates. For the records of transactions and leases, that is another one.
 std::uint16_t record_slot(std::string_view reserved_key);
 
 /// The common prefix of intents and decisions, the byte that follows it, and the size of their keys.
@@ -65,6 +68,17 @@ inline constexpr char kDecisionTag = 'd';
 inline constexpr char kIntentTag = 'i';
 inline constexpr std::size_t kTransactionKeyBytes = kTransactionPrefix.size() + 1 + 2 + 20;
 
+/// The same for leases and markers.
+inline constexpr std::string_view kLeasePrefix{
+    "\xff\xff"
+    "dkv\xff\0\0\xff\xff\xff\xff\xff\xff\xff\xffl",
+    17};
+inline constexpr char kLeaseTag = 'e';
+inline constexpr char kMarkerTag = 'm';
+inline constexpr std::size_t kMarkerKeyBytes = kLeasePrefix.size() + 1 + 2 + 16;
+
+/// Appends the XXH3-128 of a user key.
+void append_key_hash(std::string& out, std::string_view key);
 /// The numbers in reserved keys.
 void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes);
 std::uint64_t read_big_endian(std::string_view bytes);

@@ -26,6 +26,9 @@ inline KindTraits traits_of_key(std::string_view key) {
     case RecordKind::intent:
     case RecordKind::decision:
       return {.description = "a transaction's record"};
+    case RecordKind::lease:
+    case RecordKind::marker:
+      return {.description = "a lease's record"};
     case RecordKind::user:
     case RecordKind::unknown:
       break;

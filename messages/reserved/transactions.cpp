@@ -7,7 +7,7 @@ namespace dkv {
 void list_fields(auto& io, Is<PlannedWrite> auto& m) {
   io(at_most(m.operation, kMaxOperations), m.removes, at_most(m.key, kMaxKeyBytes),
      at_most(m.value, kMaxValueBytes), text_of_at_most(m.content_type, kMaxWireNameBytes),
-     at_most(m.ttl_ms, kMaxTimeMs), at_most(m.expires_ms, kMaxTimeMs));
+     at_most(m.ttl_ms, kMaxTimeMs), at_most(m.expires_ms, kMaxTimeMs), m.lease);
 }
 
 void list_fields(auto& io, Is<Intent> auto& m) {
@@ -21,7 +21,7 @@ void list_fields(auto& io, Is<Decision> auto& m) {
 
 namespace {
 
-constexpr std::size_t kMaxTransactionRecordTokens = 16 + 8 * kMaxOperations;
+constexpr std::size_t kMaxTransactionRecordTokens = 16 + 13 * kMaxOperations;
 
 std::string transaction_record_key(char tag, SlotId slot, const AttemptId& attempt) {
   std::string key;

@@ -135,8 +135,7 @@ Obstacle apply(const Step& step, State& state, Numbers& numbers) {
       return remove(step, state);
     case OpCode::increment:
       return increment(step, state, numbers);
-    case OpCode::touch:  // no history has any
-    case OpCode::check:
+    default:  // no history has any other
       break;
   }
   return Obstacle::impossible_told;

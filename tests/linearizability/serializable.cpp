@@ -50,8 +50,7 @@ Errc run_on(Cell& cell, const dkv::Operation& operation, Time now) {
                            ? now + std::chrono::milliseconds(operation.ttl.ms)
                            : Time::max();
   switch (operation.code) {
-    case OpCode::get:
-    case OpCode::check:
+    default:  // a read, or an operation on a lease
       break;
     case OpCode::put:
       cell.value = operation.value;

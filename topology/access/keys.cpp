@@ -103,6 +103,11 @@ std::uint64_t scoped_client_id(const Caller& caller, std::uint64_t client_id) {
   return scoped | 1;
 }
 
+void scope_lease(const Caller& caller, Operation& operation) {
+  if (operation.uses_lease() && caller != nullptr && !is_node(caller))
+    operation.set_lease_owner(scoped_client_id(caller, 1));
+}
+
 std::string to_hex(std::string_view bytes) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;

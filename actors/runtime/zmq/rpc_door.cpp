@@ -129,6 +129,7 @@ Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t
     }
     request.caller = std::move(*caller);
     request.client_id = scoped_client_id(request.caller, request.client_id);
+    for (Operation& operation : request.operations) scope_lease(request.caller, operation);
   }
   if (const auto allowed = authorize(request.caller, request); !allowed) {
     const std::string command = request.control ? ": " + command_line_of(*request.control) : "";

@@ -76,6 +76,8 @@ void ReservedSummary::observe_reserved(const Event& event, Position position) {
             TransactionRecord{event.is_of_move() ? event.version : position, std::string(event.value)});
       }
       break;
+    case RecordKind::lease:
+    case RecordKind::marker:
     case RecordKind::user:
     case RecordKind::unknown:
       break;
