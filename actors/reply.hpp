@@ -42,6 +42,11 @@ inline rpc::Reply moved_reply(const rpc::Request& request, std::shared_ptr<const
   return {request.request_id, std::vector<OperationResult>(request.operations.size(), result)};
 }
 
+/// To a waiting request that has had no effect.
+inline rpc::Reply repeat_reply(const rpc::Request& request) {
+  return {request.request_id, std::vector{OperationResult::failed(Errc::repeat, {})}};
+}
+
 /// Of a key whose slot is another shard's.
 inline OperationResult moved_result(const Topology& topology, std::string_view key) {
   const ShardInfo& owner = *topology.find_shard(topology.owner_of(key));

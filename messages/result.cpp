@@ -28,7 +28,8 @@ std::string_view name_of(Errc code) {
       "reused",
       "unauthenticated",
       "forbidden",
-      "lease_ended"};
+      "lease_ended",
+      "repeat"};
   static_assert(!kNames.back().empty(), "every Errc needs a name, in the order of their numbers");
   return code <= kLastErrc ? kNames[static_cast<std::size_t>(code)] : "unknown_error";
 }

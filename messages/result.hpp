@@ -33,8 +33,9 @@ enum class Errc : std::uint16_t {
   unauthenticated = 18,  ///< the credentials are missing, wrong or revoked: nothing was done
   forbidden = 19,        ///< the user lacks a grant or role: nothing was done
   lease_ended = 20,      ///< the lease has expired, was revoked, or is another user's: nothing was done
+  repeat = 21,           ///< a waiting request is still waiting, and nothing was done: send it again at once
 };
-inline constexpr Errc kLastErrc = Errc::lease_ended;
+inline constexpr Errc kLastErrc = Errc::repeat;
 
 /// Done; or a missing key, which is an answer too: nothing stood in the way.
 inline bool is_answer(Errc code) { return code == Errc::ok || code == Errc::not_found; }

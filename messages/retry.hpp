@@ -38,6 +38,7 @@ constexpr Verdict judge(Errc code, Repeatable repeatable) {
     case Errc::moved:
     case Errc::overloaded:
     case Errc::unavailable:
+    case Errc::repeat:
       return Verdict::send_again;
     case Errc::unknown_outcome:
       return repeatable == Repeatable::no ? Verdict::is_result : Verdict::send_again;

@@ -1,6 +1,7 @@
 #include "messages/rpc.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include "messages/codec/fields.hpp"
 #include "messages/codec/pack_operation.hpp"
@@ -27,6 +28,10 @@ void list_fields(auto& io, Is<ControlReply> auto& m) { io(text_of_at_most(m.text
 void list_fields(auto& io, Is<MaintenanceReply> auto& m) { io(at_most(m.answer, kMaxMessageBytes)); }
 void list_fields(auto& io, Is<ReleaseReply> auto&) { io.array(0); }
 
+void list_fields(auto& io, Is<Wait> auto& m) {
+  io(m.wait_ms, at_most(m.waited_ms, UINT32_MAX), m.park_ms, m.withdraws, m.known);
+}
+
 void list_fields(auto& io, Is<ScanItem> auto& m) {
   const std::size_t count = io.varying_array(!m.content_type.empty() ? 6 : m.ttl_ms != 0 ? 5 : 4);
   io.require(count >= 4 && count <= 6);
@@ -42,8 +47,8 @@ constexpr std::size_t kReplyFields = 4;
 // What a session may name; each takes a token for its array and three for its numbers.
 constexpr std::size_t kMaxSessionShards = 4096;
 constexpr std::size_t kMaxSessionTokens = 3 + 4 * kMaxSessionShards;
-// Envelope, body head, and each operation with the offset of its number.
-constexpr std::size_t kMaxRequestTokens = 16 + (kMaxOperationTokens + 1) * kMaxOperations + kMaxSessionTokens;
+// Envelope, body head, wait, and each operation with the offset of its number.
+constexpr std::size_t kMaxRequestTokens = 24 + (kMaxOperationTokens + 1) * kMaxOperations + kMaxSessionTokens;
 constexpr std::size_t kMaxReplyTokens = 64 + 8 * kMaxOperations + kMaxSessionTokens;
 static_assert(kMaxScanItems <= kMaxOperations);
 // What an envelope takes, and the numbers beside an operation's or a result's bytes: to ask for memory once.
@@ -189,7 +194,7 @@ void read_numbers(Unpacker& in, Request& request, bool are_listed) {
 
 void read_operations(Unpacker& in, Request& request) {
   const std::size_t fields = in.array();
-  if (fields < 3 || fields > 5) in.fail();
+  if (fields < 3 || fields > 6) in.fail();
   request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
   request.ack = static_cast<AckMode>(in.uint(static_cast<std::uint64_t>(AckMode::local)));
   const std::size_t count = in.array();
@@ -200,22 +205,28 @@ void read_operations(Unpacker& in, Request& request) {
   if (fields > 3) request.atomic = in.boolean();
   request.answers_early = request.atomic && fields == 5;
   if (request.answers_early && !in.boolean()) in.fail();
-  read_numbers(in, request, fields == 5 && !request.atomic);
+  if (fields < 6) return read_numbers(in, request, fields == 5 && !request.atomic);
+  if (request.number == 0) in.array(0);
+  read_numbers(in, request, request.number != 0);
+  request.wait = std::make_shared<const Wait>(read_fields<Wait>(in));
+  if (request.atomic) in.fail();
 }
 
 /// `first`: the least of their numbers.
 void pack_operations(Packer& out, const Request& request, std::uint64_t first) {
-  const bool are_listed = first != 0 && !are_in_a_row(request.operations);
+  const bool are_listed = request.wait || (first != 0 && !are_in_a_row(request.operations));
   const bool is_early = request.atomic && request.answers_early;
-  out.array(are_listed || is_early ? 5 : request.atomic ? 4 : 3);
+  out.array(request.wait ? 6 : are_listed || is_early ? 5 : request.atomic ? 4 : 3);
   out.uint(static_cast<std::uint64_t>(request.read)).uint(static_cast<std::uint64_t>(request.ack));
   out.array(request.operations.size());
   for (const Operation& operation : request.operations) pack_operation(out, operation);
   if (request.atomic || are_listed) out.boolean(request.atomic);
   if (is_early) out.boolean(true);
   if (!are_listed) return;
-  out.array(request.operations.size());
-  for (const Operation& operation : request.operations) out.uint(operation.number - first);
+  const auto numbered = std::span(request.operations).first(first != 0 ? request.operations.size() : 0);
+  out.array(numbered.size());
+  for (const Operation& operation : numbered) out.uint(operation.number - first);
+  if (request.wait) FieldWriter(out).elements(*request.wait);
 }
 
 /// Which of its names a request must have.
@@ -352,6 +363,23 @@ void list_body(auto& io, Is<Request> auto& m) {
 }
 
 }  // namespace
+
+Result<void> check_wait(const Request& request) {
+  const auto refuse = [](const char* why) { return Error{Errc::bad_request, why}; };
+  const Wait& wait = *request.wait;
+  if (wait.wait_ms > kMaxWaitMs) return refuse("a wait lasts at most 1 h");
+  if (wait.park_ms == 0 || wait.park_ms > kMaxParkMs) return refuse("park_ms must be from 1 to 2000");
+  if (request.operations.size() != 1) return refuse("a waiting request must have exactly one operation");
+  if (request.read == ReadMode::replica) return refuse("wait cannot be combined with read=replica");
+  const Operation& operation = request.operations.front();
+  if (operation.code == OpCode::get)
+    return wait.withdraws ? refuse("only a put can be withdrawn") : Result<void>();
+  if (operation.code != OpCode::put || operation.condition.kind != Condition::Kind::missing)
+    return refuse("only a get can wait, or a put that requires its key to be missing (If-None-Match: *)");
+  if (request.client_id == 0 || operation.number == 0)
+    return refuse("a waiting put needs an idempotency key");
+  return {};
+}
 
 std::string encode(const Request& request) {
   std::string bytes;

@@ -145,6 +145,20 @@ struct ReleaseRange {
   bool operator==(const ReleaseRange&) const = default;
 };
 
+inline constexpr std::uint64_t kMaxWaitMs = 3'600'000;
+inline constexpr std::uint64_t kMaxParkMs = 2'000;
+
+/// Delays a request's only operation: a get while the key's version is `known`, or an idempotent put with the
+/// condition `missing` while the key exists or older puts wait for it.
+struct Wait {
+  std::uint64_t wait_ms = 0;           // in all; then the operation gets its usual result
+  std::uint64_t waited_ms = 0;         // since it was first sent; the oldest put goes first
+  std::uint64_t park_ms = kMaxParkMs;  // at the latest then, the primary answers Errc::repeat
+  bool withdraws = false;              // the put leaves the queue, and gets its outcome or Errc::repeat
+  Position known{};                    // zero: the key is missing
+  bool operator==(const Wait&) const = default;
+};
+
 /// A request. `operations` hold views into the bytes it was decoded from; whoever hands the request on
 /// to another thread sets `owner` to what keeps them alive.
 struct Request {
@@ -185,6 +199,7 @@ struct Request {
   std::shared_ptr<const Scan> scan;
   std::shared_ptr<const Maintenance> maintenance;
   std::shared_ptr<const ReleaseRange> release;
+  std::shared_ptr<const Wait> wait;  // optional, of operations; requires Topology::transactions
   /// What must be shown at least, by a replica; set, the reply says what it has shown. Of operations and
   /// scans.
   std::shared_ptr<const Session> session;
@@ -249,6 +264,9 @@ struct Reply {
       body;
   std::shared_ptr<const Session> session{};  // where it was asked for: what this depends on
 };
+
+/// Requires request.wait. Errors: bad_request if the request is not one that can wait.
+Result<void> check_wait(const Request& request);
 
 std::string encode(const Request& request);
 /// Errors: wrong_version, bad_request, too_large. `request_id` receives the id whenever it could be

@@ -97,6 +97,7 @@ Result<void> check_enabled(const Topology& topology, const rpc::Request& batch) 
   }
   if (spans_slots(batch.operations))
     return transactions_disabled("the keys of an atomic batch must share a slot, by one {hash tag},");
+  if (batch.wait) return transactions_disabled("wait is refused");
   if (batch.answers_early) return transactions_disabled("transact is refused");
   return {};
 }

@@ -1,7 +1,6 @@
 #include "actors/admission/admission_queue.hpp"
 
 #include <algorithm>
-#include <array>
 
 namespace dkv {
 
@@ -19,10 +18,11 @@ struct WaitPolicy {
   std::optional<std::chrono::milliseconds> patience;
   std::size_t max_requests = SIZE_MAX;
   std::optional<std::chrono::milliseconds> patience_of_others{};  // applies while requests wait behind it
+  std::size_t budget_divisor = 1;  // it is refused once this part of the byte budget is used
 };
 
 /// By WaitReason.
-constexpr std::array<WaitPolicy, 5> kWaitPolicies{{
+constexpr std::array<WaitPolicy, kWaitReasons> kWaitPolicies{{
     // The gateway gives up after 5 s, so the client may have moved on.
     {"the disk", ConnectionOrder::blocks, 5s},
     // The hold has its own time limit (M3).
@@ -33,6 +33,8 @@ constexpr std::array<WaitPolicy, 5> kWaitPolicies{{
     {"a key that a transaction has locked", ConnectionOrder::blocks, 2s, SIZE_MAX, 100ms},
     // The first attempt is answered within 4 s.
     {"an earlier attempt with the same idempotency key", ConnectionOrder::leaves, 4s},
+    // Clients repeat these for hours, so they must leave room for the others.
+    {"a key to change", ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
 }};
 
 // A turn resumes about so many operations, because new requests wait until it ends.
@@ -72,7 +74,8 @@ std::optional<WaitFor> AdmissionQueue::attempt(ClientCall& call, std::uint64_t a
 void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since,
                          TimePoint now, Effects& out) {
   const WaitPolicy& policy = policy_of(wait.reason);
-  if (bytes_ >= ceiling_.cap(max_bytes_) || counts_[wait.reason] >= policy.max_requests) {
+  if (bytes_ >= ceiling_.cap(max_bytes_) / policy.budget_divisor ||
+      count(wait.reason) >= policy.max_requests) {
     const Error error{Errc::overloaded,
                       std::string("too many requests are waiting for ") + policy.awaited + "; retry shortly"};
     return send_reply(node_, std::move(call.asker), handler_.refusal(call.request, wait.reason, error), out);
@@ -80,10 +83,10 @@ void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, 
   const Ticket ticket = ++last_number_;
   const std::size_t bytes = bytes_while_waiting(call.request);
   bytes_ += bytes;
-  ++counts_[wait.reason];
+  ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
-                since,           policy.patience ? now + *policy.patience : kNever,     bytes};
+                since,           policy.patience ? now + *policy.patience : wait.until, bytes};
   if (policy.order == ConnectionOrder::blocks) {
     const std::string_view connection = arrival == 0 ? std::string_view() : waiter.call.connection();
     waiter.line.emplace(connection, connection.empty() || !keeps_order_ ? ticket : 0);
@@ -98,7 +101,7 @@ void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, 
 AdmissionQueue::Waiter AdmissionQueue::remove(Ticket ticket) {
   Waiter waiter = std::move(waiters_.extract(ticket).mapped());
   bytes_ -= waiter.bytes;
-  --counts_[waiter.wait.reason];
+  --counts_[static_cast<std::size_t>(waiter.wait.reason)];
   woken_.erase(ticket);
   if (waiter.line) {
     const auto line = lines_.find(*waiter.line);
@@ -147,8 +150,8 @@ void AdmissionQueue::hurry_first(const std::map<std::uint64_t, Ticket>& line) {
 
 void AdmissionQueue::wake(WaitReason reason, std::uint64_t first, std::uint64_t last,
                           const Condition& is_ready) {
-  const auto end = asleep_.upper_bound({reason, last, UINT64_MAX});
-  for (auto at = asleep_.lower_bound({reason, first, 0}); at != end;) {
+  const std::tuple end(reason, last, UINT64_MAX);
+  for (auto at = asleep_.lower_bound({reason, first, 0}); at != asleep_.end() && *at <= end;) {
     const Ticket ticket = std::get<2>(*at++);
     if (is_ready(waiters_.at(ticket).call)) rouse(ticket);
   }
@@ -175,7 +178,8 @@ void AdmissionQueue::release(WaitReason reason, TimePoint now, Effects& out) {
 void AdmissionQueue::resume(TimePoint now, Effects& out) {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     const Ticket ticket = deadlines_.begin()->second;
-    waiters_.at(ticket).is_overdue = true;
+    Waiter& waiter = waiters_.at(ticket);
+    waiter.is_overdue = waiter.wait.until == kNever;
     rouse(ticket);
   }
   if (are_lines_due_) resume_lines(now, out);
@@ -223,6 +227,7 @@ void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
   }
   if (wait && wait->reason == waiter.wait.reason) {
     waiter.wait = *wait;
+    if (wait->until != kNever) waiter.deadline = wait->until;
     return sleep(ticket);
   }
   Waiter removed = remove(ticket);

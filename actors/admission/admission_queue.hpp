@@ -2,6 +2,7 @@
 // effect, and is checked again from the start when it is woken. See README.md.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -22,6 +23,7 @@
 namespace dkv {
 
 class KeyLock;
+class QueuePosition;
 
 /// A client's request, or the router's part of one.
 struct ClientCall {
@@ -30,8 +32,9 @@ struct ClientCall {
   explicit ClientCall(PartRequest&& from)
       : asker(from.token), request(std::move(from.request)), part_connection(std::move(from.connection)) {}
 
-  /// Empty if the sender awaits each reply.
+  /// Empty if the sender awaits each reply, or has asked to wait, which must delay no other request.
   std::string_view connection() const {
+    if (request.wait) return {};
     const auto* origin = std::get_if<Origin>(&asker);
     return origin != nullptr ? origin->connection : part_connection;
   }
@@ -41,17 +44,22 @@ struct ClientCall {
   std::string part_connection;
   DiskWait disk;
   std::shared_ptr<KeyLock> lock;  // its position in the queue for locked keys, once it has met one
+  // Of a request with rpc::Wait:
+  TimePoint waits_since = kNever;           // on this primary
+  std::shared_ptr<QueuePosition> position;  // among the puts that wait for its key
 };
 
 /// Each has a row in kWaitPolicies, in admission_queue.cpp.
-enum class WaitReason : std::uint8_t { disk, slot_hold, session, lock, transaction };
+enum class WaitReason : std::uint8_t { disk, slot_hold, session, lock, transaction, change };
+inline constexpr std::size_t kWaitReasons = static_cast<std::size_t>(WaitReason::change) + 1;
 
 struct WaitFor {
   WaitReason reason{};
   std::uint64_t subject = 0;  ///< what wake() selects by, such as a log position
+  TimePoint until = kNever;   ///< it runs again then; only for a reason without a deadline
 };
 
-/// The role that runs the requests. It must not call the queue's non-const functions from here.
+/// The role that runs the requests. Of the queue's non-const functions, it may call only wake() from here.
 class RequestHandler {
  public:
   virtual ~RequestHandler() = default;
@@ -84,6 +92,9 @@ class AdmissionQueue {
   /// Wakes the requests with this reason, and a subject from `first` to `last`, that meet `is_ready`. It
   /// visits no others.
   void wake(WaitReason reason, std::uint64_t first, std::uint64_t last, const Condition& is_ready);
+  void wake(WaitReason reason, std::uint64_t subject) {
+    wake(reason, subject, subject, [](const ClientCall&) { return true; });
+  }
   /// Call after the copy has handled the message.
   void on_pages_loaded(const PagesLoaded& message);
   /// Runs all requests with this reason now, so that no new request passes them. Requires that the reason
@@ -93,6 +104,7 @@ class AdmissionQueue {
   void resume(TimePoint now, Effects& out);
   /// When resume() has work.
   TimePoint wake_at() const;
+  std::size_t count(WaitReason reason) const { return counts_[static_cast<std::size_t>(reason)]; }
 
   /// Answers `unavailable` to the requests that block their connections.
   void refuse_blocking(const std::string& reason, Effects& out);
@@ -142,7 +154,7 @@ class AdmissionQueue {
   std::map<Ticket, Waiter> waiters_;
   std::uint64_t last_number_ = 0;  // of arrivals and tickets
   std::size_t bytes_ = 0;
-  std::map<WaitReason, std::size_t> counts_;
+  std::array<std::size_t, kWaitReasons> counts_{};
   std::set<std::tuple<WaitReason, std::uint64_t, Ticket>> asleep_;  // by reason and subject
   std::set<std::pair<TimePoint, Ticket>> deadlines_;                // of those asleep
   std::set<Ticket> woken_;                                          // those that are in no line

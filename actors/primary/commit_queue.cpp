@@ -68,6 +68,7 @@ void CommitQueue::add(const Event& event) {
   state_.head = {state_.epoch, Seq{state_.head.seq.value + 1}};
   state_.copy.apply(event, state_.head);
   open_frame_.add(event);
+  if (waits_ != nullptr) waits_->on_event(event);
   if (event.type == EventType::remove && locks_ != nullptr && !locks_->empty() && !event.is_of_move())
     locks_->on_removed(event.key);
 }

@@ -17,6 +17,7 @@
 #include "actors/execution/primary_state.hpp"
 #include "actors/outbox.hpp"
 #include "actors/primary/change_feed.hpp"
+#include "actors/primary/key_waits.hpp"
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/reply_queue.hpp"
 #include "actors/transaction/lock_table.hpp"
@@ -32,6 +33,8 @@ class CommitQueue final : public Journal, public Outbox {
 
   /// T5: `locks` learns of every delete. It must last as long as events are appended.
   void report_removals_to(LockTable& locks) { locks_ = &locks; }
+  /// W2: and `waits` of every event.
+  void report_changes_to(KeyWaits& waits) { waits_ = &waits; }
 
   std::optional<Error> backpressure() const override;
   void append(const Event& event, Effects& out) override;
@@ -112,6 +115,7 @@ class CommitQueue final : public Journal, public Outbox {
   ReplyQueue& replies_;
   ChangeFeed& changes_;
   LockTable* locks_ = nullptr;
+  KeyWaits* waits_ = nullptr;
 
   FramePacker open_frame_;
   Waiters open_waiters_;

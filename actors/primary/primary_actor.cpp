@@ -79,6 +79,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {
   state_.copy.measures().led.add();
   commits_.report_removals_to(transactions_.locks());
+  commits_.report_changes_to(waits_);
   begin_epoch(epoch, *state_.shard, out);
 }
 
@@ -102,6 +103,11 @@ void PrimaryActor::enter(const ShardInfo& shard, Effects& out) {
   if (!is_leading() || !options_.moves.new_epoch) return;
   commits_.seal(out);
   begin_epoch(shard.epoch, shard, out);
+}
+
+void PrimaryActor::set_leaving(bool is_leaving) {
+  if (!std::exchange(is_leaving_, is_leaving) && is_leaving)
+    admission_.wake(WaitReason::change, 0, UINT64_MAX, [](const ClientCall&) { return true; });
 }
 
 void PrimaryActor::step_down(const std::string& reason, Effects& out) {
@@ -150,10 +156,12 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (is_serving()) transactions_.tick(handing_over_, now, out);
+  waits_.tick(now);
   if (admission_.wake_at() <= now) {
     if (handing_over_) admission_.refuse_blocking("the shard is changing its primary; retry", out);
     admission_.resume(now, out);
   }
+  state_.copy.measures().waiting_requests.set(admission_.count(WaitReason::change));
   if (is_serving() && state_.shard->store == StoreKind::memory)
     state_.copy.note_replica_room(replicas_.least_room_in_sync());
   if (is_serving()) write_in_background(now, out);
@@ -216,7 +224,7 @@ TimePoint PrimaryActor::wake_at() const {
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
-  return std::min({wake, admission_.wake_at(), transactions_.wake_at(), changes_.wake_at(),
+  return std::min({wake, admission_.wake_at(), waits_.wake_at(), transactions_.wake_at(), changes_.wake_at(),
                    migrator_.wake_at(), backups_.wake_at()});
 }
 
@@ -270,8 +278,16 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
     return std::nullopt;
   }
   if (!request.maintenance && migration_source_.must_hold(request)) return WaitFor{WaitReason::slot_hold};
+  if (request.wait) {
+    if (is_leaving_) return refuse(Errc::unavailable, "the shard's primary is changing or stopping; retry");
+    const KeyWaits::Decision decision = decide_wait(call, now);
+    if (decision.parks) return decision.parks;
+    // It needs the lease, or a deposed primary could keep its clients waiting for ever.
+    if (decision.repeats) return reply_later(call, {repeat_reply(request)});
+  }
   if (request.atomic) {
-    if (const auto wait = transactions_.wait_for_first_attempt(request)) return wait;
+    if (const auto wait = transactions_.wait_for_first_attempt({request.client_id, request.number}))
+      return wait;
     if (auto refused = executor_.refuse_batch(request, now)) return reply_now(std::move(*refused));
     if (!is_within(*state_.topology, state_.self.shard, request.operations)) {
       transactions_.begin(std::move(call), now, out);
@@ -285,10 +301,16 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
   return response ? reply_later(call, std::move(*response)) : Transactions::wait_for_lock(call);
 }
 
+KeyWaits::Decision PrimaryActor::decide_wait(ClientCall& call, TimePoint now) {
+  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call.request))) return {wait};
+  return waits_.decide(call, transactions_.locks().blocks(call.request.operations.front()), now);
+}
+
 /// Queues the response, unless it is void because the call waits for the disk.
 std::optional<WaitFor> PrimaryActor::reply_later(ClientCall& call, Response&& response) {
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
   if (!call.request.maintenance) invite_retry(response.reply);
+  if (!options_.waits.answer_waits && call.request.wait && !response.has_writes) response.depends_on = {};
   commits_.enqueue({std::move(call.asker), std::move(response)});
   return std::nullopt;
 }
@@ -348,9 +370,7 @@ void PrimaryActor::answer(Asker&& asker, Response&& response) {
   commits_.enqueue({std::move(asker), std::move(response)});
 }
 
-void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) {
-  admission_.wake(reason, subject, subject, [](const ClientCall&) { return true; });
-}
+void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) { admission_.wake(reason, subject); }
 
 // ---- the log and the store
 
@@ -447,7 +467,11 @@ void PrimaryActor::handle(peer::SlotsRequest& message, const Address& from, Time
   if (!is_serving()) return MigrationSource::refuse(from.node, message, out);
   const bool was_holding = migration_source_.is_holding();
   migration_source_.on_request(from.node, std::move(message), !handing_over_, now, out);
-  if (migration_source_.is_holding() && !was_holding) transactions_.on_hold(out);
+  if (!migration_source_.is_holding() || was_holding) return;
+  transactions_.on_hold(out);
+  admission_.wake(WaitReason::change, 0, UINT64_MAX, [this](const ClientCall& call) {
+    return options_.waits.hold_wakes && migration_source_.must_hold(call.request);
+  });
 }
 
 void PrimaryActor::handle(peer::SlotsReply& message, const Address&, TimePoint now, Effects& out) {

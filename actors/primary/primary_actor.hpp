@@ -19,6 +19,7 @@
 #include "actors/primary/change_feed.hpp"
 #include "actors/primary/commit_queue.hpp"
 #include "actors/primary/heartbeat_publisher.hpp"
+#include "actors/primary/key_waits.hpp"
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/pull_server.hpp"
 #include "actors/primary/replica_tracker.hpp"
@@ -52,6 +53,8 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void set_lease(TimePoint until) { lease_until_ = until; }
   /// During a handover it starts no writes of its own, so that it can become idle.
   void set_handing_over(bool is_handing_over) { handing_over_ = is_handing_over; }
+  /// While it hands over or its node stops, requests that ask to wait are refused, also the parked ones.
+  void set_leaving(bool is_leaving);
   /// A replica without known damage can take over. So a request that meets damage is worth a retry.
   void set_has_successor(bool has_successor) { has_successor_ = has_successor; }
   /// M5: the shard has gained slots, and with them a new epoch. Pending requests are not affected.
@@ -126,6 +129,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void release_outcomes(ClientRequest& message, Effects& out);
   bool prepare(ClientCall& call) override;
   std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) override;
+  KeyWaits::Decision decide_wait(ClientCall& call, TimePoint now);
   std::optional<WaitFor> reply_later(ClientCall& call, Response&& response);
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
   void invite_retry(rpc::Reply& reply) const;
@@ -152,6 +156,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   Phase phase_ = Phase::starting;
   TimePoint lease_until_{};
   bool handing_over_ = false;
+  bool is_leaving_ = false;
   bool has_successor_ = false;
   std::string problem_;
   std::string remark_;            // shown in the status while there is no problem
@@ -164,6 +169,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   HeartbeatPublisher heartbeats_;
   PullServer pulls_;
   Executor executor_;
+  KeyWaits waits_{state_, admission_, options_.waits};  // the next two hold calls with positions in it
   Transactions transactions_;
   AdmissionQueue admission_;  // its requests are in the lock table, so it is destroyed first
   ExpirySweeper sweeper_;

@@ -9,6 +9,7 @@
 #include "actors/backup/shard_history.hpp"
 #include "actors/key_lease/key_lease_rules.hpp"
 #include "actors/migration/move_rules.hpp"
+#include "actors/primary/wait_rules.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/transaction/transaction_rules.hpp"
@@ -43,6 +44,7 @@ struct PrimaryOptions {
   SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot
   MoveRules moves{};
   CutRules cuts{};
+  WaitRules waits{};
   TransactionRules transactions{};
   KeyLeaseRules key_leases{};
 };

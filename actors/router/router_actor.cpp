@@ -129,6 +129,10 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
   }
   if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
+  if (request.wait) {
+    if (auto valid = rpc::check_wait(request); !valid) return valid;
+    if (auto enabled = check_enabled(*topology_, request); !enabled) return not_enabled(enabled.error());
+  }
   return check_alone(operation, max_value_bytes_);
 }
 

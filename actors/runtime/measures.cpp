@@ -8,6 +8,7 @@ std::string_view label_of(Asked asked) {
   if (asked == Asked::several) return "several";
   if (asked == Asked::lease) return "lease";
   if (asked == Asked::scan) return "scan";
+  if (asked == Asked::wait) return "wait";
   if (asked == Asked::node) return "node";
   return kind_of(all_operations()[static_cast<std::size_t>(asked)]).name;
 }
@@ -21,6 +22,7 @@ void Times::add(Duration took) {
 
 Asked asked_by(const rpc::Request& request) {
   if (request.type == rpc::Type::scan) return Asked::scan;
+  if (request.wait) return Asked::wait;
   if (request.type != rpc::Type::operations || request.operations.empty()) return Asked::node;
   const OpCode first = request.operations.front().code;
   const bool all_alike = std::all_of(request.operations.begin(), request.operations.end(),

@@ -41,14 +41,9 @@ class Times {
   Tally sum_us_;
 };
 
-/// What clients ask for: an operation, several unlike ones in one request, a page of a scan, or something
-/// about the node.
-enum class Asked : std::uint8_t {
-  several = kOperationCount,
-  lease,
-  scan,
-  node
-};  // the operations come first
+/// What clients ask for: an operation (these come first), several unlike ones in one request, one on a lease,
+/// a page of a scan, an operation that waits, or something about the node.
+enum class Asked : std::uint8_t { several = kOperationCount, lease, scan, wait, node };
 inline constexpr std::size_t kAskedKinds = static_cast<std::size_t>(Asked::node) + 1;
 constexpr Asked asked_by(OpCode code) {
   return is_on_lease(code) ? Asked::lease : static_cast<Asked>(static_cast<int>(code) - 1);
@@ -88,6 +83,7 @@ struct ShardMeasures {
   Tally leases;  // see KeyLeaseStatus
   Tally attached_keys;
   Tally leases_expired;
+  Tally waiting_requests;  // parked until a key changes
 };
 
 struct Measures {

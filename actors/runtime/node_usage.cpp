@@ -39,7 +39,7 @@ NodeUsage node_usage_of(const Measures& measures, Duration uptime) {
   usage.latency.resize(Times::kBounds.size() + 1);
   for (std::size_t i = 0; i < kAskedKinds; ++i) {
     const auto asked = static_cast<Asked>(i);
-    if (asked == Asked::node) continue;
+    if (asked == Asked::node || asked == Asked::wait) continue;  // a wait's duration is no latency
     add_requests(asked, measures.http[i], usage);
     add_requests(asked, measures.rpc[i], usage);
   }

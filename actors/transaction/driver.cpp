@@ -276,6 +276,8 @@ void TransactionDriver::commit(At at, std::vector<OperationResult> results, Time
 /// T10: a failed condition is recorded, so that a delayed duplicate cannot succeed after the client saw it.
 void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects& out) {
   Transaction& transaction = at->second;
+  if (transaction.call.position && merged.failure == Errc::condition_failed)  // a waiting put was overtaken
+    return refuse(at, repeat_reply(transaction.call.request), out);
   const bool leaves_outcome =
       transaction.id && reveals_state(merged.failure) && context_.rules.failure_outcomes;
   if (leaves_outcome) {

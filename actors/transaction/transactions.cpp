@@ -44,9 +44,9 @@ Result<void> Transactions::recover(TimePoint now, Effects& out) {
 
 // ---- requests
 
-std::optional<WaitFor> Transactions::wait_for_first_attempt(const rpc::Request& batch) const {
-  if (!context_.is_claimed({batch.client_id, batch.number})) return std::nullopt;
-  return WaitFor{WaitReason::transaction, batch.number};
+std::optional<WaitFor> Transactions::wait_for_first_attempt(OnceId id) const {
+  if (!context_.is_claimed(id)) return std::nullopt;
+  return WaitFor{WaitReason::transaction, id.number};
 }
 
 void Transactions::begin(ClientCall&& call, TimePoint now, Effects& out) {

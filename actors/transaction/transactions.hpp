@@ -23,8 +23,8 @@ class Transactions {
 
   // Requests of clients.
 
-  /// T10: set if the batch is the retry of a transaction that has no outcome yet.
-  std::optional<WaitFor> wait_for_first_attempt(const rpc::Request& batch) const;
+  /// T10: set if a transaction with this idempotency key has no outcome yet.
+  std::optional<WaitFor> wait_for_first_attempt(OnceId id) const;
   /// See TransactionDriver::begin().
   void begin(ClientCall&& call, TimePoint now, Effects& out);
   LockTable& locks() { return context_.locks; }

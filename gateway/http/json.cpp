@@ -187,6 +187,7 @@ int http_status(Errc code) {
     case Errc::overloaded:
       return 429;
     case Errc::unavailable:
+    case Errc::repeat:
       return 503;
     case Errc::unknown_outcome:
       return 504;

@@ -143,6 +143,8 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_transaction_restarts_total", "counter",
          "Attempts of such transactions that a conflict or a change of the cluster ended.",
          &ShardMeasures::transaction_restarts);
+  family("distrikv_waiting_requests", "gauge", "Requests that wait on the primary for a key to change.",
+         &ShardMeasures::waiting_requests);
   family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",
          &ShardMeasures::memory_bytes);
   family("distrikv_disk_waits_total", "counter", "Times a read waited for pages from the disk.",
@@ -257,6 +259,8 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
       status.topology_version);
   one("distrikv_http_connections", "gauge", "Open HTTP connections.", levels.http_connections);
   one("distrikv_http_streams", "gauge", "Open HTTP watch streams.", levels.http_streams);
+  one("distrikv_http_waiting_requests", "gauge", "Open HTTP requests with the parameter wait.",
+      levels.http_waits);
   one("distrikv_open_ports", "gauge", "Ports that serve callers without credentials.",
       std::uint64_t{levels.security.open_ports.size()});
   page.family("distrikv_certificate_expiry_timestamp_seconds", "gauge",

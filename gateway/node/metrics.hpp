@@ -23,6 +23,7 @@ struct NodeLevels {
   std::uint64_t disk_bytes = 0;
   std::uint64_t http_connections = 0;
   std::uint64_t http_streams = 0;
+  std::uint64_t http_waits = 0;
   std::uint64_t resident_bytes = 0;
   std::uint64_t memory_used_bytes = 0;
   double processor_seconds = 0;

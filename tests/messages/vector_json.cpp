@@ -467,6 +467,12 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
   request.ack = meaning.at("ack") == "local" ? AckMode::local : AckMode::committed;
   request.atomic = meaning.value("atomic", false);
   request.answers_early = meaning.value("answers_early", false);
+  if (meaning.contains("wait")) {
+    const json& wait = meaning.at("wait");
+    request.wait = std::make_shared<const rpc::Wait>(rpc::Wait{wait.at("wait_ms"), wait.at("waited_ms"),
+                                                               wait.at("park_ms"), wait.at("withdraws"),
+                                                               version_of(wait)});
+  }
   const std::uint64_t first = request.atomic ? 0 : std::exchange(request.number, 0);
   for (const json& operation : meaning.at("operations")) {
     request.operations.push_back(operation_of(operation, storage));
