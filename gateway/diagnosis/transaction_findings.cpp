@@ -34,6 +34,20 @@ TransactionStatus transactions_of(const ClusterView& view, ShardId shard) {
   return sum;
 }
 
+KeyLeaseStatus leases_of(const ClusterView& view, ShardId shard) {
+  KeyLeaseStatus sum;
+  const NodeInfo* server = view.server_of(shard);
+  for (const Answer& answer : view.answers) {
+    const MemberStatus* copy = view.member(answer.node->id, shard);
+    if (copy == nullptr) continue;
+    sum.expired += copy->key_leases.expired;
+    if (server == nullptr || server->id != answer.node->id) continue;
+    sum.leases = copy->key_leases.leases;
+    sum.attached_keys = copy->key_leases.attached_keys;
+  }
+  return sum;
+}
+
 void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const ShardInfo& shard : view.topology->shards) {
     for (const LockedKeys& locked : transactions_of(view, shard.id).locked)
@@ -53,7 +67,8 @@ void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
       !std::ranges::all_of(view.answers, is_upgraded))
     return;
   diagnosis.notices.emplace_back(
-      "All nodes support transactions across shards. Enabling them rules out a downgrade. To enable them, "
+      "All nodes support transactions across shards, leases and waiting. Enabling them rules out a "
+      "downgrade. To enable them, "
       "run: distrikv enable transactions");
 }
 

@@ -1,5 +1,5 @@
 // What the nodes report about transactions: their counts, keys that stay locked, and whether they are
-// enabled.
+// enabled. Also the counts of leases, which are enabled with them.
 #pragma once
 
 #include "gateway/diagnosis/diagnosis.hpp"
@@ -8,6 +8,9 @@ namespace dkv {
 
 /// The counts of all the shard's copies that answer, each since its node started, and its primary's locks.
 TransactionStatus transactions_of(const ClusterView& view, ShardId shard);
+
+/// The primary's leases and attached keys, and the expiries of all the shard's copies that answer.
+KeyLeaseStatus leases_of(const ClusterView& view, ShardId shard);
 
 /// Adds a problem for keys that stay locked, and for a node that is too old for transactions. Call it last:
 /// it suggests enabling them only in a cluster without problems.

@@ -59,6 +59,7 @@ Json member_json(const MemberStatus& member) {
                {"replicas", Json::array()}};
   for (const auto& replica : member.replicas) json["replicas"].push_back(replica_json(replica));
   json["transactions"] = transactions_json(member.transactions);
+  json["leases"] = leases_json(member.key_leases);
   if (!member.damage.empty()) json["damage"] = member.damage;
   if (member.scrubbed_ms != 0) json["scrubbed_ms"] = member.scrubbed_ms;
   if (const ShardUsage& usage = member.usage; usage.allocated_bytes != 0) {
@@ -241,6 +242,10 @@ Json transactions_json(const TransactionStatus& status) {
           {"restarts", status.restarts},
           {"pending", status.pending},
           {"locked", std::move(locked)}};
+}
+
+Json leases_json(const KeyLeaseStatus& status) {
+  return {{"count", status.leases}, {"attached_keys", status.attached_keys}, {"expired", status.expired}};
 }
 
 std::string status_json(const NodeStatus& status) {

@@ -26,8 +26,9 @@ std::string users_json(const std::vector<User>& users);
 std::string token_json(std::string_view name, std::string_view token, const Error* failure = nullptr,
                        const std::vector<std::string>& warnings = {});
 std::string status_json(const NodeStatus& status);
-/// Its part about one copy's transactions.
+/// Its parts about one copy's transactions and leases.
 nlohmann::ordered_json transactions_json(const TransactionStatus& status);
+nlohmann::ordered_json leases_json(const KeyLeaseStatus& status);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);
 /// The part of it that a watch needs to follow the cluster, on one line.

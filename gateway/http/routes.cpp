@@ -50,6 +50,8 @@ const std::vector<Route>& routes() {
       key_route("/get", {"GET", "HEAD"}, kUsers),
       key_route("/set", {"GET", "POST"}, kUsers),
       key_route("/delete", {"GET", "POST", "DELETE"}, kUsers),
+      key_route(kLeasesPath, {"POST"}, kUsers),
+      key_route(kLeaseIdPrefix, {"POST", "DELETE"}, kUsers),
       {"/v1/watch", {"GET", "HEAD"}, kUsers, handle_watch, ThreadKind::worker, Route::Kind::stream},
       {kWatchCookiePath, {"POST", "DELETE"}, kUsers, handle_watch_cookie},
       {"/v1/kv", {"GET", "HEAD"}, kUsers, handle_scan},

@@ -145,6 +145,11 @@ void add_measures(const Measures& measures, Page& page) {
          &ShardMeasures::transaction_restarts);
   family("distrikv_waiting_requests", "gauge", "Requests that wait on the primary for a key to change.",
          &ShardMeasures::waiting_requests);
+  family("distrikv_leases", "gauge", "Leases of clients that the shard stores.", &ShardMeasures::leases);
+  family("distrikv_lease_keys", "gauge", "Keys of the shard that are attached to a lease.",
+         &ShardMeasures::attached_keys);
+  family("distrikv_leases_expired_total", "counter", "Leases that ended because nobody renewed them.",
+         &ShardMeasures::leases_expired);
   family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",
          &ShardMeasures::memory_bytes);
   family("distrikv_disk_waits_total", "counter", "Times a read waited for pages from the disk.",

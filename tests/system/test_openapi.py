@@ -10,7 +10,7 @@ import jsonschema
 from nodes import PATIENCE_S, Response, connect, eventually
 from system_test import SystemTest
 
-PLACES = {"key": "k", "shard": "s", "node": "ghost", "user": "ghost", "file": "index.html"}
+PLACES = {"key": "k", "shard": "s", "node": "ghost", "user": "ghost", "file": "index.html", "id": "1-1-1-15000"}
 TOO_LARGE = {"Content-Length": str(1 << 30)}
 
 
@@ -94,6 +94,7 @@ class OpenApiTest(SystemTest):
             jsonschema.Draft4Validator.check_schema(schema)
         self.check_keys()
         self.check_batches()
+        self.check_leases()
         self.check_refusals()
         self.check_users_and_layout()
         self.check_outage()
@@ -132,6 +133,16 @@ class OpenApiTest(SystemTest):
         self.batch(413, {**put, "key": "k" * 500})
         self.batch(200, put, headers={"Idempotency-Key": "batch"})
         self.batch(422, {"op": "delete", "key": "b"}, headers={"Idempotency-Key": "batch"})
+
+    def check_leases(self):
+        lease = self.expect(201, "POST", "/v1/leases?ttl=1h").body.decode()
+        self.expect(201, "PUT", f"/v1/kv/leased?lease={lease}", b"1")
+        self.expect(200, "GET", "/v1/kv/leased")
+        self.batch(200, {"op": "touch", "key": "leased", "lease": lease}, {"op": "get", "key": "leased"})
+        for status, method in (204, "POST"), (204, "DELETE"), (410, "POST"):
+            self.expect(status, method, f"/v1/leases/{lease}")
+        self.expect(410, "PUT", f"/v1/kv/leased?lease={lease}", b"1")
+        self.batch(410, {"op": "put", "key": "leased", "value": "1", "lease": lease})
 
     def check_refusals(self):
         nobody = {"Authorization": "Bearer " + self.expect(201, "POST", "/v1/users/nobody").json()["token"]}

@@ -126,12 +126,26 @@ void print_transactions(const ClusterView& view) {
               std::to_string(commits).c_str(), std::to_string(restarts).c_str());
 }
 
+void print_leases(const ClusterView& view) {
+  KeyLeaseStatus sum;
+  for (const ShardInfo& shard : view.topology->shards) {
+    const KeyLeaseStatus counts = leases_of(view, shard.id);
+    sum = {sum.leases + counts.leases, sum.attached_keys + counts.attached_keys,
+           sum.expired + counts.expired};
+  }
+  if (sum == KeyLeaseStatus{}) return;
+  print_escaped("Leases of clients: " + std::to_string(sum.leases) +
+                ". Attached keys: " + std::to_string(sum.attached_keys) +
+                ". Expired since the nodes started: " + std::to_string(sum.expired) + '.');
+}
+
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
   print_redundancy(topology);
   print_transactions(view);
+  print_leases(view);
   if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
   for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
     for (const std::string& warning : *warnings) print_escaped("Warning: " + warning);

@@ -42,6 +42,11 @@ Many keys
   curl HOST/v1/batch -d '{"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "c"}]}'
   curl HOST/v1/batch -d '{"atomic": true, "operations": [...]}'    a transaction: all or nothing, on any keys
 
+Leases
+  curl -X POST 'HOST/v1/leases?ttl=15s'                  create a lease and get its id
+  curl -X PUT -d up 'HOST/v1/kv/web/a?lease=ID'          store a key that ends with the lease
+  curl -X POST HOST/v1/leases/ID                         renew it; -X DELETE revokes it
+
 Cluster
   curl HOST/v1/cluster                                   health of all nodes, and how to fix problems
   curl -X POST HOST/v1/failover/delhi                    make a replica the primary

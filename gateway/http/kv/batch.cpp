@@ -11,6 +11,7 @@
 #include "gateway/http/kv/value_writer.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/json_bytes.hpp"
+#include "gateway/lease_text.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::http {
@@ -90,12 +91,7 @@ class Reader {
       if (auto taken = take_condition(json, operation); !taken) return taken.error();
     }
     if (kind.takes_ttl) {
-      const auto text = take_string(json, "ttl");
-      if (!text) return text.error();
-      const auto ttl = *text ? parse_ttl(**text) : Result<Ttl>(Ttl{});
-      if (!ttl) return ttl.error();
-      if (kind.needs_ttl && !*text) return bad("'ttl' is missing");
-      operation.ttl = *ttl;
+      if (auto taken = take_lifetime(json, operation); !taken) return taken.error();
     }
     if (auto rest = expect_empty(json); !rest) return rest.error();
     return operation;
@@ -136,6 +132,26 @@ class Reader {
       if (!number) return number.error();
       *target = *number;
     }
+    return {};
+  }
+
+  static Result<void> take_lifetime(Tree& json, Operation& operation) {
+    const auto text = take_string(json, "ttl");
+    if (!text) return text.error();
+    const auto id = take_string(json, "lease");
+    if (!id) return id.error();
+    if (*id) {
+      if (operation.code == OpCode::increment) return bad("only put and touch take a 'lease'");
+      if (*text) return bad("give only one of 'ttl' and 'lease'");
+      const auto lease = read_lease_id(**id);
+      if (!lease) return lease.error();
+      operation.attach(*lease);
+      return {};
+    }
+    if (kind_of(operation.code).needs_ttl && !*text) return bad("'ttl' is missing");
+    const auto ttl = *text ? parse_ttl(**text) : Result<Ttl>(Ttl{});
+    if (!ttl) return ttl.error();
+    operation.ttl = *ttl;
     return {};
   }
 
@@ -204,6 +220,7 @@ Json result_json(const Operation& operation, const OperationResult& result, Valu
   } else if (kind_of(operation.code).answers_value) {
     values.set(json, result.value);
     if (result.ttl_ms != 0) json["ttl_ms"] = result.ttl_ms;
+    if (!result.lease().empty()) json["lease"] = result.lease();
     if (result.content_type) json["content_type"] = *result.content_type;
   }
   return json;

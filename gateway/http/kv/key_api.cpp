@@ -1,5 +1,7 @@
 #include "gateway/http/kv/key_api.hpp"
 
+#include "topology/access/keys.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -7,15 +9,35 @@ namespace {
 /// Of an answer with a value.
 constexpr std::size_t kMostHeaders = 7;
 
+Answer lease_answer(const OperationResult& result, const KeyRequest& asked) {
+  Answer answer{204, "", "", {}};
+  if (asked.code == OpCode::lease_renew)
+    answer.headers.emplace_back("X-TTL-Ms", std::to_string(lease_in(asked.owned->key)->ttl_ms));
+  if (asked.code != OpCode::lease_grant) return answer;
+  answer = plain(201, result.value);
+  answer.headers.emplace_back("Location", std::string(kLeaseIdPrefix) + result.value);
+  answer.headers.emplace_back("X-TTL-Ms", std::to_string(asked.ttl.ms));
+  return answer;
+}
+
 }  // namespace
 
 KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& request, const Target& target,
                             bool may_wait) {
   auto asked = read_key_request(request, target);
   if (!asked) return {.answer = answer_to(asked.error())};
-  if (const auto allowed = backend.admit(asked->operation(), asked->once); !allowed)
+  if (asked->code == OpCode::lease_grant && asked->owned->key.empty()) {
+    auto key = shard_names_.key_for_lease(may_wait);
+    if (!key && !may_wait) return {};
+    if (!key) return {.answer = answer_to(Error{Errc::unavailable, "the node has no topology yet; retry"})};
+    asked->owned->key = std::move(*key);
+  }
+  Operation operation = asked->operation();
+  if (const auto allowed = backend.admit(operation, asked->once); !allowed)
     return {.answer = answer_to(allowed.error())};
-  if (const auto fits = check(asked->operation(), options_.max_value_bytes); !fits) {
+  scope_lease(request.caller, operation);
+  asked->amount = operation.amount;
+  if (const auto fits = check(operation, options_.max_value_bytes); !fits) {
     if (!may_wait && shard_names_.are_old()) return {};
     shard_names_.refresh_if_old();
     return {.answer = failure(OperationResult::failed(fits.error().code, fits.error().message), *asked)};
@@ -59,6 +81,7 @@ OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply reply) {
 Answer KeyApi::done(OperationResult result, const KeyRequest& asked) {
   const OperationKind kind = kind_of(asked.code);
   if (!kind.writes) return found(std::move(result), asked);
+  if (is_on_lease(asked.code)) return with_shard(lease_answer(result, asked), asked);
   if (asked.is_simple) return with_shard(plain(200, "OK"), asked);
   Answer answer{204, "", "", {}};
   if (asked.code != OpCode::remove) answer.headers.emplace_back("ETag", etag(result.version));
@@ -83,6 +106,7 @@ Answer KeyApi::found(OperationResult result, const KeyRequest& asked) {
   answer.headers.reserve(kMostHeaders);
   answer.headers.emplace_back("ETag", etag(result.version));
   if (result.ttl_ms != 0) answer.headers.emplace_back("X-TTL-Ms", std::to_string(result.ttl_ms));
+  if (!result.lease().empty()) answer.headers.emplace_back("X-Lease", result.lease());
   if (asked.tags.known.has(result.version)) {
     answer.status = 304;
     answer.content_type = {};

@@ -6,6 +6,7 @@
 
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/answer.hpp"
+#include "gateway/lease_text.hpp"
 
 namespace dkv::http {
 
@@ -68,6 +69,25 @@ Result<void> take_write_condition(KeyRequest& asked, const Fields& fields) {
   return {};
 }
 
+Result<void> take_ttl_or_lease(KeyRequest& asked, const Parameters& parameters) {
+  const std::string* ttl_text = parameters.find("ttl");
+  if (const std::string* id = parameters.find("lease")) {
+    if (ttl_text != nullptr) return Error{Errc::bad_request, "give only one of 'ttl' and 'lease'"};
+    const auto lease = read_lease_id(*id);
+    if (!lease) return lease.error();
+    asked.lease = *lease;
+    asked.forward = true;
+  } else if (ttl_text != nullptr) {
+    const auto ttl = parse_ttl(*ttl_text);
+    if (!ttl) return ttl.error();
+    asked.ttl = *ttl;
+  } else if (kind_of(asked.code).needs_ttl) {
+    return Error{Errc::bad_request,
+                 "the parameter 'ttl' is missing; give a duration such as 30s, or forever, or a 'lease'"};
+  }
+  return {};
+}
+
 /// Takes `forward`, `read` of a read and `ack` of a write, and what the fields ask for.
 Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fields& fields) {
   auto session = session_of(fields);
@@ -92,15 +112,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
   const auto name = once_id(fields);
   if (!name) return name.error();
   asked.once = *name;
-  if (const std::string* text = parameters.find("ttl")) {
-    const auto wanted_ttl = parse_ttl(*text);
-    if (!wanted_ttl) return wanted_ttl.error();
-    asked.ttl = *wanted_ttl;
-  } else if (kind_of(asked.code).needs_ttl) {
-    return Error{Errc::bad_request,
-                 "the parameter 'ttl' is missing; give a duration such as 30s, or forever"};
-  }
-  return {};
+  return take_ttl_or_lease(asked, parameters);
 }
 
 // ---- /v1/kv/{key} ----
@@ -133,6 +145,7 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
   }
   names[count++] = kind.writes ? "ack" : "read";
   if (kind.takes_ttl) names[count++] = "ttl";
+  if (kind.takes_ttl && !kind.takes_amount) names[count++] = "lease";
   names[count++] = "forward";
   Parameters parameters;
   if (auto added = parameters.add(target.query, std::span(names).first(count)); !added) return added;
@@ -185,7 +198,7 @@ Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const T
   Parameters parameters;
   for (const auto source : {target.query, form ? request.body : std::string_view()}) {
     const auto added = asked.code == OpCode::get ? parameters.add(source, {"key", "read", "forward"})
-                       : is_set ? parameters.add(source, {"key", "value", "ttl", "ack", "forward"})
+                       : is_set ? parameters.add(source, {"key", "value", "ttl", "lease", "ack", "forward"})
                                 : parameters.add(source, {"key", "ack", "forward"});
     if (!added) return added.error();
   }
@@ -206,11 +219,45 @@ Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const T
   return asked;
 }
 
+// ---- /v1/leases ----
+
+Result<KeyRequest> read_new_lease(KeyRequest asked, const Target& target) {
+  asked.code = OpCode::lease_grant;
+  Parameters parameters;
+  if (const auto added = parameters.add(target.query, {"ttl", "key"}); !added) return added.error();
+  const std::string* ttl_text = parameters.find("ttl");
+  if (ttl_text == nullptr)
+    return Error{Errc::bad_request, "the parameter 'ttl' is missing; give a duration such as 15s"};
+  const auto ttl = read_lease_ttl(*ttl_text);
+  if (!ttl) return ttl.error();
+  asked.ttl = {Ttl::Kind::limited, static_cast<std::uint64_t>(ttl->count())};
+  if (const std::string* key = parameters.find("key")) {
+    if (key->empty()) return Error{Errc::bad_request, "the parameter 'key' is empty"};
+    asked.owned->key = *key;
+  }
+  return asked;
+}
+
+Result<KeyRequest> read_lease_request(KeyRequest asked, const Request& request, const Target& target) {
+  asked.forward = true;
+  if (!request.body.empty()) return no_body_expected();
+  if (target.path == kLeasesPath) return read_new_lease(std::move(asked), target);
+  if (const auto none = expect_no_parameters(target); !none) return none.error();
+  const auto lease = read_lease_id(target.path.substr(kLeaseIdPrefix.size()));
+  if (!lease) return lease.error();
+  asked.code = request.method == "DELETE" ? OpCode::lease_revoke : OpCode::lease_renew;
+  asked.owned->key = lease_key(*lease);
+  return asked;
+}
+
 }  // namespace
 
 Operation KeyRequest::operation() const {
-  return {code, owned->key,  owned->value,        report_created,      condition, amount,
-          ttl,  once.number, owned->content_type, code == OpCode::get, false,     bounds};
+  Operation made{code,   owned->key, owned->value, report_created,      condition,
+                 amount, ttl,        once.number,  owned->content_type, code == OpCode::get};
+  made.bounds = bounds;
+  if (lease) made.attach(lease);
+  return made;
 }
 
 rpc::Request KeyRequest::request() const {
@@ -246,8 +293,9 @@ Result<KeyRequest> read_key_request(const Request& request, const Target& target
   asked.is_head = request.method == "HEAD";
   asked.is_tls = request.is_tls;
   asked.forward = request.caller != nullptr;  // clients drop Authorization on a redirect
-  return target.path.starts_with(kKeyPrefix) ? read_full(std::move(asked), request, target)
-                                             : read_simple(std::move(asked), request, target);
+  if (target.path.starts_with(kKeyPrefix)) return read_full(std::move(asked), request, target);
+  if (target.path.starts_with(kLeasesPath)) return read_lease_request(std::move(asked), request, target);
+  return read_simple(std::move(asked), request, target);
 }
 
 }  // namespace dkv::http

@@ -1,4 +1,5 @@
-// A request for one key, read from either form of the API: /v1/kv/{key}, or /get, /set and /delete.
+// A request for one key, read from either form of the API: /v1/kv/{key}, or /get, /set and /delete. A request
+// to /v1/leases is one too, because a lease is stored under a key.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +15,8 @@
 namespace dkv::http {
 
 inline constexpr std::string_view kKeyPrefix = "/v1/kv/";
+inline constexpr std::string_view kLeasesPath = "/v1/leases";
+inline constexpr std::string_view kLeaseIdPrefix = "/v1/leases/";
 /// The Content-Type of a value that was stored without one.
 inline constexpr std::string_view kUntypedValue = "application/octet-stream";
 
@@ -21,7 +24,7 @@ inline constexpr std::string_view kUntypedValue = "application/octet-stream";
 struct KeyRequest {
   /// What the bytes of the operation live in until the backend is done with them.
   struct Owned {
-    std::string key;
+    std::string key;  // empty for a new lease in any slot
     std::string value;
     std::string content_type{};  // of the value; empty: none
   };
@@ -36,9 +39,10 @@ struct KeyRequest {
   bool is_tls = false;     // a redirect keeps the scheme
   bool report_created = false;
   Condition condition{};
-  std::int64_t amount = 0;
+  std::int64_t amount = 0;  // or Operation::lease_owner()
   Bounds bounds{};
   Ttl ttl{};
+  LeaseId lease{};  // in place of `ttl`
   Preconditions tags{};
   bool checks_tags = false;  // a write whose preconditions do not fit into one Condition
   OnceId once{};

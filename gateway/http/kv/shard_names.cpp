@@ -74,6 +74,13 @@ std::optional<Moved> ShardNames::owner_elsewhere(std::string_view key, std::stri
   return owner;
 }
 
+std::optional<std::string> ShardNames::key_for_lease(bool may_wait) {
+  if (may_wait) learn(backend_.call(topology_request(), kTimeout, Scope::node));
+  const auto topology = current();
+  if (!topology) return std::nullopt;
+  return key_in_durable_slot(*topology, static_cast<std::uint64_t>(Clock::now().time_since_epoch().count()));
+}
+
 TopologyPtr ShardNames::current() {
   const std::lock_guard lock(mutex_);
   return topology_;

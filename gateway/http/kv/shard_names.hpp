@@ -35,6 +35,9 @@ class ShardNames {
   /// never said from an old copy: the backend is asked again first, so that it says what its own redirect
   /// would.
   std::optional<Moved> owner_elsewhere(std::string_view key, std::string_view node_name);
+  /// A key that places a new lease in a random durable slot. Nothing without a topology, which it waits for
+  /// only if it may.
+  std::optional<std::string> key_for_lease(bool may_wait);
 
  private:
   using Clock = std::chrono::steady_clock;

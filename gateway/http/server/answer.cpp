@@ -29,6 +29,7 @@ constexpr std::pair<int, std::string_view> kReasons[] = {
     {405, "Method Not Allowed"},
     {408, "Request Timeout"},
     {409, "Conflict"},
+    {410, "Gone"},
     {411, "Length Required"},
     {412, "Precondition Failed"},
     {413, "Payload Too Large"},

@@ -112,7 +112,7 @@ void let_read(std::string_view origin, Answer& answer) {
   }
   answer.headers.emplace_back("Access-Control-Allow-Origin", std::string(origin));
   answer.headers.emplace_back("Access-Control-Expose-Headers",
-                              "ETag, Location, Retry-After, X-Session, X-Shard, X-TTL-Ms");
+                              "ETag, Location, Retry-After, X-Lease, X-Session, X-Shard, X-TTL-Ms");
   answer.headers.emplace_back("Vary", "Origin");
 }
 

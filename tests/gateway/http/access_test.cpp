@@ -43,6 +43,8 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/kv/" || path == "/v1/batch") return operation_cases(path, method);
     if (path == "/get" || path == "/delete") return {on_keys(path != "/get", path + "?key=" + key)};
     if (path == "/set") return {on_keys(true, "/set?value=1&key=" + key)};
+    if (path == "/v1/leases") return {{path + "?ttl=15s", "writer", "reader"}};
+    if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
     if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
     if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster")

@@ -153,6 +153,9 @@ OperationResult FakeBackend::perform_here(const Operation& operation) {
   const std::string key(operation.key);
   const auto found = records_.find(key);
   OperationResult result;
+  if (operation.code == OpCode::lease_grant)
+    result.value = to_string(LeaseId{slot_of(key), {Epoch{4}, Seq{++seq_}}, operation.ttl.ms});
+  if (is_on_lease(operation.code)) return result;
   if (operation.code == OpCode::put) {
     result.created = operation.report_created && found == records_.end();
     result.version = {Epoch{4}, Seq{++seq_}};

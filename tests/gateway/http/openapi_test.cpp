@@ -13,11 +13,11 @@ namespace {
 using Json = nlohmann::json;
 
 /// The errors that a node gives where the description has this status.
-const std::map<std::string, Errc> kErrors = {{"404", Errc::not_found},        {"409", Errc::not_a_counter},
-                                             {"412", Errc::condition_failed}, {"413", Errc::too_large},
-                                             {"422", Errc::reused},           {"429", Errc::overloaded},
-                                             {"500", Errc::io_error},         {"503", Errc::unavailable},
-                                             {"504", Errc::unknown_outcome},  {"507", Errc::disk_full}};
+const std::map<std::string, Errc> kErrors = {
+    {"404", Errc::not_found}, {"409", Errc::not_a_counter}, {"412", Errc::condition_failed},
+    {"413", Errc::too_large}, {"422", Errc::reused},        {"429", Errc::overloaded},
+    {"500", Errc::io_error},  {"503", Errc::unavailable},   {"504", Errc::unknown_outcome},
+    {"507", Errc::disk_full}, {"410", Errc::lease_ended}};
 
 class OpenApi : public SecureServerTest {
  protected:
@@ -70,11 +70,9 @@ class OpenApi : public SecureServerTest {
   /// The operation's example: with the key, and with a value for each parameter that it must have.
   Question question(const std::string& path, const std::string& method, const std::string& of_key) {
     Question asked{upper(method), path, "", ""};
-    const std::pair<std::string, std::string> names[] = {{"{key}", of_key},
-                                                         {"{shard}", "delhi"},
-                                                         {"{node}", "pune"},
-                                                         {"{user}", "admin"},
-                                                         {"{file}", "index.html"}};
+    const std::pair<std::string, std::string> names[] = {{"{key}", of_key},       {"{shard}", "delhi"},
+                                                         {"{node}", "pune"},      {"{user}", "admin"},
+                                                         {"{id}", "1-1-1-15000"}, {"{file}", "index.html"}};
     for (const auto& [place, name] : names) {
       const auto at = asked.target.find(place);
       if (at != std::string::npos) asked.target.replace(at, place.size(), name);
@@ -86,6 +84,7 @@ class OpenApi : public SecureServerTest {
         asked.target +=
             separator(asked.target) + name + "=" + (name == "key" ? of_key : text_of(one.at("example")));
     }
+    if (path.ends_with("/touch")) asked.target += "?ttl=30s";  // it needs this or a lease
     if (path == "/v1/batch")
       asked.body = R"({"operations":[{"op":"put","key":")" + of_key + R"(","value":"v"}],"atomic":true})";
     if (asked.method == "PUT" && !is_of_the_layout(path)) asked.body = "Ada";
@@ -286,7 +285,8 @@ TEST_F(OpenApi, DescribesEveryOperationOfTheTable) {
     EXPECT_EQ(doc["paths"][path][method].contains("requestBody"), kind.takes_value);
     std::map<std::string, bool> expected = {{"forward", false}, {kind.writes ? "ack" : "read", false}};
     if (kind.takes_amount) expected["by"] = expected["min"] = expected["max"] = false;
-    if (kind.takes_ttl) expected["ttl"] = kind.needs_ttl;
+    if (kind.takes_ttl) expected["ttl"] = false;
+    if (kind.takes_ttl && !kind.takes_amount) expected["lease"] = false;
     std::map<std::string, bool> is_required;
     for (const Json& one : parameters(path, method)) {
       if (one.at("in") == "query")
@@ -320,7 +320,7 @@ TEST_F(OpenApi, EveryErrorOfANodeIsDescribed) {
     const bool is_read = method == "get" && path != "/set" && path != "/delete";
     for (const auto& [status, code] : kErrors) {
       const bool is_of_some_requests =
-          status == "404" || status == "409" || status == "412" || status == "422";
+          status == "404" || status == "409" || status == "410" || status == "412" || status == "422";
       const bool is_of_writes = status == "504" || status == "507";
       if ((status == "413" || status == "507") && is_of_the_node(path)) continue;  // it stores no key
       if (is_of_some_requests || (is_of_writes && (is_read || method == "head"))) continue;
@@ -339,6 +339,7 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
       SCOPED_TRACE(name);
       ServerTest::ask("PUT", "/v1/kv/" + key, "Ada");
       auto asked = question(path, method, key);
+      if (name == "lease" || name == "ttl") asked.target = asked.target.substr(0, asked.target.find("?ttl="));
       if (!is_needed_with_others(name))
         asked.target += separator(asked.target) + name + "=" + text_of(one.at("example"));
       EXPECT_LT(ask(asked).status, 400);
