@@ -88,6 +88,9 @@ class Examples(SystemTest):
     def test_transactions(self) -> None:
         self.check_examples(DOCS / "transactions.md")
 
+    def test_coordination(self) -> None:
+        self.check_examples(DOCS / "coordination.md")
+
     def test_cli(self) -> None:
         self.check_examples(DOCS / "cli.md")
 
