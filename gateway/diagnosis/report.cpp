@@ -64,8 +64,9 @@ Report report_shard(const ClusterView& view, const ShardInfo& shard) {
               {"slot_count", view.slots_of(shard.id)}};
   for (const NodeId node : shard.in_sync) json["in_sync"].push_back(view.name_of(node));
   for (const NodeId node : shard.replicas) json["replicas"].push_back(report_replica(view, shard, node));
-  json["transactions"] = http::transactions_json(transactions_of(view, shard.id));
-  json["leases"] = http::leases_json(leases_of(view, shard.id));
+  const ShardCounts counts = counts_of(view, shard.id);
+  json["transactions"] = http::transactions_json(counts.transactions);
+  json["leases"] = http::leases_json(counts.leases);
   report_shard_usage(view, shard, json);
   return json;
 }

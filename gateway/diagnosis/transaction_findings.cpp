@@ -19,40 +19,31 @@ std::string locked_keys_problem(const ClusterView& view, const ShardInfo& shard,
 
 }  // namespace
 
-TransactionStatus transactions_of(const ClusterView& view, ShardId shard) {
-  TransactionStatus sum;
+ShardCounts counts_of(const ClusterView& view, ShardId shard) {
+  ShardCounts sum;
   const NodeInfo* server = view.server_of(shard);
   for (const Answer& answer : view.answers) {
     const MemberStatus* copy = view.member(answer.node->id, shard);
     if (copy == nullptr) continue;
-    sum.commits += copy->transactions.commits;
-    sum.restarts += copy->transactions.restarts;
+    sum.transactions.commits += copy->transactions.commits;
+    sum.transactions.restarts += copy->transactions.restarts;
+    sum.leases.expired += copy->key_leases.expired;
     if (server == nullptr || server->id != answer.node->id) continue;
-    sum.pending = copy->transactions.pending;
-    sum.locked = copy->transactions.locked;
-  }
-  return sum;
-}
-
-KeyLeaseStatus leases_of(const ClusterView& view, ShardId shard) {
-  KeyLeaseStatus sum;
-  const NodeInfo* server = view.server_of(shard);
-  for (const Answer& answer : view.answers) {
-    const MemberStatus* copy = view.member(answer.node->id, shard);
-    if (copy == nullptr) continue;
-    sum.expired += copy->key_leases.expired;
-    if (server == nullptr || server->id != answer.node->id) continue;
-    sum.leases = copy->key_leases.leases;
-    sum.attached_keys = copy->key_leases.attached_keys;
+    sum.transactions.pending = copy->transactions.pending;
+    sum.transactions.locked = copy->transactions.locked;
+    sum.leases.leases = copy->key_leases.leases;
+    sum.leases.attached_keys = copy->key_leases.attached_keys;
   }
   return sum;
 }
 
 void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const ShardInfo& shard : view.topology->shards) {
-    for (const LockedKeys& locked : transactions_of(view, shard.id).locked)
+    for (const LockedKeys& locked : counts_of(view, shard.id).transactions.locked)
       diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
   }
+  // The release that knows transactions is the first to report its disk.
+  const auto is_upgraded = [](const Answer& answer) { return answer.status && answer.status->disk; };
   // An older node can still register itself with --join, like a released `distrikv node add`.
   for (const Answer& answer : view.answers) {
     if (view.topology->transactions && answer.status && !is_upgraded(answer))
@@ -61,15 +52,12 @@ void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
                                    "transactions. Upgrade it, or run: distrikv node remove " +
                                    answer.node->name);
   }
-  // The release that knows transactions is the first to report its disk.
-  const auto is_upgraded = [](const Answer& answer) { return answer.status && answer.status->disk; };
   if (view.topology->transactions || !diagnosis.problems.empty() ||
       !std::ranges::all_of(view.answers, is_upgraded))
     return;
   diagnosis.notices.emplace_back(
       "All nodes support transactions across shards, leases and waiting. Enabling them rules out a "
-      "downgrade. To enable them, "
-      "run: distrikv enable transactions");
+      "downgrade. To enable them, run: distrikv enable transactions");
 }
 
 }  // namespace dkv

@@ -6,11 +6,14 @@
 
 namespace dkv {
 
-/// The counts of all the shard's copies that answer, each since its node started, and its primary's locks.
-TransactionStatus transactions_of(const ClusterView& view, ShardId shard);
+struct ShardCounts {
+  TransactionStatus transactions;
+  KeyLeaseStatus leases;
+};
 
-/// The primary's leases and attached keys, and the expiries of all the shard's copies that answer.
-KeyLeaseStatus leases_of(const ClusterView& view, ShardId shard);
+/// Sums the counters of all the shard's copies that answer, each since its node started. The locks and leases
+/// are its primary's.
+ShardCounts counts_of(const ClusterView& view, ShardId shard);
 
 /// Adds a problem for keys that stay locked, and for a node that is too old for transactions. Call it last:
 /// it suggests enabling them only in a cluster without problems.

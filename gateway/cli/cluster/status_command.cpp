@@ -113,30 +113,27 @@ void print_redundancy(const Topology& topology) {
   if (topology.min_in_sync > 1) std::printf("Writes need %u copies in sync.\n", topology.min_in_sync);
 }
 
-void print_transactions(const ClusterView& view) {
+void print_counts(const ClusterView& view) {
   std::uint64_t commits = 0;
   std::uint64_t restarts = 0;
+  KeyLeaseStatus leases;
   for (const ShardInfo& shard : view.topology->shards) {
-    const TransactionStatus counts = transactions_of(view, shard.id);
-    commits += counts.commits;
-    restarts += counts.restarts;
+    const ShardCounts counts = counts_of(view, shard.id);
+    commits += counts.transactions.commits;
+    restarts += counts.transactions.restarts;
+    leases.leases += counts.leases.leases;
+    leases.attached_keys += counts.leases.attached_keys;
+    leases.expired += counts.leases.expired;
   }
-  if (commits + restarts == 0) return;
-  std::printf("Transactions across shards: %s committed, %s restarted, since the nodes started.\n",
-              std::to_string(commits).c_str(), std::to_string(restarts).c_str());
-}
-
-void print_leases(const ClusterView& view) {
-  KeyLeaseStatus sum;
-  for (const ShardInfo& shard : view.topology->shards) {
-    const KeyLeaseStatus counts = leases_of(view, shard.id);
-    sum = {sum.leases + counts.leases, sum.attached_keys + counts.attached_keys,
-           sum.expired + counts.expired};
+  if (commits + restarts != 0) {
+    std::printf("Transactions across shards: %s committed, %s restarted, since the nodes started.\n",
+                std::to_string(commits).c_str(), std::to_string(restarts).c_str());
   }
-  if (sum == KeyLeaseStatus{}) return;
-  print_escaped("Leases of clients: " + std::to_string(sum.leases) +
-                ". Attached keys: " + std::to_string(sum.attached_keys) +
-                ". Expired since the nodes started: " + std::to_string(sum.expired) + '.');
+  if (leases != KeyLeaseStatus{}) {
+    std::printf("Leases of clients: %s. Attached keys: %s. Expired since the nodes started: %s.\n",
+                std::to_string(leases.leases).c_str(), std::to_string(leases.attached_keys).c_str(),
+                std::to_string(leases.expired).c_str());
+  }
 }
 
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
@@ -144,8 +141,7 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   std::printf("\n");
   print_keepers(view);
   print_redundancy(topology);
-  print_transactions(view);
-  print_leases(view);
+  print_counts(view);
   if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
   for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
     for (const std::string& warning : *warnings) print_escaped("Warning: " + warning);
