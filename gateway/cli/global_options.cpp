@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/seed_check.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
@@ -139,6 +140,10 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
         read_endpoints(named != nullptr && *named != '\0' ? split(named) : default_nodes(), "DISTRIKV_NODES");
     if (!seeds) return seeds.error();
     made.seeds = *std::move(seeds);
+  }
+  // The nodes of another cluster would refuse the credentials.
+  if (credentials_path(options).empty()) {
+    if (const auto checked = check_seeds(made); !checked) return checked.error();
   }
   return made;
 }

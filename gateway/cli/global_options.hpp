@@ -31,7 +31,7 @@ struct GlobalOptions {
 std::string credentials_path(const GlobalOptions& options);
 
 /// Takes the seeds from --node, --topology, DISTRIKV_NODES or the sample cluster, in that order. Errors:
-/// bad_request.
+/// bad_request; unavailable if they belong to different clusters.
 Result<ClientOptions> client_options(const GlobalOptions& options,
                                      std::chrono::milliseconds default_timeout = kDefaultTimeout);
 

@@ -56,6 +56,17 @@ class Strangers(SystemTest):
         self.assertIn("belongs to another cluster, not to that of the --join nodes", second.log("b"))
         self.assertEqual(sorted(path.name for path in second.data("b").glob("s*-*")), ["shard-s1", "shard-s2"])
 
+    def test_a_command_refuses_the_nodes_of_two_clusters(self):
+        first, second = self.filled("first"), self.filled("second")
+        folder = first.folder / "backup"
+        for command in (["backup", str(folder)], ["del-all", "--everything"], ["status"]):
+            done = first.cli(f"--node={second.rpc('b')}", *command, through=["a"])
+            self.assertEqual(done.returncode, 3, done.stdout)
+            self.assertIn("belong to different clusters", done.stderr)
+        self.assertFalse(folder.exists())
+        self.assert_serves(first, "first")
+        self.assert_serves(second, "second")
+
     def test_replicas_ignore_the_epochs_and_frames_of_another_cluster(self):
         first, second = self.filled("first"), self.filled("second")
         self.succeeds(first.cli("import", "--new-versions", text="key,value\nraises,the epochs\n"))
