@@ -51,7 +51,23 @@ std::string fetch_topology(client::HttpRequester& requester, const std::string& 
   return response;
 }
 
-bool is_refusal(Errc code) { return code == Errc::unauthenticated || code == Errc::forbidden; }
+bool is_refusal(Errc code) {
+  return code == Errc::unauthenticated || code == Errc::forbidden || code == Errc::bad_request;
+}
+
+/// Adds `prefix` to `prefixes`.
+WatchOptions with_all_prefixes(WatchOptions options) {
+  if (options.prefixes.empty() || !options.prefix.empty()) options.prefixes.push_back(options.prefix);
+  return options;
+}
+
+std::string watch_target(const WatchOptions& options) {
+  std::string query;
+  for (const std::string& prefix : options.prefixes) query += "&prefix=" + percent_encoded(prefix);
+  if (options.keys_only) query += "&keys_only=true";
+  if (options.initial) query += "&initial=true";
+  return "/v1/watch?" + query.substr(1);
+}
 
 /// A field of an error in JSON, as a response or an event carries it. Empty if there is none.
 std::string error_field(const std::string& text, const char* name) {
@@ -66,6 +82,10 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   Json json = Json::parse(data, nullptr, false);
   if (!json.is_object()) return std::nullopt;
   if (name == "open") return event;
+  if (name == "reset" || name == "synced") {
+    event.kind = name == "reset" ? WatchEvent::Kind::reset : WatchEvent::Kind::synced;
+    return event;
+  }
   if (name == "gap") {
     event.kind = WatchEvent::Kind::gap;
     event.text = "shard " + json.value("shard", "") + ": " + json.value("message", "");
@@ -83,6 +103,8 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   if (*value) event.value = std::move(**value);
   event.version = *version;
   event.content_type = json.value("content_type", "");
+  event.ttl_ms = json.value("ttl_ms", std::uint64_t{0});
+  event.expired = json.value("expired", false);
   return event;
 }
 }  // namespace
@@ -90,7 +112,7 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
 class Watch::Impl {
  public:
   explicit Impl(WatchOptions options)
-      : options_(std::move(options)),
+      : options_(with_all_prefixes(std::move(options))),
         requester_(client::CredentialsSource(options_.credentials, options_.allow_open)),
         nodes_(options_.nodes, options_.topology),
         place_(options_.after) {}
@@ -157,7 +179,9 @@ class Watch::Impl {
       return;
     }
     const Error& error = connected.error();
-    if (error.code == Errc::bad_request) {
+    // During an upgrade, only some nodes refuse these.
+    const bool needs_new_node = options_.initial || options_.prefixes.size() > 1;
+    if (error.code == Errc::bad_request && !needs_new_node) {
       failure_ = error;
       return disconnect();
     }
@@ -194,8 +218,7 @@ class Watch::Impl {
     requester_.reload_credentials();
     const Time until = Clock::now() + kConnectPatience;
     const Error silent{Errc::unavailable, node() + " does not answer"};
-    std::string request = "GET /v1/watch?prefix=" + percent_encoded(options_.prefix) +
-                          (options_.keys_only ? "&keys_only=true" : "") + " HTTP/1.1\r\n";
+    std::string request = "GET " + watch_target(options_) + " HTTP/1.1\r\n";
     if (!place_.empty()) request += "Last-Event-ID: " + place_ + "\r\n";
     auto sent = requester_.send(node(), std::move(request), until);
     if (!sent) return sent.error();

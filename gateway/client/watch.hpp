@@ -32,6 +32,11 @@ struct WatchOptions {
   /// As in ClientOptions. With credentials the watch uses HTTPS, and verifies each node's certificate.
   std::optional<std::string> credentials{};
   bool allow_open = false;
+  /// More prefixes, at most 64 in all. With any, an empty `prefix` does not count. A key's event comes once.
+  std::vector<std::string> prefixes{};
+  /// Begins with `reset`, a `put` for each present record, and `synced`, unless `after` resumes such a watch.
+  /// The same replaces a `gap`. So applying all events in order keeps a copy of the records.
+  bool initial = false;
 };
 
 struct WatchEvent {
@@ -40,6 +45,8 @@ struct WatchEvent {
     put,     ///<
     remove,  ///< or expired
     gap,     ///< events were left out: `text` says of which shard and why. Read the keys again
+    reset,   ///< only with WatchOptions::initial: empty your copy; the present records follow
+    synced,  ///< likewise: your copy is complete. Also once for each connection that resumes
   };
   Kind kind = Kind::open;
   std::string key;
@@ -47,6 +54,8 @@ struct WatchEvent {
   Position version;  ///< of the record, or of its removal
   std::string text;  ///< of a gap
   std::string content_type{};  ///< of a put's value; empty: none
+  std::uint64_t ttl_ms = 0;    ///< what is left of a put's TTL, or its lease's full TTL; 0: permanent
+  bool expired = false;        ///< the key was removed by its TTL or with its lease
 };
 
 class Watch {

@@ -8,7 +8,7 @@ dkv_library(dkv_http
   SOURCES api.cpp json.cpp routes.cpp
     access/authenticator.cpp access/watch_cookie.cpp
     admin/handlers.cpp admin/layout.cpp admin/users.cpp
-    kv/batch.cpp kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/scan.cpp kv/shard_names.cpp kv/watch.cpp
+    kv/batch.cpp kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/scan.cpp kv/shard_names.cpp kv/watch.cpp
     server/answer.cpp server/chunked_body.cpp server/connection.cpp server/event_loop.cpp server/head.cpp
     server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/responder.cpp server/server.cpp
     server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/workers.cpp

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "messages/reserved/leases.hpp"
 #include "messages/session.hpp"
 
 namespace dkv {
@@ -11,7 +12,11 @@ std::optional<UserWrite> user_write(const FrameView& frame, std::size_t index) {
   const Event& event = frame.events[index];
   if (event.key.empty() || is_reserved(event.key) || event.is_of_move()) return std::nullopt;
   UserWrite write{event.type, event.key, event.value, {}};
-  if (event.type != EventType::put || index == 0) return write;
+  if (event.type != EventType::put) return write;
+  if (index + 1 < frame.events.size() && !frame.events[index + 1].is_of_move()) {
+    if (const auto marker = marker_in(frame.events[index + 1])) write.lease_ttl_ms = marker->lease.ttl_ms;
+  }
+  if (index == 0) return write;
   const Event& before = frame.events[index - 1];
   if (before.type == EventType::put && !before.is_of_move() && is_type_key(before.key))
     write.content_type = before.value;

@@ -4,6 +4,7 @@
 #include "messages/limits.hpp"
 #include "messages/once.hpp"
 #include "messages/reserved/keys.hpp"
+#include "messages/reserved/leases.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
@@ -80,6 +81,26 @@ TEST(Reserved, AUserWriteCarriesTheTypeThatPrecedesIt) {
       seen.push_back(std::string(write->key).append(":").append(write->content_type));
   }
   EXPECT_EQ(seen, (std::vector<std::string>{"first:", "a:text/html", "b:", "a:"}));
+}
+
+TEST(Reserved, AUserWriteCarriesTheTtlOfTheMarkerThatFollowsIt) {
+  const LeaseId lease{SlotId{7}, {Epoch{1}, Seq{1}}, 15'000};
+  const std::string record = lease_key(lease);
+  const std::string key = marker_key(7, "a");
+  const std::string marker = encode(Marker{lease, "a"});
+  FrameView frame;
+  frame.events = {{EventType::put, record, "", 1},
+                  {EventType::put, "a", "leased"},
+                  {EventType::put, key, marker},
+                  {EventType::put, "a", "detached"},
+                  {EventType::remove, key, {}},
+                  {EventType::put, "b", "plain"},
+                  {EventType::put, key, marker, 0, lease.version}};
+  std::vector<std::uint64_t> ttls;
+  for (std::size_t index = 0; index < frame.events.size(); ++index) {
+    if (const auto write = user_write(frame, index)) ttls.push_back(write->lease_ttl_ms);
+  }
+  EXPECT_EQ(ttls, (std::vector<std::uint64_t>{15'000, 0, 0}));
 }
 
 TEST(Reserved, MigrationStateKeepsItsText) {

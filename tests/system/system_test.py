@@ -1,6 +1,7 @@
 """The base class of tests that use real nodes as an operator does."""
 
 import http.client
+import importlib.util
 import pathlib
 import sys
 import tempfile
@@ -67,3 +68,10 @@ class SystemTest(unittest.TestCase):
         if not folder.is_dir():
             self.skipTest(f"the programs of release {commit} are not in ../shared/released")
         return folder
+
+    def released_package(self, commit):
+        spec = importlib.util.spec_from_file_location(f"distrikv_{commit}",
+                                                      self.release(commit) / "python-distrikv/__init__.py")
+        package = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(package)
+        return package

@@ -1,9 +1,7 @@
 """Long-lived clients, watches and forwarders while the cluster changes."""
 
-import importlib.util
 import json
 import subprocess
-import sys
 import threading
 
 import distrikv
@@ -21,13 +19,6 @@ class ClientsTest(SystemTest):
         client = self.client(cluster)
         self.assertTrue(all(one.ok for one in client.execute([distrikv.put(f"k/{i}", "v") for i in range(KEYS)])))
         return client
-
-    def released_package(self, commit):
-        spec = importlib.util.spec_from_file_location(f"distrikv_{commit}",
-                                                      self.release(commit) / "python-distrikv/__init__.py")
-        package = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(package)
-        return package
 
     def background(self, cluster, *arguments):
         process = self.enterContext(subprocess.Popen(cluster.command(*arguments), stdout=subprocess.PIPE,

@@ -23,7 +23,8 @@ Result<TopologyPtr> watched_topology(const GlobalOptions& options) {
 }
 
 const char* name_of(WatchEvent::Kind kind) {
-  constexpr const char* kNames[] = {"open", "put", "delete", "gap"};  // in the order of Kind
+  constexpr const char* kNames[] = {"open", "put",   "delete",
+                                    "gap",  "reset", "synced"};  // in the order of Kind
   return kNames[static_cast<int>(kind)];
 }
 
@@ -35,6 +36,8 @@ void print_json(const WatchEvent& event, bool keys_only, const std::string& plac
     if (event.kind == WatchEvent::Kind::put && !keys_only) set_bytes(json, "value", event.value);
     if (!event.content_type.empty()) json["content_type"] = event.content_type;
     json["version"] = to_string(event.version);
+    if (event.ttl_ms != 0) json["ttl_ms"] = event.ttl_ms;
+    if (event.expired) json["expired"] = true;
   }
   if (!event.text.empty()) json["message"] = event.text;
   json["place"] = place;
@@ -47,7 +50,8 @@ void print_line(const WatchEvent& event, bool keys_only) {
     return;
   }
   if (event.kind == WatchEvent::Kind::open) return;
-  std::string line = name_of(event.kind) + ('\t' + printable(event.key));
+  std::string line = name_of(event.kind);
+  if (!event.key.empty()) line += '\t' + printable(event.key);
   if (event.kind == WatchEvent::Kind::put && !keys_only) line += '\t' + printable(event.value);
   std::puts(line.c_str());
 }
@@ -60,15 +64,18 @@ class WatchCommand final : public Command {
             .details =
                 "Prints one tab-separated line per change: put KEY VALUE, or delete KEY. The changes of each "
                 "shard arrive once and in order, also across failovers. Changes that are no longer available "
-                "are reported on stderr, or as a \"gap\" event with --json.",
+                "are reported on stderr, or as a \"gap\" event with --json. With --initial it first prints "
+                "\"reset\", a put for each present key, and \"synced\", and does so again in place of a gap.",
             .examples =
                 "distrikv watch user/ --json\n"
+                "distrikv watch web/ db/ --initial\n"
                 "distrikv watch --after 1:7-1042,2:5-33\n",
             .exit_codes = "0 limit reached, 2 usage error, 3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
-    usage.argument("PREFIX", prefix_, "Only keys with this prefix").optional();
+    usage.argument("PREFIX", prefixes_, "Only keys with one of these prefixes").optional();
+    usage.flag("--initial", initial_, "Begin with the present keys");
     usage.flag("--keys-only", keys_only_, "Omit values");
     usage.option("--after", "PLACE", after_, "Resume after this token, the place field of watch --json");
     usage.option("--limit", "N", remaining_, "Exit after N changes").positive();
@@ -79,8 +86,15 @@ class WatchCommand final : public Command {
     if (!topology) return topology.error();
     std::vector<std::string> nodes;
     for (const NodeInfo& node : (*topology)->nodes) nodes.push_back(node.http);
-    Watch watch(
-        {std::move(nodes), prefix_, after_, keys_only_, *topology, options.credentials, options.allow_open});
+    Watch watch({std::move(nodes),
+                 {},
+                 after_,
+                 keys_only_,
+                 *topology,
+                 options.credentials,
+                 options.allow_open,
+                 prefixes_,
+                 initial_});
     const auto patience = options.timeout.value_or(kDefaultTimeout);
     bool has_begun = false;
     while (remaining_ > 0) {
@@ -106,9 +120,10 @@ class WatchCommand final : public Command {
   }
 
  private:
-  std::string prefix_;
+  std::vector<std::string> prefixes_;
   std::string after_;
   bool keys_only_ = false;
+  bool initial_ = false;
   std::uint64_t remaining_ = UINT64_MAX;
 };
 

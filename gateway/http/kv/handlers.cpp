@@ -65,8 +65,9 @@ Answer handle_watch(const Context& context, const Request& request, const Target
   if (!request.body.empty()) return answer_to(no_body_expected());
   auto asked = read_watch(target, request.fields);
   if (!asked) return answer_to(asked.error());
-  if (const auto allowed = context.backend.admit_watch(asked->prefix); !allowed)
-    return answer_to(allowed.error());
+  for (const std::string& prefix : asked->prefixes) {
+    if (const auto allowed = context.backend.admit_watch(prefix); !allowed) return answer_to(allowed.error());
+  }
   asked->caller = request.caller;
   Answer answer{200, kStreamType, "", {}};
   if (request.method == "HEAD") return answer;

@@ -14,6 +14,9 @@ namespace dkv::http {
 namespace {
 using Json = nlohmann::ordered_json;
 
+/// The watcher keeps each prefix once for every shard.
+constexpr std::size_t kMaxWatchPrefixes = 64;
+
 std::string lines(std::string_view name, const Json& data) {
   return "event: " + std::string(name) + "\ndata: " + data.dump() + "\n";
 }
@@ -22,16 +25,36 @@ bool is_event_name(std::string_view text) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
   });
 }
+
+/// Leaves out prefixes that another one covers.
+Result<std::set<std::string>> read_prefixes(std::vector<std::string> given) {
+  if (given.size() > kMaxWatchPrefixes)
+    return Error{Errc::bad_request,
+                 "a watch takes at most " + std::to_string(kMaxWatchPrefixes) + " prefixes"};
+  if (given.empty()) given.emplace_back();
+  std::ranges::sort(given);
+  std::set<std::string> prefixes;
+  for (std::string& prefix : given) {
+    if (prefix.size() > kMaxKeyBytes)
+      return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
+    if (prefixes.empty() || !prefix.starts_with(*prefixes.rbegin())) prefixes.insert(std::move(prefix));
+  }
+  return prefixes;
+}
 }  // namespace
 
 Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
-  Parameters parameters;
-  if (const auto added = parameters.add(target.query, {"prefix", "after", "keys_only", "open"}); !added)
+  Parameters parameters("prefix");
+  if (const auto added = parameters.add(target.query, {"prefix", "after", "keys_only", "open", "initial"});
+      !added)
     return added.error();
   WatchAsked asked;
-  if (const std::string* prefix = parameters.find("prefix")) asked.prefix = *prefix;
-  if (asked.prefix.size() > kMaxKeyBytes)
-    return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
+  auto prefixes = read_prefixes(parameters.values("prefix"));
+  if (!prefixes) return prefixes.error();
+  asked.prefixes = std::move(*prefixes);
+  const auto initial = read_flag(parameters, "initial");
+  if (!initial) return initial.error();
+  asked.initial = *initial;
   const auto keys_only = read_flag(parameters, "keys_only");
   if (!keys_only) return keys_only.error();
   asked.keys_only = *keys_only;
@@ -44,6 +67,11 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
   const std::string_view place = fields.last_event_id ? *fields.last_event_id
                                  : after              ? *after
                                                       : std::string_view();
+  if (place == kResetToken) {
+    if (asked.initial) return asked;
+    return Error{Errc::bad_request,
+                 "the resume token 'reset' needs initial=true: the records are incomplete"};
+  }
   // A session's token is one too: up to where a scan has shown the shards.
   auto session = parse_session(place);
   auto from = session ? Result<ShardPositions>(std::move(session->seen)) : parse_positions(place);
@@ -65,12 +93,20 @@ std::string stream_head(std::string_view date,
   return head + "\r\n";
 }
 
+void append_event(std::string& output, std::string_view lines, std::string_view token) {
+  output += lines;
+  if (!token.empty()) output.append("id: ").append(token).append("\n");
+  output += "\n";
+}
+
 std::string event_data(const WatchedEvent& event, bool keys_only) {
   Json data = Json::object();
   const bool is_put = event.type == EventType::put;
   set_bytes(data, "key", event.key);
   if (is_put && !keys_only) ValueWriter().set(data, event.value);
   data["etag"] = etag(event.position);
+  if (event.ttl_ms != 0) data["ttl_ms"] = event.ttl_ms;
+  if (event.expired) data["expired"] = true;
   if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
   return lines(is_put ? "put" : "delete", data);
 }

@@ -2,6 +2,7 @@
 // format.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,9 +14,13 @@
 
 namespace dkv::http {
 
+/// The resume token of a client whose copy is incomplete: a watch with `initial` starts over.
+inline constexpr std::string_view kResetToken = "reset";
+
 struct WatchAsked {
-  std::string prefix;
+  std::set<std::string> prefixes;  // at least one; none starts with another
   ShardPositions from;
+  bool initial = false;  // begins with the present records unless it has `from`, and again after a gap
   bool keys_only = false;
   std::string opening = "open";  // the first event's name
   Caller caller{};
@@ -29,6 +34,8 @@ inline constexpr std::string_view kStreamType = "text/event-stream";
 std::string stream_head(std::string_view date,
                         const std::vector<std::pair<std::string_view, std::string>>& headers);
 
+/// Appends an event or a comment, and its resume token unless that is empty.
+void append_event(std::string& output, std::string_view lines, std::string_view token);
 /// The line `data:` of an event, with its name.
 std::string event_data(const WatchedEvent& event, bool keys_only);
 /// The same of a gap.

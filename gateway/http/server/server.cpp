@@ -81,7 +81,8 @@ class HttpServer::Impl {
     try {
       streams_ = std::make_unique<http::Streams>(
           shared_, options_.max_stream_memory_bytes,
-          [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); });
+          [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); },
+          [this](const ScanOptions& page) { return backend_.scan(page); });
       loop_ = std::make_unique<http::EventLoop>(
           listener->release(), shared_,
           http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_, backend_,

@@ -23,6 +23,10 @@ constexpr int kRecheckMs = 250;
 constexpr std::uint64_t kToldBytes = std::uint64_t{256} << 10;
 /// Output that grew beyond this is given back when it is sent.
 constexpr std::size_t kKeptBytes = std::size_t{64} << 10;
+/// After a page that could not be read.
+constexpr std::chrono::milliseconds kRescanPause{50};
+
+std::string empty_event(std::string_view name) { return "event: " + std::string(name) + "\ndata: {}\n"; }
 
 Position& place(ShardPositions& positions, ShardId shard) {
   const auto found = std::lower_bound(positions.begin(), positions.end(), shard,
@@ -40,8 +44,12 @@ void watch_fd(int epoll, int operation, int fd, std::uint32_t events, std::uint6
 }
 }  // namespace
 
-Streams::Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher)
-    : shared_(shared), max_pending_bytes_(max_pending_bytes), tell_watcher_(std::move(tell_watcher)) {
+Streams::Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher,
+                 InitialScan::Scan scan)
+    : shared_(shared),
+      max_pending_bytes_(max_pending_bytes),
+      tell_watcher_(std::move(tell_watcher)),
+      scan_(std::move(scan)) {
   epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
   interrupter_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   try {
@@ -56,12 +64,14 @@ Streams::Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell
 
 Streams::~Streams() {
   stop();
+  if (scanner_.joinable()) scanner_.join();
   ::close(epoll_);
   ::close(interrupter_);
 }
 
 void Streams::start() {
   thread_ = std::thread([this] { run(); });
+  scanner_ = std::thread([this] { run_scans(); });
 }
 
 void Streams::stop() {
@@ -70,6 +80,7 @@ void Streams::stop() {
     if (stopped_) return;
     stopped_ = true;
   }
+  scan_is_due_.notify_one();
   const std::uint64_t once = 1;
   static_cast<void>(!::write(interrupter_, &once, sizeof once));
   if (thread_.joinable()) thread_.join();
@@ -86,17 +97,22 @@ void Streams::add(ConnectionPtr connection) {
   Stream& stream = streams_[number];
   stream.connection = std::move(connection);
   stream.keys_only = asked->keys_only;
-  stream.opening = "event: " + asked->opening + "\ndata: {}\n";
   stream.at = asked->from;
   std::sort(stream.at.begin(), stream.at.end());
   ++shared_.streams;
-  tell_watcher_(OpenWatch{number, {asked->prefix}, asked->from});
+  const bool scans = asked->initial && asked->from.empty();
+  if (asked->initial) append_event(stream.output, empty_event(asked->opening), scans ? kResetToken : "");
+  OpenWatch watch = scans ? begin_scan(stream) : OpenWatch{0, asked->prefixes, asked->from};
+  watch.watch = number;
+  tell_watcher_(std::move(watch));
+  pending_ += stream.output.size();
   epoll_event event{};
   event.events = EPOLLRDHUP;
   event.data.u64 = number;
   // The poller, which has it disarmed, has an epoll of its own.
   if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) != 0) return end(streams_.find(number));
   end_if_forbidden(streams_.find(number));  // the users may have changed since the request was admitted
+  if (const auto added = streams_.find(number); added != streams_.end()) send(added, stream.output.size());
 }
 
 /// Checks all streams again if the users have changed.
@@ -112,7 +128,10 @@ void Streams::end_if_forbidden(Map::iterator stream) {
   const WatchAsked& asked = *connection.watch();
   if (asked.caller == nullptr) return;
   const auto caller = shared_.access->refresh(asked.caller);
-  const auto allowed = caller ? authorize_watch(*caller, asked.prefix) : Result<void>(caller.error());
+  auto allowed = caller ? Result<void>() : caller.error();
+  for (const std::string& prefix : asked.prefixes) {
+    if (allowed) allowed = authorize_watch(*caller, prefix);
+  }
   if (allowed) return;
   Error error = allowed.error();
   if (!shared_.access->is_current()) error.code = Errc::unavailable;
@@ -127,6 +146,8 @@ void Streams::end_if_forbidden(Map::iterator stream) {
 
 void Streams::end(Map::iterator stream) {
   --shared_.streams;
+  if (stream->second.phase == Phase::scanning)
+    std::erase_if(due_scans_, [&](const auto& due) { return due.first == stream->first; });
   pending_ -= stream->second.output.size();
   tell_watcher_(CloseWatch{stream->first});
   streams_.erase(stream);  // closes
@@ -150,6 +171,66 @@ void Streams::run() {
   }
 }
 
+// ---- the present records
+
+/// Returns the watch for the time of the scan. It has no prefix, and only brings the news of progress, on
+/// which a stream shows that it lives and is cut if it is stuck.
+OpenWatch Streams::begin_scan(Stream& stream) {
+  stream.phase = Phase::scanning;
+  stream.scan = std::make_unique<InitialScan>(stream.connection->watch());
+  append(stream, empty_event("reset"));
+  return {};
+}
+
+void Streams::run_scans() {
+  std::unique_lock lock(mutex_);
+  while (true) {
+    scan_is_due_.wait(lock, [&] { return stopped_ || !due_scans_.empty(); });
+    if (stopped_) return;
+    auto [number, scan] = std::move(due_scans_.front());
+    due_scans_.pop_front();
+    lock.unlock();
+    const std::string events = scan->read_page(scan_);
+    if (scan->has_failed()) std::this_thread::sleep_for(kRescanPause);
+    lock.lock();
+    take_page(number, std::move(scan), events);
+  }
+}
+
+void Streams::take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan, const std::string& events) {
+  end_forbidden();
+  auto found = streams_.find(number);
+  if (found == streams_.end()) return;
+  Stream& stream = found->second;
+  const std::size_t before = stream.output.size();
+  stream.output += events;
+  if (scan->is_done()) {
+    stream.phase = Phase::catching_up;
+    stream.at.clear();
+    found = replace_watch(found, scan->watch());
+  } else {
+    stream.scan = std::move(scan);
+  }
+  send(found, before);
+}
+
+/// After a gap, the client's copy is replaced.
+void Streams::restart(Map::iterator stream) {
+  const std::size_t before = stream->second.output.size();
+  send(replace_watch(stream, begin_scan(stream->second)), before);
+}
+
+/// The stream gets a new number, so that no news of its old watch reaches it. It stays at its address.
+Streams::Map::iterator Streams::replace_watch(Map::iterator stream, OpenWatch watch) {
+  tell_watcher_(CloseWatch{stream->first});
+  auto node = streams_.extract(stream);
+  node.key() = watch.watch = ++last_number_;
+  node.mapped().untaken = 0;
+  arm(node.key(), node.mapped());
+  tell_watcher_(std::move(watch));
+  return streams_.insert(std::move(node)).position;
+}
+
 // ---- what is told
 
 void Streams::tell(const WatchNews& news) {
@@ -158,6 +239,8 @@ void Streams::tell(const WatchNews& news) {
   const auto found = streams_.find(news.watch);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
+  if (stream.phase == Phase::scanning && news.kind != WatchNews::Kind::progress) return;
+  const WatchAsked& asked = *stream.connection->watch();
   stream.untaken += news.bytes;
   // It may have taken some: the system says so only when a third of its buffer is free.
   if (news.kind == WatchNews::Kind::progress && stream.waits && !flush(found->first, stream))
@@ -166,8 +249,8 @@ void Streams::tell(const WatchNews& news) {
   for (const auto& [shard, position] : news.positions) place(stream.at, shard) = position;
   switch (news.kind) {
     case WatchNews::Kind::opened:
-      stream.opened = true;
-      append(stream, stream.opening);
+      stream.phase = Phase::opened;
+      append(stream, empty_event(asked.initial ? "synced" : asked.opening));
       break;
     case WatchNews::Kind::events:
       append_events(stream, news);
@@ -175,6 +258,7 @@ void Streams::tell(const WatchNews& news) {
       break;
     case WatchNews::Kind::too_old:
     case WatchNews::Kind::diverged:
+      if (asked.initial) return restart(found);
       place(stream.at, news.shard) = news.upto;
       append(stream, gap_data(news));
       break;
@@ -183,7 +267,13 @@ void Streams::tell(const WatchNews& news) {
       if (!stream.waits) append(stream, ":\n");
       break;
   }
-  pending_ += stream.output.size() - before;
+  send(found, before);
+}
+
+/// Sends what was appended to the `counted_bytes` of output that `pending_` has already.
+void Streams::send(Map::iterator found, std::size_t counted_bytes) {
+  Stream& stream = found->second;
+  pending_ += stream.output.size() - counted_bytes;
   if (!stream.waits && !flush(found->first, stream)) return end(found);
   // It goes on where it was, when it comes back.
   if (pending_ > max_pending_bytes_ && stream.waits) end(found);
@@ -203,9 +293,8 @@ void Streams::announce(const Topology& topology) {
 
 /// An event, or a comment, with the place after it. Before the watch has begun everywhere it has none.
 void Streams::append(Stream& stream, std::string_view lines) const {
-  stream.output += lines;
-  if (stream.opened) stream.output += "id: " + to_string(stream.at) + "\n";
-  stream.output += "\n";
+  if (stream.phase == Phase::opened) return append_event(stream.output, lines, to_string(stream.at));
+  append_event(stream.output, lines, stream.phase == Phase::opening ? "" : kResetToken);
 }
 
 void Streams::append_events(Stream& stream, const WatchNews& news) {
@@ -250,14 +339,20 @@ bool Streams::flush(std::uint64_t number, Stream& stream) {
   stream.written = 0;
   if (stream.output.capacity() > kKeptBytes) stream.output.shrink_to_fit();
   if (stream.untaken >= kToldBytes) tell_watcher_(WatchTaken{number, std::exchange(stream.untaken, 0)});
+  if (stream.scan) {
+    due_scans_.emplace_back(number, std::move(stream.scan));
+    scan_is_due_.notify_one();
+  }
   return true;
 }
 
 void Streams::want_output(std::uint64_t number, Stream& stream, bool wanted) {
-  if (stream.waits == wanted) return;
-  stream.waits = wanted;
+  if (std::exchange(stream.waits, wanted) != wanted) arm(number, stream);
+}
+
+void Streams::arm(std::uint64_t number, const Stream& stream) const {
   epoll_event event{};
-  event.events = EPOLLRDHUP | (wanted ? EPOLLOUT : 0U);
+  event.events = EPOLLRDHUP | (stream.waits ? EPOLLOUT : 0U);
   event.data.u64 = number;
   ::epoll_ctl(epoll_, EPOLL_CTL_MOD, stream.connection->fd(), &event);
 }

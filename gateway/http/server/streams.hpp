@@ -3,17 +3,22 @@
 // when it does. Who takes nothing is told no more (see actors/watch/README.md: its output is bounded by
 // that), and who has taken nothing for half a minute is cut; it can go on from its last event's id.
 // On a secure node, a stream ends with an error event as soon as its user loses the right to watch.
+// A second thread reads the present records for streams that begin with them, one page for each in turn. A
+// stream gets its next page when its client has taken the last.
 #pragma once
 
+#include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
 #include <unordered_map>
 
-#include "gateway/http/server/connection.hpp"
+#include "gateway/http/kv/initial_scan.hpp"
 #include "gateway/http/kv/watch.hpp"
+#include "gateway/http/server/connection.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {
@@ -25,7 +30,8 @@ class Streams {
 
   /// What clients have not taken yet may be so much for all of them: past it, those who wait are cut as they
   /// are told more. Throws std::system_error when the system has no descriptors left.
-  Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher);
+  Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher, InitialScan::Scan scan);
+  /// Waits for a scan that is under way.
   ~Streams();
 
   /// Throws std::system_error when the system has no threads left.
@@ -41,11 +47,17 @@ class Streams {
   void stop();
 
  private:
+  enum class Phase : std::uint8_t {
+    opening,      // the watch has not begun in every shard
+    scanning,     // the present records are read
+    catching_up,  // with what has changed meanwhile
+    opened,
+  };
   struct Stream {
     ConnectionPtr connection;
     bool keys_only = false;
-    std::string opening;
-    bool opened = false;
+    Phase phase = Phase::opening;
+    std::unique_ptr<InitialScan> scan;  // while it is scanning, and its client has a page to take
     ShardPositions at;  // what has been told, up to here
     std::string output;
     std::size_t written = 0;    // of output
@@ -56,12 +68,19 @@ class Streams {
   using Map = std::unordered_map<std::uint64_t, Stream>;
 
   void run();
+  void run_scans();
+  OpenWatch begin_scan(Stream& stream);
+  void take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan, const std::string& events);
+  Map::iterator replace_watch(Map::iterator stream, OpenWatch watch);
+  void restart(Map::iterator stream);
+  void send(Map::iterator stream, std::size_t counted_bytes);
   void end_forbidden();
   void end_if_forbidden(Map::iterator stream);
   void append(Stream& stream, std::string_view lines) const;
   void append_events(Stream& stream, const WatchNews& news);
   const std::string& data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only);
   bool flush(std::uint64_t number, Stream& stream);
+  void arm(std::uint64_t number, const Stream& stream) const;
   void want_output(std::uint64_t number, Stream& stream, bool wanted);
   bool is_stuck(const Stream& stream) const;
   void end(Map::iterator stream);
@@ -69,6 +88,7 @@ class Streams {
   Shared& shared_;
   const std::size_t max_pending_bytes_;
   const TellWatcher tell_watcher_;
+  const InitialScan::Scan scan_;
   int epoll_ = -1;
   int interrupter_ = -1;  // an eventfd
 
@@ -82,7 +102,10 @@ class Streams {
   // Lines of events that many may be told of: those of one answer of a primary.
   std::weak_ptr<const std::string> formatted_for_;
   std::unordered_map<std::uint64_t, std::string> formatted_;  // by seq, and whether keys only
+  std::deque<std::pair<std::uint64_t, std::unique_ptr<InitialScan>>> due_scans_;  // with the stream's number
+  std::condition_variable scan_is_due_;
   std::thread thread_;
+  std::thread scanner_;
 };
 
 }  // namespace dkv::http

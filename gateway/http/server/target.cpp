@@ -108,7 +108,8 @@ Result<void> Parameters::add(std::string_view encoded, std::span<const std::stri
       return Error{Errc::bad_request, "unknown parameter '" + name->substr(0, 40) + "': " + list(allowed) +
                                           " allowed here; send '&' inside a value as %26"};
     }
-    if (find(*name)) return Error{Errc::bad_request, "the parameter '" + *name + "' is given twice"};
+    if (*name != repeatable_ && find(*name))
+      return Error{Errc::bad_request, "the parameter '" + *name + "' is given twice"};
     all_.push_back({std::move(*name), std::move(*value), equals != piece.npos});
   }
   return {};
@@ -119,6 +120,14 @@ const std::string* Parameters::find(std::string_view name) const {
     if (parameter.name == name) return &parameter.value;
   }
   return nullptr;
+}
+
+std::vector<std::string> Parameters::values(std::string_view name) const {
+  std::vector<std::string> found;
+  for (const auto& parameter : all_) {
+    if (parameter.name == name) found.push_back(parameter.value);
+  }
+  return found;
 }
 
 bool Parameters::is_set_empty(std::string_view name) const {

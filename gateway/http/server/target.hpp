@@ -43,6 +43,9 @@ struct Parameter {
 /// The decoded parameters of a query or a form body.
 class Parameters {
  public:
+  /// `repeatable` names the one parameter that may be given several times, if any. It is not copied.
+  explicit Parameters(std::string_view repeatable = {}) : repeatable_(repeatable) {}
+
   /// Adds "a=1&b=2". A name without '=' has an empty value; empty pieces ("a=1&&b=2") are skipped.
   /// Errors: bad_request for bad percent-encoding, a name not in `allowed`, or a name given twice (also
   /// once in the query and once in the body).
@@ -52,10 +55,13 @@ class Parameters {
   }
   /// nullptr when absent.
   const std::string* find(std::string_view name) const;
+  /// All values of a parameter, in order.
+  std::vector<std::string> values(std::string_view name) const;
   /// True for "name=", as an unset shell variable leaves it; false for a bare "name".
   bool is_set_empty(std::string_view name) const;
 
  private:
+  std::string_view repeatable_;
   std::vector<Parameter> all_;
 };
 

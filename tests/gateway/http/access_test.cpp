@@ -270,6 +270,17 @@ TEST_F(HttpAccess, AWatchEndsWithAnErrorWhenItsUserLosesTheRight) {
   EXPECT_EQ(kept.line("\n"), "event: open");
 }
 
+TEST_F(HttpAccess, EachPrefixOfAWatchNeedsAGrant) {
+  const std::string both = "/v1/watch?prefix=app/&prefix=web/&initial=true";
+  EXPECT_EQ(https("GET", both, bearer("reader")).status, 403);
+  set_user({"reader", UserRole::user, {{"app/", Access::read}, {"web/", Access::read}}});
+  auto client = connect_tls();
+  client.send(request("GET", both, "", bearer("reader")));
+  EXPECT_EQ(client.receive().status, 200);
+  set_user({"reader", UserRole::user, {{"app/", Access::read}}});
+  EXPECT_TRUE(mentions(client.receive_all(), "forbidden"));
+}
+
 TEST_F(HttpAccess, TheCookieOpensOnlyWatchesAndOnlyForThePageThatAsked) {
   const std::string page = "Origin: https://app.example\r\n";
   const std::string set = https("POST", "/v1/watch/cookie", page + bearer("reader")).header("set-cookie");

@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "gateway/http/kv/initial_scan.hpp"
 #include "tests/gateway/http/fixture.hpp"
 
 namespace dkv::testing {
@@ -60,6 +61,11 @@ class WatchTest : public ServerTest {
     return lines;
   }
   using Lines = std::vector<std::string>;
+  /// The watch that replaces the one that was open.
+  OpenWatch reopened() {
+    EXPECT_TRUE(std::holds_alternative<CloseWatch>(backend.next_command()));
+    return opened();
+  }
 };
 
 TEST_F(WatchTest, EventsComeAsTheyHappenEachWithItsPlace) {
@@ -120,6 +126,96 @@ TEST_F(WatchTest, AGapIsAnEvent) {
   EXPECT_EQ(told[3], "event: gap");
   EXPECT_TRUE(told[4].starts_with(R"(data: {"shard":"delhi","reason":"too_old","message":")")) << told[4];
   EXPECT_EQ(told[5], "id: 1:9-99");
+}
+
+TEST_F(WatchTest, EventsHaveTheirTtlAndTheCauseOfADelete) {
+  auto client = watch("?keys_only");
+  tell(opened().watch, kDelhi,
+       {{at(7, 1), EventType::put, "a", "v", "", 300}, {at(7, 2), EventType::remove, "a", "", "", 0, true}});
+  EXPECT_EQ(lines(client, 4),
+            (Lines{"event: put", R"(data: {"key":"a","etag":"\"7-1\"","ttl_ms":300})", "event: delete",
+                   R"(data: {"key":"a","etag":"\"7-2\"","expired":true})"}));
+}
+
+TEST_F(WatchTest, TakesUpTo64PrefixesAndDropsThoseThatOthersCover) {
+  auto client = watch("?prefix=b/1&prefix=a&prefix=b/&prefix=a&prefix=b0");
+  EXPECT_EQ(opened().prefixes, (std::set<std::string>{"a", "b/", "b0"}));
+  std::string query = "/v1/watch?";
+  for (int i = 0; i < 64; ++i) query += "&prefix=" + std::to_string(i);
+  EXPECT_EQ(ask("HEAD", query).status, 200);
+  EXPECT_EQ(ask("GET", query + "&prefix=more").status, 400);
+  EXPECT_EQ(ask("GET", "/v1/watch?initial&initial").status, 400);
+  EXPECT_EQ(ask("GET", "/v1/watch?after=reset").status, 400);
+}
+
+TEST_F(WatchTest, TheInitialRecordsHaveNoPlaceUntilTheWatchHasPassedTheirScan) {
+  backend.page.items = {{"a1", at(7, 3), "v", 300}};
+  backend.shows = {9, {{kDelhi, at(7, 10)}}};
+  auto client = watch("?prefix=a&initial=true&after=1:1-1", "Last-Event-ID: reset\r\n");
+  const OpenWatch idle = opened();
+  EXPECT_TRUE(idle.prefixes.empty());
+  const OpenWatch asked = reopened();
+  EXPECT_EQ(asked.from, backend.shows.seen);
+  EXPECT_EQ(asked.scanned, backend.shows.seen);
+  say_opened(idle.watch, {{kDelhi, at(7, 99)}});
+  tell(asked.watch, kDelhi, {{at(7, 11), EventType::remove, "a1", ""}});
+  say_opened(asked.watch, {{kDelhi, at(7, 11)}});
+  EXPECT_EQ(lines(client, 15),
+            (Lines{"event: open", "data: {}", "id: reset", "event: reset", "data: {}", "id: reset",
+                   "event: put", R"(data: {"key":"a1","value":"v","etag":"\"7-3\"","ttl_ms":300})",
+                   "id: reset", "event: delete", R"(data: {"key":"a1","etag":"\"7-11\""})", "id: reset",
+                   "event: synced", "data: {}", "id: 1:7-11"}));
+}
+
+TEST_F(WatchTest, ACopyResumesWithoutRecordsAndIsResetInPlaceOfAGap) {
+  backend.shows = {9, {{kDelhi, at(9, 99)}}};
+  auto client = watch("?initial=true&after=1:7-10");
+  const OpenWatch asked = opened();
+  say_opened(asked.watch, asked.from);
+  WatchNews gap;
+  gap.watch = asked.watch;
+  gap.kind = WatchNews::Kind::too_old;
+  server().tell(gap);
+  reopened();
+  const OpenWatch again = reopened();
+  say_opened(again.watch, again.from);
+  EXPECT_EQ(lines(client, 11),
+            (Lines{"event: open", "data: {}", "event: synced", "data: {}", "id: 1:7-10", "event: reset",
+                   "data: {}", "id: reset", "event: synced", "data: {}", "id: 1:9-99"}));
+}
+
+TEST_F(WatchTest, InitialRecordsThatCannotBeReadAreWaitedForWithAComment) {
+  backend.refuses_all = Error{Errc::unavailable, "shard delhi is down"};
+  auto client = watch("?initial=true");
+  const std::string comment = lines(client, 7).back();
+  EXPECT_TRUE(comment.starts_with(": ") && comment.find("delhi is down") != std::string::npos) << comment;
+  WatchNews progress;
+  progress.watch = opened().watch;
+  progress.kind = WatchNews::Kind::progress;
+  server().tell(progress);
+  EXPECT_EQ(lines(client, 2), (Lines{":", "id: reset"}));
+}
+
+TEST(InitialScan, RetriesAPageAndKeepsTheLastPositionOfEachEpoch) {
+  http::InitialScan scan(std::make_shared<const http::WatchAsked>(http::WatchAsked{{"a", "b"}, {}}));
+  std::vector<std::string> starts;
+  const auto read = [&](Position position, const std::string& cursor) {
+    scan.read_page([&](const ScanOptions& options) -> Result<ScanResult> {
+      starts.push_back(options.prefix + ":" + options.start);
+      if (position == Position{}) throw std::runtime_error("no descriptors");
+      options.session->take({1, {{kDelhi, position}}});
+      return ScanResult{{}, cursor, {}};
+    });
+  };
+  read(at(7, 1), "a5");
+  read({}, "");
+  EXPECT_TRUE(scan.has_failed());
+  read(at(7, 9), "");
+  read(at(8, 5), "");
+  ASSERT_TRUE(scan.is_done());
+  EXPECT_EQ(starts, (std::vector<std::string>{"a:", "a:a5", "a:a5", "b:"}));
+  EXPECT_EQ(scan.watch().from, (ShardPositions{{kDelhi, at(7, 1)}}));
+  EXPECT_EQ(scan.watch().scanned, (ShardPositions{{kDelhi, at(7, 9)}, {kDelhi, at(8, 5)}}));
 }
 
 TEST_F(WatchTest, WhoIsToldNothingIsToldItsPlace) {

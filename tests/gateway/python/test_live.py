@@ -2,6 +2,7 @@
 names ("127.0.0.2:7001,127.0.0.3:7001"). Leaves no keys behind."""
 
 import dataclasses
+import itertools
 import os
 import pathlib
 import random
@@ -10,12 +11,10 @@ import textwrap
 import threading
 import time
 import unittest
-import unittest.mock
 import urllib.request
 import uuid
 
 import distrikv
-from distrikv import protocol
 from forked import in_child
 
 NODES = [node for node in os.environ.get("DISTRIKV_NODES", "").split(",") if node]
@@ -29,7 +28,7 @@ class Ended(Exception):
 
 
 class Follower(distrikv.Client):
-    """Loses some events of its first watch, and is told so. Ends with the event of the key `last`."""
+    """Loses its connection amid the initial records. Ends with the event of the key `last`."""
 
     last = b""
 
@@ -39,14 +38,11 @@ class Follower(distrikv.Client):
         self.told = []
 
     def watch(self, *what, **how):
-        self.watches += 1
-        is_first = self.watches == 1
-        for count, event in enumerate(super().watch(*what, **how)):
-            if event.key and event.key == self.last:
-                raise Ended
-            if is_first and count == 60:
-                yield distrikv.WatchEvent("gap")
-            if not is_first or count < 30:
+        for limit in 60, None:
+            self.watches += 1
+            for event in itertools.islice(super().watch(*what, **how), limit):
+                if event.key and event.key == self.last:
+                    raise Ended
                 self.told.append(event.key)
                 yield event
 
@@ -115,10 +111,9 @@ class Live(unittest.TestCase):
         watch = self.client.watch(self.prefix, after=place)
         self.assertEqual([event.key for event in (next(watch), next(watch))], [b"", key])
 
-    @unittest.mock.patch.object(protocol, "MAX_SCAN_ITEMS", 20)
     def test_the_manuals_recipe_keeps_a_copy(self):
         recipe = next(block for block in re.findall(r"```python\n(.*?)```", MANUAL.read_text(), re.DOTALL)
-                      if ".place" in block)
+                      if "initial=True" in block)
         keys = [self.key(b"copied-%d" % i) for i in range(600)]
         self.client.execute([distrikv.put(key, "0") for key in keys])
         gone = self.key(b"gone before")
