@@ -151,6 +151,24 @@ class Dashboard(unittest.TestCase):
         self.assertEqual(stored["Content-Type"], "text/css")
         self.assertIn(int(stored["X-TTL-Ms"]), range(1, 3_600_001))
 
+    def test_a_key_keeps_its_lease_unless_the_user_agrees_to_detach_it(self) -> None:
+        lease = nodes.eventually(lambda: (reply := self.cluster.http("a", "POST", "/v1/leases?ttl=1h")).status == 201 and reply.body.decode(),
+                                 "a lease is granted")
+        self.edit(b"leased", b"old", f"lease={lease}")
+        self.page.see(lease, ".facts")
+        self.page.fill("value", "new")
+        self.save(b"leased", b"new")
+        self.page.fill("ttl", "forever")
+        self.page.press("Save")
+        self.page.see(lease, "dialog")
+        self.page.press("Cancel")
+        self.page.see_exactly([], "dialog")
+        self.assertEqual(self.ask("GET", b"leased").headers["X-Lease"], lease)
+        self.page.press("Save")
+        self.page.confirm("Detach")
+        self.page.see("never", ".facts")
+        self.assertNotIn("X-Lease", self.ask("GET", b"leased").headers)
+
     def test_what_is_typed_during_a_save_stays(self) -> None:
         self.visit("keys?prefix=typed&key=")
         self.page.see_exactly(["New key"], ".editor h2")

@@ -18,14 +18,16 @@ import { difference } from "./difference.js";
  */
 
 /** @param {StoredRecord} stored */
-function settingsOf({ type, ttlMs }) {
-  return `The stored key has ${type ? `the content type ${type}` : "no content type"}, and ${ttlMs ? `expires in ${duration(ttlMs)}` : "never expires"}.`;
+function settingsOf({ type, ttlMs, lease }) {
+  const end = lease ? `is attached to lease ${lease}` : ttlMs ? `expires in ${duration(ttlMs)}` : "never expires";
+  return `The stored key has ${type ? `the content type ${type}` : "no content type"}, and ${end}.`;
 }
 
 /** @param {Conflict} conflict @returns {[string, ...import("../dom.js").Child[]]} A heading and the details. */
 function explanation({ opened, stored, mine }) {
   if (!stored) {
     return ["This key was deleted, or has expired.",
+      !!opened?.lease && "A new key is not attached to its lease. ",
       !!opened?.ttlMs && `Unless you enter a time to live, it gets the one that it had when you opened it: ${duration(opened.ttlMs)}.`];
   }
   if (!opened) {

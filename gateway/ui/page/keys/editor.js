@@ -13,9 +13,20 @@ import { ValueField } from "./value_field.js";
 /** @typedef {import("./store.js").StoredRecord} StoredRecord */
 
 /** @param {StoredRecord} record */
-function facts({ value, etag, ttlMs, shard }) {
-  const all = { Size: size(value.length), Version: etag.replaceAll('"', ""), Shard: shard, Expires: ttlMs ? `in ${duration(ttlMs)}` : "never" };
+function facts({ value, etag, ttlMs, lease, shard }) {
+  const end = lease ? { Lease: lease, Expires: `${duration(ttlMs)} after the last renewal` } : { Expires: ttlMs ? `in ${duration(ttlMs)}` : "never" };
+  const all = { Size: size(value.length), Version: etag.replaceAll('"', ""), Shard: shard, ...end };
   return Object.entries(all).map(([name, text]) => h("div", {}, h("dt", {}, name), h("dd", {}, text || "–")));
+}
+
+/** @param {string} lease */
+function confirmDetach(lease) {
+  return confirmAction({
+    title: "Detach this key from its lease?",
+    body: [h("p", {}, `Saving replaces lease ${lease}. Renewals will no longer keep the key, and the end of the lease will not delete it.`)],
+    verb: "Detach",
+    isDestructive: true,
+  });
 }
 
 export class Editor {
@@ -96,7 +107,7 @@ export class Editor {
       h("a", { class: "button small", href: keysLink(this.prefix) }, "Close"));
     this.#nameField.hidden = this.#name.disabled = !!this.key;
     patch(this.#facts, ...(record ? facts(record) : []));
-    this.#ttl.placeholder = record?.ttlMs ? "Unchanged; or 30m, forever" : "None; or 30s, 12h";
+    this.#ttl.placeholder = record?.lease ? "Keeps its lease" : record?.ttlMs ? "Unchanged; or 30m, forever" : "None; or 30s, 12h";
     patch(this.#actions,
       this.#isWritable && h("button", { class: "primary" }, record ? "Save" : "Create"),
       this.#isWritable && record && button("Delete", () => this.#delete(record), { class: "danger quiet" }));
@@ -162,6 +173,7 @@ export class Editor {
   async #write(key, mine, replaced) {
     const write = this.#writeOver(mine, replaced);
     const sent = { value: mine.value(), type: this.#type.value, ttl: this.#ttl.value };
+    if (replaced?.lease && write.ttl !== "keep" && !(await confirmDetach(replaced.lease))) return;
     await writeRecord(key, write);
     this.#onChange();
     const stored = await readRecord(key).catch(() => null);

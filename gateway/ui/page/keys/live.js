@@ -79,14 +79,14 @@ export class LiveFeed {
     }
   }
 
-  /** @param {string} event @param {{key?: string, key_b64?: string, message?: string}} data */
+  /** @param {string} event @param {{key?: string, key_b64?: string, message?: string, expired?: boolean}} data */
   #take(event, data) {
     const key = event === "put" || event === "delete" ? keyOfJson(data.key, data.key_b64) : undefined;
     this.#hasNews = true;
     this.#hasOpenKeyChanged ||= key === undefined || key === this.openKey;
     if (event === "open") this.#setState(badge("good", "Watching"));
     if (key === undefined && event !== "gap") return;
-    this.#events.unshift({ time: Date.now(), event, key, message: data.message });
+    this.#events.unshift({ time: Date.now(), event: data.expired ? "expired" : event, key, message: data.message });
     if (this.#events.length > KEPT_EVENTS) this.#events.pop();
   }
 

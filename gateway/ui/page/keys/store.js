@@ -7,7 +7,7 @@ export const MAX_KEY_BYTES = 480;
 export const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const UNTYPED = "application/octet-stream";
 
-/** @typedef {{value: Uint8Array, etag: string, type: string, ttlMs: number, shard: string}} StoredRecord No type: "". No TTL: 0. */
+/** @typedef {{value: Uint8Array, etag: string, type: string, ttlMs: number, lease: string, shard: string}} StoredRecord No type or lease: "". No TTL: 0. */
 /** @typedef {{key: Key, isFolder: boolean, ttlMs?: number}} Entry */
 
 /**
@@ -35,6 +35,7 @@ export async function readRecord(key) {
       etag: header("ETag").replace(/^W\//, ""), // a proxy that compresses makes the tag weak
       type: header("Content-Type") === UNTYPED ? "" : header("Content-Type"),
       ttlMs: Number(header("X-TTL-Ms")),
+      lease: header("X-Lease"),
       shard: header("X-Shard"),
     };
   } catch (error) {
