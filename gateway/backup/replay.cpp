@@ -6,6 +6,7 @@
 #include "messages/codec/little_endian.hpp"
 #include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
+#include "messages/reserved/leases.hpp"
 #include "messages/reserved/transactions.hpp"
 #include "messages/reserved/values.hpp"
 
@@ -77,8 +78,8 @@ void note_record(PendingRecords& records, const RecordView& record, bool is_kept
   }
 }
 
-/// The log's last word on a key overrides the base. So the log, the content types and the decided intents go
-/// into the scratch map first, and the base is then streamed past it.
+/// The log's last word on a key overrides the base. So the log, the content types, the markers and the
+/// decided intents go into the scratch map first, and the base is then streamed past it.
 ///
 ///     scratch value = epoch:8 seq:8 expires_ms:8 value | empty, for a deleted key
 class ChainReplay {
@@ -115,8 +116,12 @@ class ChainReplay {
   Result<void> load(const RecordView& record, bool is_removed) {
     const RecordKind kind = record_kind(record.key);
     if (kind == RecordKind::intent) note_record(intents_, record, !is_removed && is_decided(record));
-    if (kind == RecordKind::user ? !record.key.starts_with(prefix_) : kind != RecordKind::content_type)
-      return {};
+    has_types_ = has_types_ || kind == RecordKind::content_type;
+    has_markers_ = has_markers_ || kind == RecordKind::marker;
+    const bool is_needed = kind == RecordKind::user
+                               ? record.key.starts_with(prefix_)
+                               : kind == RecordKind::content_type || kind == RecordKind::marker;
+    if (!is_needed) return {};
     return is_removed ? scratch_.put(record.key, {}) : remember(record);
   }
 
@@ -144,12 +149,12 @@ class ChainReplay {
     const Position type_version{version.epoch, Seq{version.seq.value - 1}};
     if (auto typed = load({type, type_version, write.content_type}, write.content_type.empty()); !typed)
       return typed;
-    const std::uint64_t expires_ms = write.ttl_ms != 0 ? cut_.clock_ms + write.ttl_ms : write.expires_ms;
+    const std::uint64_t ttl_ms = write.lease ? write.lease.ttl_ms : write.ttl_ms;
+    const std::uint64_t expires_ms = ttl_ms != 0 ? cut_.clock_ms + ttl_ms : write.expires_ms;
     return load({write.key, version, write.value, expires_ms}, write.removes);
   }
 
   Result<void> remember(const RecordView& record) {
-    has_types_ = has_types_ || is_reserved(record.key);
     buffer_.resize(3 * kNumberBytes);
     put_little_endian(buffer_.data(), record.version.epoch.value);
     put_little_endian(buffer_.data() + kNumberBytes, record.version.seq.value);
@@ -177,17 +182,35 @@ class ChainReplay {
     if (expires && record.expires_ms <= cut_.clock_ms) return {};
     const auto type = type_of(record);
     if (!type) return type.error();
-    return visit_(
-        {record.key, record.version, record.value, *type, expires ? record.expires_ms - cut_.clock_ms : 0});
+    const auto ttl_ms =
+        expires ? Result<std::uint64_t>(record.expires_ms - cut_.clock_ms) : lease_ttl_of(record);
+    if (!ttl_ms) return ttl_ms.error();
+    return visit_({record.key, record.version, record.value, *type, *ttl_ms});
+  }
+
+  /// A reserved record in the scratch map. A missing one has version zero.
+  Result<RecordView> stored_record(const std::string& key) {
+    const auto stored = scratch_.get(key);
+    if (!stored) return stored.error();
+    return stored->has_value() && !(*stored)->empty() ? record_of({}, **stored) : RecordView{};
   }
 
   Result<std::string_view> type_of(const RecordView& record) {
     if (!has_types_) return std::string_view();
-    const auto stored = scratch_.get(type_key(slot_of(record.key).value, record.key));
+    const auto type = stored_record(type_key(slot_of(record.key).value, record.key));
+    if (!type) return type.error();
+    return is_type_of(type->version, record.version) ? type->value : std::string_view();
+  }
+
+  /// The full TTL of the record's lease, or 0 if it has none.
+  Result<std::uint64_t> lease_ttl_of(const RecordView& record) {
+    if (!has_markers_) return std::uint64_t{0};
+    const auto stored = stored_record(marker_key(slot_of(record.key).value, record.key));
     if (!stored) return stored.error();
-    if (!stored->has_value() || (*stored)->empty()) return std::string_view();
-    const RecordView type = record_of({}, **stored);
-    return is_type_of(type.version, record.version) ? type.value : std::string_view();
+    if (!is_marker_of(stored->version, record.version)) return std::uint64_t{0};
+    const auto marker = decode_marker(stored->value);
+    if (!marker) return Error{Errc::corrupt, "the backup has a malformed marker of a leased key"};
+    return marker->lease.ttl_ms;
   }
 
   ChainSource& chain_;
@@ -200,6 +223,7 @@ class ChainReplay {
   const Rules& rules_;
   PendingRecords intents_;  // those to apply
   bool has_types_ = false;
+  bool has_markers_ = false;
   std::string buffer_;
 };
 

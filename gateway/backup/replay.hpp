@@ -14,8 +14,8 @@
 
 namespace dkv::backup {
 
-/// An ordered map for a chain's log and content types, which need not fit in memory. Keys have 1 to 480
-/// bytes.
+/// An ordered map for a chain's log, content types and markers, which need not fit in memory. Keys have 1 to
+/// 480 bytes.
 class Scratch {
  public:
   using Visitor = std::function<Result<void>(std::string_view key, std::string_view value)>;
@@ -34,7 +34,7 @@ struct RestoredRecord {
   Position version;  // of its intent, if the shard had not applied that
   std::string_view value;
   std::string_view content_type;  // empty: none
-  std::uint64_t ttl_ms = 0;       // what was left at the cut; 0: no expiry
+  std::uint64_t ttl_ms = 0;       // what was left at the cut, or its lease's full TTL; 0: no expiry
 };
 
 /// The version of each intent that a decision of a restore point names, by the intent's key.

@@ -1,6 +1,7 @@
 """`distrikv restore`, and that a rebuilt cluster uses no version twice."""
 
 import concurrent.futures
+import contextlib
 import datetime
 import json
 import os
@@ -12,6 +13,7 @@ import threading
 import time
 import unittest.mock
 from typing import Any
+from urllib.parse import quote
 
 import distrikv
 from nodes import PATIENCE_S, Cluster, eventually
@@ -196,6 +198,76 @@ class Restore(RebuildTest):
             self.restored(cluster, folder, "--point", str(point), *(["--prefix", "n/", "--yes"] if point % 2 else []))
             counters = self.contents(cluster)
             self.assertEqual(counters, {f"n/{group}/{number}": counters[f"n/{group}/0"] for group in range(12) for number in range(6)})
+
+    def test_a_resumed_restore_applies_decided_intents(self) -> None:  # B10
+        source = self.cluster({"s1": ["a", "b"], "s2": ["a", "c"]}, ["a"])
+        client = self.client(source)
+        candidates = [f"{{{number}}}" for number in range(20)]
+        tags = {source.http("a", "GET", f"/v1/kv/{quote(tag)}").headers["X-Shard"]: tag for tag in candidates}
+        home, keys = tags["s1"], [f"{tags['s2']}{number:03}" for number in range(900)]
+        self.fill(source, dict.fromkeys([home, *keys], "old"))
+        records = dict.fromkeys([home, *keys[100:]], "new" * 400)
+        batch = json.dumps({"atomic": True, "operations": [
+            *({"op": "put", "key": key, "value": value} for key, value in records.items()),
+            *({"op": "delete", "key": key} for key in keys[:100])]})
+
+        def is_decided_and_not_applied() -> bool:
+            """The home loses its replica after it has decided, and then withholds the commit."""
+            source.thaw("b")
+            source.wait_healthy()
+            source.freeze("b")
+            source.http("a", "POST", "/v1/batch", batch.encode())
+            with contextlib.suppress(distrikv.Unavailable):
+                return client.get(home) == records[home].encode()
+            return False
+
+        source.wait_healthy()
+        self.succeeds(source.cli("min-in-sync", "2"))
+        eventually(is_decided_and_not_applied, "the transaction is decided")
+        folder = self.back_up(source)
+        self.assertEqual(client.get(keys[0], from_replica=True), b"old", "the backup has only the intent")
+
+        target = self.cluster(ONE_NODE, ["a"])
+        restored = self.client(target)
+        with subprocess.Popen(target.command("restore", folder, "--max-rate", "100KiB")) as process:
+            try:
+                eventually(lambda: max(json.loads(restored.get(MARKER) or "{}").get("done", []), default=0) > 1, "it is amid the intent")
+            finally:
+                process.kill()
+        self.assertLess(restored.count(tags["s2"]), 800)
+        self.assertGreater(self.restored(target, folder)["resumed_after"], 1)
+        self.assertEqual(self.contents(target), records)
+
+    def test_leases_are_dropped_and_their_keys_stay_temporary(self) -> None:
+        source, target = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"]), self.cluster(ONE_NODE, ["a"])
+        lease = source.http("a", "POST", "/v1/leases?ttl=1h").body.decode()
+
+        def attach(*keys: str) -> None:
+            for key in keys:
+                self.assertEqual(source.http("a", "PUT", f"/v1/kv/{key}?lease={lease}", b"v").status, 201)
+
+        def temporary_keys(cluster: Cluster) -> dict[str, bool]:
+            return {item.key.decode(): 3_000_000 < (item.ttl_ms or 0) <= 3_600_000 for item in self.client(cluster).scan()}
+
+        attach("base/1", "base/2", "detached")
+        self.back_up(source)
+        attach("log/1", "log/2")
+        self.client(source).put("detached", "v")
+        folder = self.back_up(source)
+        expected = {"base/1": True, "base/2": True, "detached": False, "log/1": True, "log/2": True}
+        self.restored(target, folder)
+        self.assertEqual(temporary_keys(target), expected)
+        self.assertEqual(target.http("a", "POST", f"/v1/leases/{lease}").status, 410)
+        self.assertNotIn("X-Lease", target.http("a", "GET", "/v1/kv/base/1").headers)
+
+        self.succeeds(target.cli("del-all", "--everything"))
+        self.succeeds(target.cli("import", text=self.succeeds(source.cli("export"))))
+        self.assertEqual(temporary_keys(target), expected)
+
+        self.client(source).delete("base/1")
+        self.restored(source, folder, "--prefix", "base/", "--overwrite", "--yes")
+        self.assertEqual(temporary_keys(source), expected)
+        self.assertEqual([source.http("a", "GET", f"/v1/kv/base/{number}").headers["X-Lease"] for number in (1, 2)], [None, lease])
 
     def test_fills_another_shape_and_repeats_no_version(self) -> None:
         source = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])

@@ -91,6 +91,23 @@ class Salvage(test_damaged_files.DamageTest):
         self.expect_whole(cluster, records)
         self.assertTrue(pathlib.Path(report["originals"]).is_dir())
 
+    def test_a_salvaged_lease_keeps_its_keys_until_it_ends(self) -> None:
+        cluster = self.started(ONE_NODE, "a", NO_OLD_LOG)
+        lease = cluster.http("a", "POST", "/v1/leases?ttl=1h").body.decode()
+        self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/stored?lease={lease}", b"v").status, 201)
+        self.store(cluster, {"damaged": "needle"})
+        self.push_into_store(cluster, "a")
+        self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/logged?lease={lease}", b"v").status, 201)
+        cluster.stop("a")
+        self.damage_value(cluster, "a", b"needle")
+        self.salvage(cluster)
+        self.start(cluster, "a")
+        cluster.wait_healthy()
+        paths = "/v1/kv/stored", "/v1/kv/logged"
+        self.assertEqual([cluster.http("a", "GET", path).headers["X-Lease"] for path in paths], [lease] * 2)
+        self.assertEqual([cluster.http("a", method, f"/v1/leases/{lease}").status for method in ("POST", "DELETE")], [204] * 2)
+        eventually(lambda: all(cluster.http("a", "GET", path).status == 404 for path in paths), "its keys are deleted")
+
     def test_lost_writes_are_named_and_restored_with_overwrite(self) -> None:
         cluster, records = self.filled(ONE_NODE, NO_OLD_LOG)
         for change in ({"it's/0001": "needle"}, {"later": "kept"}):

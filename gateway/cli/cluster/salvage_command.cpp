@@ -63,8 +63,8 @@ class SalvageReport {
     if (!result.lost_ranges.empty()) text += ranges_text(result.lost_ranges);
     if (result.has_lost_reserved)
       text +=
-          "  Content types and the results of idempotent writes may be lost. restore --overwrite brings "
-          "types back.\n";
+          "  Content types, leases and the results of idempotent writes may be lost. A key that has lost its "
+          "link to a lease never expires. restore --overwrite brings types and TTLs back.\n";
     for (const LostEvents& events : result.lost_events) {
       text += "  The writes after position " + to_string(events.after) +
               (events.upto ? " up to " + to_string(*events.upto) + " are lost.\n" : " may be lost.\n");

@@ -1,4 +1,5 @@
-// What a restore makes of the transactions in a cut (B10). The simulator checks the cuts themselves.
+// What a restore makes of the transactions (B10) and leases in a cut. The simulator checks the cuts
+// themselves.
 #include "gateway/backup/replay.hpp"
 
 #include <gtest/gtest.h>
@@ -6,6 +7,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
+#include "messages/reserved/leases.hpp"
 #include "messages/reserved/transactions.hpp"
 #include "tests/sim/backup_store.hpp"
 
@@ -144,6 +146,47 @@ TEST_F(CutTransaction, FailsTheRestoreIfItsRecordsAreMalformed) {
   EXPECT_EQ(restore().error().code, Errc::corrupt);
   log_intent(intent_);
   log(kHomeShard, {.key = decision_key_, .value = "nonsense"});
+  EXPECT_EQ(restore().error().code, Errc::corrupt);
+}
+
+class CutLease : public CutTransaction {
+ protected:
+  void attach(const std::string& key) {
+    log(kWrittenShard, {.key = key, .value = "leased"});
+    log(kWrittenShard, {.key = marker_key(slot_.value, key), .value = encode(Marker{lease_, key})});
+  }
+
+  const LeaseId lease_{slot_, kBaseVersion, 15'000};
+};
+
+TEST_F(CutLease, IsDroppedAndItsKeysGetItsFullTtl) {
+  log(kWrittenShard, {.key = lease_key(lease_), .expires_ms = kCutClockMs + 1});
+  attach("{a}1");
+  EXPECT_EQ(*restore(), (Texts{{"{a}1", "leased 15000"}, {"{a}2", "old"}}));
+  EXPECT_EQ(*restore("{a}1"), (Texts{{"{a}1", "leased 15000"}}));
+  log(kWrittenShard, {EventType::remove, "{a}1", {}, kExpired});
+  EXPECT_EQ(*restore(), (Texts{{"{a}2", "old"}}));
+}
+
+TEST_F(CutLease, HoldsAKeyOfTheBaseOnlyWithTheMarkerOfItsVersion) {
+  const Position next{kBaseVersion.epoch, Seq{kBaseVersion.seq.value + 1}};
+  for (const auto& [key, version] : {std::pair{"{a}1", next}, {"{a}2", kBaseStart}}) {
+    log(kWrittenShard,
+        {.key = marker_key(slot_.value, key), .value = encode(Marker{lease_, key}), .version = version});
+  }
+  EXPECT_EQ(*restore(), (Texts{{"{a}1", "old 15000"}, {"{a}2", "old"}}));
+}
+
+TEST_F(CutLease, IsAttachedAndDetachedByADecidedIntent) {
+  attach("{a}1");
+  log_decision(log_intent(
+      {.writes = {{.key = "{a}1", .value = "detached"}, {.key = "{a}2", .value = "new", .lease = lease_}}}));
+  EXPECT_EQ(*restore(), (Texts{{"{a}1", "detached"}, {"{a}2", "new 15000"}}));
+}
+
+TEST_F(CutLease, FailsTheRestoreIfAMarkerIsMalformed) {
+  log(kWrittenShard, {.key = "{a}1"});
+  log(kWrittenShard, {.key = marker_key(slot_.value, "{a}1"), .value = "nonsense"});
   EXPECT_EQ(restore().error().code, Errc::corrupt);
 }
 
