@@ -1,5 +1,7 @@
 #include "gateway/http/api.hpp"
 
+#include "gateway/http/files/file_api.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -14,6 +16,12 @@ Answer answer_without_route(std::string_view method, std::string_view path) {
   return answer;
 }
 
+/// Checks the key that a head names. Leaves invalid requests, and keys in forms, until the body has arrived.
+Result<void> admit_key(const AuthorizedBackend& backend, const Request& request, const Target& target) {
+  auto asked = read_key_request(request, target);
+  return asked ? backend.admit(asked->operation(), asked->once) : Result<void>();
+}
+
 }  // namespace
 
 std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_body) const {
@@ -23,6 +31,7 @@ std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_bod
     refusal = error_answer(400, "https_required", "this port requires TLS: use https:// instead of http://");
   } else if (const auto allowed = check_caller(request, login, awaits_body); !allowed) {
     refusal = answer_to(allowed.error());
+    if (refusal->status == 401) challenge_for_file(request, *refusal);
   }
   if (refusal) add_cors_headers(request, *refusal);
   return refusal;
@@ -39,15 +48,21 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
   request.caller = std::move(*caller);
   if (route == nullptr || !route->rule.role) return {};
   if (auto allowed = backend_for(request).admit(*route->rule.role); !allowed) return allowed;
-  if (!awaits_body || route->kind != Route::Kind::key) return {};
-  auto asked = read_key_request(request, *target);  // fails if the key is in a form
-  return asked ? backend_for(request).admit(asked->operation(), asked->once) : Result<void>();
+  if (!awaits_body) return {};
+  if (route->kind == Route::Kind::file) {
+    const auto call = FileCall::read(request, *target);
+    return call ? admit_key(backend_for(request), call->request, call->target()) : Result<void>();
+  }
+  return route->kind == Route::Kind::key ? admit_key(backend_for(request), request, *target) : Result<void>();
 }
 
 KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait) {
   auto refusal = pages_.refusal(request, target);
-  auto begun = refusal ? KeyApi::Begun{.answer = std::move(refusal)}
-                       : keys_.begin(backend_for(request), request, target, may_wait);
+  auto begun =
+      refusal ? KeyApi::Begun{.answer = std::move(refusal)}
+      : target.path.starts_with(kFilePrefix)
+          ? begin_file(keys_, {options_, backend_for(request), answers_}, backend_, request, target, may_wait)
+          : keys_.begin(backend_for(request), request, target, may_wait);
   const std::string_view reader = pages_.reader(request.fields);
   if (begun.answer) let_read(reader, *begun.answer);
   if (begun.question) begun.question->page = reader;
@@ -55,7 +70,7 @@ KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_
 }
 
 Answer Api::finish(const KeyRequest& asked, rpc::Reply reply) {
-  Answer answer = keys_.finish(asked, std::move(reply));
+  Answer answer = asked.finish(keys_, std::move(reply));
   let_read(asked.page, answer);
   return answer;
 }

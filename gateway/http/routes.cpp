@@ -7,6 +7,7 @@
 #include "gateway/http/admin/handlers.hpp"
 #include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/users.hpp"
+#include "gateway/http/files/file_api.hpp"
 #include "gateway/http/kv/handlers.hpp"
 #include "gateway/http/kv/key_request.hpp"
 
@@ -57,6 +58,12 @@ const std::vector<Route>& routes() {
       {"/v1/kv", {"GET", "HEAD"}, kUsers, handle_scan},
       {"/v1/kv", {"DELETE"}, kUsers, handle_delete_range},
       {"/v1/batch", {"POST"}, kUsers, nullptr, ThreadKind::event_loop, Route::Kind::batch},
+      {kFilePrefix,
+       {"GET", "HEAD", "PUT", "POST", "DELETE", "LOCK", "UNLOCK"},
+       kUsers,
+       nullptr,
+       ThreadKind::event_loop,
+       Route::Kind::file},
       {"/healthz", {"GET", "HEAD"}, kAnyone, handle_health, ThreadKind::event_loop},
       {"/readyz", {"GET", "HEAD"}, kAnyone, handle_readiness, ThreadKind::monitor},
       {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},

@@ -28,6 +28,7 @@ struct Route {
   enum class Kind {
     httplib,  ///< cpp-httplib routes the request to `handler` and writes the answer
     key,      ///< the fast path: KeyApi, without a handler
+    file,     ///< the same, through begin_file()
     batch,    ///< the fast path: BatchRequest, without a handler
     stream,   ///< `handler` opens an event stream
   };

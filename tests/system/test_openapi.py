@@ -93,6 +93,7 @@ class OpenApiTest(SystemTest):
         for schema in self.description["components"]["schemas"].values():
             jsonschema.Draft4Validator.check_schema(schema)
         self.check_keys()
+        self.check_files()
         self.check_batches()
         self.check_leases()
         self.check_refusals()
@@ -119,6 +120,14 @@ class OpenApiTest(SystemTest):
             self.expect(403, "GET", target, headers={"User-Agent": "Mozilla/5.0"})
         self.expect(200, "DELETE", "/v1/kv?prefix=k")
         self.expect(404, "GET", "/v1/kv/k")
+
+    def check_files(self):
+        self.expect(201, "POST", "/v1/files/ttl=1h/f", b"abc")
+        self.expect(206, "GET", "/v1/files/f", headers={"Range": "bytes=1-"})
+        self.expect(416, "GET", "/v1/files/f", headers={"Range": "bytes=3-"})
+        self.expect(412, "PUT", "/v1/files/f?ID=a", b"")
+        self.assertEqual(self.send("LOCK", "/v1/files/f", b'{"ID": "b"}').status, 200)
+        self.expect(423, "PUT", "/v1/files/f?ID=a", b"")
 
     def check_batches(self):
         put = {"op": "put", "key": "b", "value_b64": "/w==", "ttl": "1h", "content_type": "image/png"}
@@ -154,7 +163,7 @@ class OpenApiTest(SystemTest):
                 continue
             self.expect(None if is_public else 401, method, target, headers={"Authorization": None})
             self.expect(None, method, target, headers=nobody)
-            self.expect(None if target.startswith("/ui") else 400, method, f"{target}&nonsense=1")
+            self.expect(None if target.startswith(("/ui", "/v1/files/")) else 400, method, f"{target}&nonsense=1")
         self.expect(403, "GET", "/v1/kv/k", headers=nobody)
         self.expect(403, "PUT", "/v1/kv/k", b"1", {"Origin": "https://elsewhere.example"})
         self.expect(404, "GET", "/nowhere")

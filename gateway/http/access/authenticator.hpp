@@ -16,11 +16,15 @@ struct Login {
   std::uint64_t generation = 0;  // of the AccessControl
 };
 
+/// What follows the scheme in Authorization. Nothing for another scheme.
+std::optional<std::string_view> credentials_of(const Fields& fields, std::string_view scheme);
+
 /// The caller of a request that needs no token and has no valid one. It has no rights.
 const Caller& anonymous_caller();
 
 /// `route` is null for an unknown path or method. The caller is null only in mode allow, for a request
-/// without credentials. Errors: unauthenticated; unavailable.
+/// without credentials. Errors: unauthenticated; unavailable; forbidden for a browser's write with a
+/// password.
 Result<Caller> authenticate(const AccessControl& access, const Request& request, const Route* route,
                             Login& login);
 

@@ -33,6 +33,10 @@ Short form
   curl -L 'HOST/get?key=name'
   curl -L 'HOST/delete?key=name'
 
+Tools that take a base URL: Terraform, build caches, Nix, git
+  HOST/v1/files/PREFIX/                                  the same keys, with Range, locks and Basic authentication
+  HOST/v1/files/ttl=7d/PREFIX/                           keys expire unless they are used
+
 Many keys
   curl 'HOST/v1/kv?prefix=user/&limit=100'               scan in key order; &cursor= continues
   curl 'HOST/v1/kv?prefix=user/&delimiter=/'             list direct children

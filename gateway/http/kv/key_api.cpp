@@ -60,7 +60,11 @@ std::optional<Answer> KeyApi::redirect_without_body(const Request& request, cons
 
 bool KeyApi::must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  return asked.forward && results && results->size() == 1 && results->front().code == Errc::moved;
+  return asked.forward && results && !results->empty() && results->front().code == Errc::moved;
+}
+
+Answer KeyRequest::finish(KeyApi& keys, rpc::Reply reply) const {
+  return keys.finish(*this, std::move(reply));
 }
 
 Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply reply) {

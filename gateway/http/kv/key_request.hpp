@@ -20,8 +20,16 @@ inline constexpr std::string_view kLeaseIdPrefix = "/v1/leases/";
 /// The Content-Type of a value that was stored without one.
 inline constexpr std::string_view kUntypedValue = "application/octet-stream";
 
-/// What is asked of one key, and what its answer depends on.
+struct Answer;
+class KeyApi;
+
+/// What is asked of one key, and what its answer depends on. The requests of /v1/files derive from it.
 struct KeyRequest {
+  KeyRequest() = default;
+  KeyRequest(KeyRequest&&) = default;
+  KeyRequest& operator=(KeyRequest&&) = default;
+  virtual ~KeyRequest() = default;
+
   /// What the bytes of the operation live in until the backend is done with them.
   struct Owned {
     std::string key;  // empty for a new lease in any slot
@@ -52,10 +60,12 @@ struct KeyRequest {
 
   Operation operation() const;
   /// What the backend is asked.
-  rpc::Request request() const;
+  virtual rpc::Request request() const;
   /// With `checks_tags`, a failed attempt reveals the record's version. If `tags` allow that version, makes
   /// request() a write over it and returns true. Otherwise leaves the final answer in `reply`.
-  bool prepare_next_attempt(rpc::Reply& reply);
+  virtual bool prepare_next_attempt(rpc::Reply& reply);
+  /// The answer to the last reply.
+  virtual Answer finish(KeyApi& keys, rpc::Reply reply) const;
 };
 
 /// Errors: bad_request.

@@ -37,6 +37,9 @@ struct Fields {
   std::optional<std::string_view> session;
   std::optional<std::string_view> idempotency_key;
   std::optional<std::string_view> content_range;
+  // These two are empty if the header is repeated.
+  std::optional<std::string_view> range;
+  std::optional<std::string_view> if_range;
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
   // What browsers say of a page's request:
   std::optional<std::string_view> origin;
@@ -51,6 +54,9 @@ struct Fields {
   bool repeats_authorization = false;
   std::optional<std::string_view> authorization;
   std::optional<std::string_view> watch_cookies;  // a Cookie header that has one
+
+  /// Browsers always say so for a write, and over HTTPS for a read too.
+  bool is_from_page() const { return origin || fetch_site; }
 };
 
 /// What the server needs of a head. Views point into the bytes that were read.
@@ -79,6 +85,8 @@ struct Request {
   bool is_tls = false;
   std::string_view address{};  // the client's; only on a secure node
   Caller caller{};             // set by Api::admit()
+
+  bool is_read() const { return method == "GET" || method == "HEAD"; }
 };
 
 /// Whether they are the same but for capitals, as names of headers are.

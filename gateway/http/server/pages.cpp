@@ -65,7 +65,7 @@ Pages::Pages(std::vector<std::string> allowed, std::string own)
 
 std::optional<Answer> Pages::refusal(const Request& request, const Target& target) const {
   const Fields& fields = request.fields;
-  const bool is_read = request.method == "GET" || request.method == "HEAD" || request.method == "OPTIONS";
+  const bool is_read = request.is_read() || request.method == "OPTIONS";
   const bool writes_by_get = request.method == "GET" && (target.path == "/set" || target.path == "/delete");
   if (is_read && !writes_by_get) return std::nullopt;
   if (fields.origin) {
@@ -107,12 +107,14 @@ void let_read(std::string_view origin, Answer& answer) {
     answer.headers.emplace_back("Access-Control-Allow-Methods", std::move(methods));
     answer.headers.emplace_back(
         "Access-Control-Allow-Headers",
-        "Authorization, Content-Type, If-Match, If-None-Match, Idempotency-Key, Last-Event-ID, X-Session");
+        "Authorization, Content-Type, If-Match, If-None-Match, If-Range, Idempotency-Key, Last-Event-ID, "
+        "Range, X-Session");
     answer.headers.emplace_back("Access-Control-Max-Age", "600");
   }
   answer.headers.emplace_back("Access-Control-Allow-Origin", std::string(origin));
-  answer.headers.emplace_back("Access-Control-Expose-Headers",
-                              "ETag, Location, Retry-After, X-Lease, X-Session, X-Shard, X-TTL-Ms");
+  answer.headers.emplace_back(
+      "Access-Control-Expose-Headers",
+      "Accept-Ranges, Content-Range, ETag, Location, Retry-After, X-Lease, X-Session, X-Shard, X-TTL-Ms");
   answer.headers.emplace_back("Vary", "Origin");
 }
 

@@ -29,7 +29,8 @@ Responder::Outcome Responder::respond(const Request& request, std::string_view c
     return may_wait() ? run_httplib(request, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};
   if (route->thread > thread_) return {.needed_thread = route->thread};
-  if (route->kind == Route::Kind::key) return begin_key(request, *target, connection, output);
+  if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
+    return begin_key(request, *target, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, connection, output);
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, connection, output);

@@ -41,6 +41,7 @@ class HttpAccess : public SecureServerTest {
   std::vector<Case> cases_of(const http::Route& route, const std::string& method) const {
     const std::string path(route.path);
     if (path == "/v1/kv/" || path == "/v1/batch") return operation_cases(path, method);
+    if (path == "/v1/files/") return {on_keys(method != "GET" && method != "HEAD", path + "ttl=1h/" + key)};
     if (path == "/get" || path == "/delete") return {on_keys(path != "/get", path + "?key=" + key)};
     if (path == "/set") return {on_keys(true, "/set?value=1&key=" + key)};
     if (path == "/v1/leases") return {{path + "?ttl=15s", "writer", "reader"}};
@@ -94,7 +95,8 @@ class HttpAccess : public SecureServerTest {
     for (const std::string& headers : {std::string(), bearer("wrong"), bearer("revoked")}) {
       const Response response = send(headers);
       EXPECT_EQ(response.status, !one.right.empty() ? 401 : one.target == "/ui" ? 307 : 200) << headers;
-      EXPECT_EQ(response.header("www-authenticate").starts_with("Bearer"), !one.right.empty());
+      const char* scheme = one.target.starts_with("/v1/files/") ? "Basic" : "Bearer";
+      EXPECT_EQ(response.header("www-authenticate").starts_with(scheme), !one.right.empty());
     }
     if (!one.too_weak.empty()) {
       EXPECT_EQ(send(bearer(one.too_weak)).status, 403);

@@ -95,7 +95,8 @@ void FakeBackend::submit_to_cluster(std::vector<ClusterRequest> requests) {
     return;
   }
   std::vector<rpc::Reply> replies;
-  for (const ClusterRequest& request : requests) replies.push_back(execute(request));
+  for (const ClusterRequest& request : requests)
+    request.on_reply ? request.on_reply(execute(request)) : replies.push_back(execute(request));
   if (on_replies) on_replies(std::move(replies));
 }
 

@@ -158,6 +158,16 @@ class OpenApi : public SecureServerTest {
     }
   }
 
+  void adapt_to_files(Question& asked, const std::string& status) {
+    if (status == "201") asked.target += "-" + asked.method;
+    if (status == "206" || status == "416")
+      asked.fields = status == "206" ? "Range: bytes=1-\r\n" : "Range: bytes=9-\r\n";
+    if (status == "400") asked.target += "&ttl=soon";
+    if (status != "423") return;
+    ServerTest::ask("LOCK", asked.target, R"({"ID":"lock-1"})");
+    asked.target += "?ID=another";
+  }
+
   /// Has the server answer with the status, whatever that takes.
   Response provoke(const std::string& path, const std::string& method, const std::string& status) {
     ServerTest::ask("PUT", "/v1/kv/" + key, "Ada");
@@ -169,6 +179,7 @@ class OpenApi : public SecureServerTest {
     if (status == "304") asked.fields = "If-None-Match: " + ask(asked).header("etag") + "\r\n";
     if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
+    if (path == "/v1/files/{key}") adapt_to_files(asked, status);
     if (const auto error = kErrors.find(status); error != kErrors.end()) {
       backend.answers_all = OperationResult::failed(error->second, "for a test");
       if (is_of_the_node(path)) backend.refuses_all = Error{error->second, "for a test"};
@@ -264,6 +275,7 @@ TEST_F(OpenApi, DescribesEveryPathOfTheServerWithItsMethodsAndNoOther) {
     std::istringstream words(refused.header("allow"));
     for (std::string word; words >> word;) allowed.insert(word.substr(0, word.find(',')));
     EXPECT_EQ(allowed.erase("OPTIONS"), 1u) << "which is described once, for all of them";
+    for (const char* method : {"LOCK", "UNLOCK"}) allowed.erase(method);  // OpenAPI has no place for them
     EXPECT_EQ(allowed, described[std::string(path)]) << path;
     const auto asked = ServerTest::ask("OPTIONS", target);
     EXPECT_EQ(asked.status, 204);
@@ -338,6 +350,7 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
       const std::string name = one.at("name");
       SCOPED_TRACE(name);
       ServerTest::ask("PUT", "/v1/kv/" + key, "Ada");
+      if (name == "ID") ServerTest::ask("LOCK", "/v1/files/" + key, R"({"ID":"lock-1"})");
       auto asked = question(path, method, key);
       if (name == "lease" || name == "ttl") asked.target = asked.target.substr(0, asked.target.find("?ttl="));
       if (!is_needed_with_others(name))

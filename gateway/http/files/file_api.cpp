@@ -1,0 +1,75 @@
+#include "gateway/http/files/file_api.hpp"
+
+#include <algorithm>
+
+#include "gateway/http/files/file_lock.hpp"
+#include "gateway/http/files/file_read.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+/// Adds `ID` and `ttl`. Other parameters are not even decoded.
+Result<void> add_file_parameters(Parameters& parameters, std::string_view query) {
+  while (!query.empty()) {
+    const std::string_view piece = query.substr(0, query.find('&'));
+    query.remove_prefix(std::min(piece.size() + 1, query.size()));
+    const std::string_view name = piece.substr(0, piece.find('='));
+    if (name != "ID" && name != "ttl") continue;
+    if (auto added = parameters.add(piece, {name}); !added) return added;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<FileCall> FileCall::read(const Request& request, const Target& target) {
+  Parameters parameters;
+  if (const auto added = add_file_parameters(parameters, target.query); !added) return added.error();
+  std::string_view key = target.path.substr(kFilePrefix.size());
+  if (const std::size_t slash = key.find('/'); slash != std::string_view::npos) {
+    // Some programs percent-encode the '='.
+    const auto segment = percent_decode(key.substr(0, slash), false);
+    if (segment && segment->starts_with("ttl=")) {
+      if (const auto added = parameters.add(*segment, {"ttl"}); !added) return added.error();
+      key.remove_prefix(slash + 1);
+    }
+  }
+  FileCall call{request, std::string(kKeyPrefix).append(key)};
+  if (!request.is_read() && request.method != "DELETE") call.request.method = "PUT";
+  if (const std::string* id = parameters.find("ID")) call.lock_id = *id;
+  if (const std::string* text = parameters.find("ttl")) {
+    const auto ttl = parse_ttl(*text);
+    if (!ttl) return ttl.error();
+    call.ttl = *ttl;
+  }
+  return call;
+}
+
+void challenge_for_file(const Request& request, Answer& refusal) {
+  const auto target = parse_target(request.target);
+  if (!target || !target->path.starts_with(kFilePrefix)) return;
+  refusal.headers = {{"WWW-Authenticate", R"(Basic realm="distri-kv")"}};
+}
+
+KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend, const Request& request,
+                         const Target& target, bool may_wait) {
+  const auto call = FileCall::read(request, target);
+  if (!call) return {.answer = answer_to(call.error())};
+  auto begun = keys.begin(context.backend, call->request, call->target(), may_wait);
+  if (!begun.question) return begun;
+  KeyRequest& asked = *begun.question;
+  asked.origin = target.origin;
+  asked.forward = true;
+  if (request.is_read()) {
+    return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl, backend,
+                                                   context.options.call_timeout)};
+  }
+  if (asked.code == OpCode::put) asked.ttl = call->ttl;
+  if (!call->lock_id && request.method != "LOCK" && request.method != "UNLOCK") return begun;
+  auto locking = FileLock::parse(std::move(asked), request, call->lock_id.value_or(""));
+  if (!locking) return {.answer = answer_to(locking.error())};
+  return {.question = std::move(*locking)};
+}
+
+}  // namespace dkv::http
