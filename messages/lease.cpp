@@ -3,7 +3,7 @@
 #include <array>
 #include <charconv>
 
-#include "messages/codec/fields.hpp"
+#include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv {

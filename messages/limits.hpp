@@ -13,6 +13,8 @@ inline constexpr std::size_t kMaxValueBytes = std::size_t{16} << 20;
 /// The latest moment that a record may expire at, in milliseconds since 1970: in nanoseconds it fits into 63
 /// bits.
 inline constexpr std::uint64_t kMaxTimeMs = 9'000'000'000'000;
+/// The number of slots. A slot is an index, so whoever reads one must check it.
+inline constexpr std::uint16_t kWireSlots = 16384;
 /// Operations in one rpc request: bounds the work of one message and the tokens that it unpacks to.
 inline constexpr std::size_t kMaxOperations = 4096;
 /// An rpc request: one largest value, or many smaller ones, and their keys.

@@ -23,7 +23,8 @@ Result<void> check_lease_use(const Operation& operation) {
   }
   if (operation.code != OpCode::put && operation.code != OpCode::touch)
     return Error{Errc::bad_request, "only put and touch take a lease"};
-  return is_lease_ttl(operation.ttl) ? Result<void>() : malformed_lease();
+  return is_lease_ttl(operation.ttl) && operation.lease_slot.value < kWireSlots ? Result<void>()
+                                                                                : malformed_lease();
 }
 }  // namespace
 

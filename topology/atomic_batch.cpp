@@ -58,6 +58,20 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
   return std::nullopt;
 }
 
+void add_lease_checks(const Topology& topology, std::span<const Operation> operations,
+                      std::map<ShardId, BatchPart>& parts) {
+  std::set<std::pair<LeaseId, std::uint64_t>> checked;
+  for (std::uint32_t i = 0; i < operations.size(); ++i) {
+    const Operation& write = operations[i];
+    if (!write.attaches() || !checked.emplace(write.lease(), write.lease_owner()).second) continue;
+    BatchPart& part = parts[topology.slots[write.lease_slot.value]];
+    part.lease_keys.push_back(std::make_shared<const std::string>(lease_key(write.lease())));
+    part.indexes.push_back(i);
+    part.operations.push_back({OpCode::lease_check, *part.lease_keys.back(), {}});
+    part.operations.back().set_lease_owner(write.lease_owner());
+  }
+}
+
 }  // namespace
 
 std::vector<OperationResult> refuse_batch(std::span<const Operation> operations, std::size_t max_value_bytes,
@@ -123,6 +137,7 @@ std::string_view home_key(const Topology& topology, std::span<const Operation> o
 bool is_within(const Topology& topology, ShardId shard, std::span<const Operation> operations) {
   if (topology.shards.size() == 1) return topology.shards.front().id == shard;
   return std::all_of(operations.begin(), operations.end(), [&](const Operation& operation) {
+    if (operation.attaches() && topology.slots[operation.lease_slot.value] != shard) return false;
     if (const auto slot = only_slot(operation)) return topology.slots[slot->value] == shard;
     return std::ranges::all_of(topology.slots, [&](ShardId owner) { return owner == shard; });
   });
@@ -130,11 +145,11 @@ bool is_within(const Topology& topology, ShardId shard, std::span<const Operatio
 
 std::vector<BatchPart> split_batch(const Topology& topology, std::span<const Operation> operations) {
   std::map<ShardId, BatchPart> by_shard;
+  add_lease_checks(topology, operations, by_shard);
   std::set<ShardId> owners;
   for (std::uint32_t i = 0; i < operations.size(); ++i) {
     const auto add_to = [&](ShardId shard) {
       BatchPart& part = by_shard[shard];
-      part.shard = shard;
       part.indexes.push_back(i);
       part.operations.push_back(operations[i]);
     };
@@ -148,7 +163,7 @@ std::vector<BatchPart> split_batch(const Topology& topology, std::span<const Ope
   }
   std::vector<BatchPart> parts;
   parts.reserve(by_shard.size());
-  for (auto& [shard, part] : by_shard) parts.push_back(std::move(part));
+  for (auto& [shard, part] : by_shard) parts.emplace_back(std::move(part)).shard = shard;
   return parts;
 }
 

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "messages/rpc.hpp"
@@ -37,14 +39,16 @@ inline SlotId home_slot(const Topology& topology, std::span<const Operation> ope
   return slot_of(home_key(topology, operations));
 }
 
-/// Whether the shard owns every slot that the operations use. It allocates nothing.
+/// Whether the shard owns every slot that the operations and their leases use. It allocates nothing.
 bool is_within(const Topology& topology, ShardId shard, std::span<const Operation> operations);
 
-/// The operations that one shard executes, in their order.
+/// The operations that one shard executes, in their order. They begin with a lease_check for each lease of
+/// this shard to which the batch attaches a key. Its index is that of the first write with this lease.
 struct BatchPart {
   ShardId shard;
   std::vector<std::uint32_t> indexes;  // of each, in the batch
   std::vector<Operation> operations;
+  std::vector<std::shared_ptr<const std::string>> lease_keys;  // of those checks
 };
 /// Ordered by shard. A prefix without a hash tag is in the part of every shard that owns a slot.
 std::vector<BatchPart> split_batch(const Topology& topology, std::span<const Operation> operations);

@@ -87,7 +87,9 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
   }
   Response response = make_response(request, std::move(executed));
   if (state_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
-  if (state_.head.seq != head_before)
+  // A paced renewal would use up its holder's trust in the lease.
+  const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
+  if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))
     response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
   return response;
 }
@@ -111,7 +113,8 @@ Response Executor::make_response(const rpc::Request& request, Results executed) 
     if (results[i].code == Errc::moved) continue;
     const bool is_read = !writes(operation) || reveals_state(results[i].code);
     const bool is_idempotent = writes(operation) && (batch_id(request) || operation_id(request, operation));
-    if (is_read) response.ack = AckMode::committed;  // whatever the client asked for
+    if (is_read || is_on_lease(operation.code)) response.ack = AckMode::committed;  // whatever was asked for
+    if (!state_.lease_rules.renewal_waits && operation.code == OpCode::lease_renew) response.depends_on = {};
     if (!is_read || is_idempotent) response.has_writes = true;
     response.bytes += kResultBytes + results[i].value.size();
   }
@@ -161,7 +164,8 @@ void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, R
 void Executor::remove_expired(Operations operations, TimePoint now, Effects& out) {
   if (now < state_.copy.expiries().next_record() || journal_.backpressure()) return;
   for (const Operation& operation : operations) {
-    if (!operation.is_prefix && !records_.look_up(operation.key, Store::Check::header)) break;
+    if (operation.is_prefix || is_on_lease(operation.code)) continue;
+    if (!records_.look_up(operation.key, Store::Check::header)) break;
   }
   records_.flush(out);
 }
@@ -175,9 +179,10 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
   for (Operation operation : operations) {
     if (run.report_created) operation.report_created = operation.code == OpCode::put;
     has_written = has_written || writes(operation);
-    OperationResult result = operation.is_prefix && !has_written
-                                 ? run_prefix(operation, run, room, out)
-                                 : run_operation(operation, records_, options_.max_value_bytes, room);
+    OperationResult result =
+        operation.is_prefix && !has_written
+            ? run_prefix(operation, run, room, out)
+            : run_operation(operation, records_, options_.max_value_bytes, room, run.is_part);
     if (may_span_slots && is_answer(result.code) &&
         std::max(kMaxReplyValueBytes - room, records_.batch().bytes()) > kMaxTransactionBytes) {
       may_span_slots = run.is_part || spans_slots(operations);
@@ -273,9 +278,9 @@ void Executor::stage(std::span<const PlannedWrite> writes, std::vector<WrittenVe
   for (const PlannedWrite& write : writes) {
     const std::uint64_t expires_ms =
         write.ttl_ms != 0 ? records_.expiry_of({Ttl::Kind::limited, write.ttl_ms}) : write.expires_ms;
-    const Position version = write.removes
-                                 ? records_.remove(write.key)
-                                 : records_.put({write.key, write.value, expires_ms, write.content_type});
+    const Position version =
+        write.removes ? records_.remove(write.key)
+                      : records_.put({write.key, write.value, expires_ms, write.content_type, write.lease});
     versions.push_back({write.operation, version});
   }
 }

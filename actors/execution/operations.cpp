@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "actors/execution/lease_operations.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv {
@@ -86,16 +87,23 @@ Result<ShardCopy::Presence> look_up_replaced(const Operation& operation, Working
                          ignores_old_record(operation) ? Store::Check::header : Store::Check::record);
 }
 
+LeaseId new_lease_of(const Operation& operation) {
+  return operation.attaches() ? operation.lease() : LeaseId{};
+}
+
 OperationResult run_put(const Operation& operation, WorkingSet& records) {
-  RecordWrite record{operation.key, operation.value, records.expiry_of(operation.ttl),
-                     operation.content_type};
+  RecordWrite record{operation.key, operation.value, records.expiry_of(operation.ttl), operation.content_type,
+                     new_lease_of(operation)};
   bool created = false;
   if (!is_blind_put(operation)) {
     const auto current = look_up_replaced(operation, records);
     if (!current) return failed_result(current.error());
     if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
     created = operation.report_created && !current->version;
-    if (operation.ttl.kind == Ttl::Kind::keep) record.expires_ms = current->expires_ms;
+    if (operation.ttl.kind == Ttl::Kind::keep && current->version) {
+      record.expires_ms = current->expires_ms;
+      record.lease = records.lease_of(operation.key, *current->version);
+    }
   }
   OperationResult result;
   result.created = created;
@@ -123,7 +131,7 @@ std::string violated_bound(const Operation& increment, std::int64_t sum, bool ov
   return {};
 }
 
-/// Keeps the record's expiry time, and drops its content type.
+/// Keeps the record's expiry time and lease, and drops its content type.
 OperationResult run_increment(const Operation& operation, WorkingSet& records) {
   if (auto failure = check_condition(operation, records)) return std::move(*failure);
   const auto found = records.find(operation.key, kMaxCounterBytes);
@@ -150,12 +158,15 @@ OperationResult run_increment(const Operation& operation, WorkingSet& records) {
   }
   OperationResult result;
   result.value = std::to_string(sum);
-  result.version = records.put({operation.key, records.copy(result.value),
-                                current ? current->expires_ms : records.expiry_of(operation.ttl)});
+  result.version = records.put({operation.key,
+                                records.copy(result.value),
+                                current ? current->expires_ms : records.expiry_of(operation.ttl),
+                                {},
+                                current ? records.lease_of(operation.key, current->version) : LeaseId{}});
   return result;
 }
 
-/// Rewrites the record with a new expiry time.
+/// Rewrites the record with a new expiry time or lease.
 OperationResult run_touch(const Operation& operation, WorkingSet& records) {
   if (auto failure = check_condition(operation, records)) return std::move(*failure);
   auto found = records.find_typed(operation.key);
@@ -167,19 +178,22 @@ OperationResult run_touch(const Operation& operation, WorkingSet& records) {
   }
   const auto type = current->content_type ? *current->content_type : std::string_view();
   OperationResult result;
-  result.version = records.put(
-      {operation.key, records.keep(std::move(current->value)), records.expiry_of(operation.ttl), type});
+  result.version = records.put({operation.key, records.keep(std::move(current->value)),
+                                records.expiry_of(operation.ttl), type, new_lease_of(operation)});
   return result;
 }
 
 }  // namespace
 
 OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
-                              std::size_t& room) {
+                              std::size_t& room, bool is_part) {
   if (const auto valid = check_alone(operation, max_value_bytes); !valid) return failed_result(valid.error());
   if (writes(operation)) {
     if (const auto error = records.refusal(adds_data(operation), operation.value.size()))
       return failed_result(*error);
+  }
+  if (operation.attaches()) {
+    if (auto failure = refuse_attachment(operation, is_part, records)) return std::move(*failure);
   }
   switch (operation.code) {  // no default, so that the compiler reports a missing operation
     case OpCode::get:
@@ -198,7 +212,7 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
     case OpCode::lease_renew:
     case OpCode::lease_revoke:
     case OpCode::lease_check:
-      break;
+      return run_on_lease(operation, records);
   }
   return OperationResult::failed(Errc::bad_request, "unknown operation");
 }

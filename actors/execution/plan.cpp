@@ -46,7 +46,7 @@ MergedResults merge_results(std::span<const Operation> operations, std::vector<P
         return failed_batch(operations.size(), index, std::move(result));
       if (operations[index].is_prefix) {
         shares[index].push_back(std::move(result));
-      } else {
+      } else if (i >= part.lease_checks) {
         merged.results[index] = std::move(result);
       }
     }

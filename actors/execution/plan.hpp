@@ -25,6 +25,7 @@ constexpr Position planned_version(std::uint32_t operation) { return {Epoch{0}, 
 struct PartResults {
   std::span<const std::uint32_t> indexes;
   std::vector<OperationResult> results;
+  std::size_t lease_checks = 0;  // so many of the first count only if they fail: see BatchPart
 };
 
 struct MergedResults {

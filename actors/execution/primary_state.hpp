@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/key_lease/key_lease_rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/shard_copy.hpp"
@@ -24,6 +25,8 @@ struct PrimaryState {
   Seq epoch_start{};         // the first event of `epoch`
   SafetyRule owner_check{};  // M6
   SafetyRule enough_copies{};  // R25
+  KeyLeaseRules lease_rules{};
+  std::size_t max_lease_bytes = SIZE_MAX;  // of copy.leases()
 
   bool owns(std::string_view key) const { return !owner_check || topology->owns(self.shard, key); }
 

@@ -44,6 +44,7 @@ OperationResult WorkingSet::get_pending(const Operation& operation, std::size_t 
   result.value = event.value;
   result.ttl_ms = state_.copy.clock().ttl_ms(event.expires_ms, now_);
   if (operation.tells_type) result.content_type = pending_type(index);
+  report_lease(operation, pending_lease(index), result);
   return result;
 }
 
@@ -96,6 +97,18 @@ std::shared_ptr<const std::string> WorkingSet::pending_type(std::size_t index) c
   return std::make_shared<const std::string>(batch_.events()[index - 1].value);
 }
 
+LeaseId WorkingSet::pending_lease(std::size_t index) const {
+  const auto events = batch_.events();
+  const auto marker = index + 1 < events.size() ? marker_in(events[index + 1]) : std::nullopt;
+  return marker ? marker->lease : LeaseId{};
+}
+
+LeaseId WorkingSet::lease_of(std::string_view key, Position version) const {
+  if (!may_have_markers()) return {};
+  const auto index = batch_.find(key);
+  return index ? pending_lease(*index) : state_.copy.leases().lease_of(key, version);
+}
+
 /// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing.
 Result<void> WorkingSet::confirm_expired(std::string_view key) {
   const auto checked = state_.copy.look_up(key, Store::Check::record);
@@ -120,6 +133,13 @@ Position WorkingSet::put(const RecordWrite& record) {
     add({EventType::put, key, copy(record.content_type), record.expires_ms});
   }
   const Position version = add({EventType::put, record.key, record.value, record.expires_ms});
+  if (record.lease) {
+    has_pending_markers_ = true;
+    add({EventType::put, keep(marker_key(slot_of(record.key).value, record.key)),
+         keep(encode(Marker{record.lease, record.key}))});
+  } else if (may_have_markers() && state_.lease_rules.writes_detach) {
+    remove_marker(record.key);
+  }
   if (record.content_type.empty() && state_.copy.has_types()) remove_content_type(record.key);
   depend_on(version.seq);
   return version;
@@ -127,6 +147,7 @@ Position WorkingSet::put(const RecordWrite& record) {
 
 Position WorkingSet::remove(std::string_view key, bool is_expiry) {
   const Position version = is_expiry ? expire(key) : add({EventType::remove, key, {}});
+  if (may_have_markers()) remove_marker(key);
   if (state_.copy.has_types()) remove_content_type(key);
   depend_on(version.seq);
   return version;
@@ -142,6 +163,15 @@ Position WorkingSet::remove_reserved(std::string_view key) {
   const Position version = add({EventType::remove, key, {}});
   depend_on(version.seq);
   return version;
+}
+
+void WorkingSet::remove_marker(std::string_view key) {
+  const bool is_stored = state_.copy.leases().marker_of(key) != nullptr;
+  if (!is_stored && !has_pending_markers_) return;
+  std::string marker = marker_key(slot_of(key).value, key);
+  if (!is_stored && !batch_.find(marker)) return;
+  has_pending_markers_ = true;
+  add({EventType::remove, keep(std::move(marker)), {}});
 }
 
 /// The type of an older version is ignored, but would stay on disk for ever.
@@ -174,10 +204,12 @@ PlannedWrite WorkingSet::pending_write(Position version) const {
           .key = std::string(event.key),
           .value = std::string(event.value),
           .content_type = type ? *type : std::string(),
-          .expires_ms = event.expires_ms};
+          .expires_ms = event.expires_ms,
+          .lease = pending_lease(index)};
 }
 
 void WorkingSet::append_each(Effects& out) {
+  if (has_pending_markers_) return flush_atomically(out);  // L4
   for (auto left = batch_.events(); !left.empty();) {
     const Event& event = left.front();
     const bool is_typed_record = left.size() > 1 && is_content_type_put(event);
@@ -193,11 +225,16 @@ void WorkingSet::append_each(Effects& out) {
 
 void WorkingSet::flush_atomically(Effects& out) {
   journal_.append_atomically(batch_.events(), out);
+  clear();
+}
+
+void WorkingSet::clear() {
   batch_.clear();
+  has_pending_markers_ = false;
 }
 
 void WorkingSet::discard() {
-  batch_.clear();
+  clear();
   depends_on_ = std::min(depends_on_, state_.head.seq);
 }
 

@@ -1,9 +1,9 @@
 // The records as one request sees them: its own pending writes on top of the primary's newest state.
 //
 // Every write goes into a WriteBatch, and nobody else sees it until it is flushed, so an abort has nothing to
-// undo. Operations need not know about expiry or about how content types are stored. An expired record reads
-// as missing, and its delete joins the batch, because a client may rely on that answer whatever the next
-// primary's clock says.
+// undo. Operations need not know about expiry or about how content types and markers are stored. An expired
+// record reads as missing, and its delete joins the batch, because a client may rely on that answer whatever
+// the next primary's clock says.
 //
 // Pending writes get their versions from the head of the log. Flush or discard them before anything else is
 // appended to the journal.
@@ -30,6 +30,7 @@ struct RecordWrite {
   std::string_view value;
   std::uint64_t expires_ms = 0;     // on the shard's clock; 0: never
   std::string_view content_type{};  // empty: none
+  LeaseId lease{};                  // to which it is attached; then it has no expiry time
 };
 
 class WorkingSet {
@@ -53,6 +54,11 @@ class WorkingSet {
   /// The whole record, with its content type.
   Result<std::optional<TypedRecord>> find_typed(std::string_view key);
 
+  /// The lease of the key's current record, which has this version. LeaseId{} if it has none.
+  LeaseId lease_of(std::string_view key, Position version) const;
+  const PrimaryState& state() const { return state_; }
+  TimePoint now() const { return now_; }
+
   /// Why no event can be logged now, not even the delete of an expired record.
   std::optional<Error> backpressure() const { return journal_.backpressure(); }
 
@@ -67,6 +73,8 @@ class WorkingSet {
   /// Writes one of the store's own records, which have no content type. Key and value are not copied.
   Position put_reserved(std::string_view key, std::string_view value, std::uint64_t expires_ms);
   Position remove_reserved(std::string_view key);
+  /// Does nothing if the key has no marker.
+  void remove_marker(std::string_view key);
   /// Both return a view that is valid until the flush.
   std::string_view keep(std::string bytes) { return batch_.keep(std::move(bytes)); }
   std::string_view copy(std::string_view bytes) { return batch_.copy(bytes); }
@@ -83,6 +91,7 @@ class WorkingSet {
 
   /// The pending put or delete that has this version, with its absolute expiry time.
   PlannedWrite pending_write(Position version) const;
+  Position next_version() const { return version_at(batch_.events().size()); }
   const WriteBatch& batch() const { return batch_; }
   /// Appends them to the journal. A crash may keep only a prefix, but never half of a record.
   void flush(Effects& out) {
@@ -104,10 +113,14 @@ class WorkingSet {
   Result<void> confirm_expired(std::string_view key);
   Position expire(std::string_view key) { return add(state_.expiry_of(key)); }
   void remove_content_type(std::string_view key);
+  bool may_have_markers() const { return has_pending_markers_ || state_.copy.leases().markers() != 0; }
+  LeaseId pending_lease(std::size_t index) const;
+  void clear();
 
   PrimaryState& state_;
   Journal& journal_;
   WriteBatch batch_;
+  bool has_pending_markers_ = false;  // puts or deletes
   TimePoint now_{};
   Seq depends_on_;
 };

@@ -272,7 +272,8 @@ bool MigrationSource::touches_held_slots(const rpc::Request& request) const {
   return request.type == rpc::Type::scan ||
          std::any_of(request.operations.begin(), request.operations.end(), [&](const Operation& operation) {
            return (operation.is_prefix && !slot_of_prefix(operation.key)) ||
-                  is_moving(operation.key, hold_->destination);
+                  is_moving(operation.key, hold_->destination) ||
+                  (operation.attaches() && is_holding(operation.lease_slot));
          });
 }
 

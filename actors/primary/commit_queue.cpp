@@ -51,6 +51,7 @@ void CommitQueue::append_atomically(std::span<const Event> events, Effects& out)
   for (const Event& event : events) bytes += event.key.size() + event.value.size();
   if (open_frame_.size() + bytes > kTargetFrameBytes) seal(out);
   for (const Event& event : events) {
+    if (!options_.key_leases.marker_in_frame && is_marker_key(event.key)) seal(out);
     add(event);
     if (!options_.whole_batches) seal(out);
   }
@@ -71,6 +72,7 @@ void CommitQueue::add(const Event& event) {
   if (waits_ != nullptr) waits_->on_event(event);
   if (event.type == EventType::remove && locks_ != nullptr && !locks_->empty() && !event.is_of_move())
     locks_->on_removed(event.key);
+  if (leases_ != nullptr) leases_->on_event(event);
 }
 
 void CommitQueue::seal(Effects& out) {

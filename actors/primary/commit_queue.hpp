@@ -15,6 +15,7 @@
 
 #include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/key_lease/key_leases.hpp"
 #include "actors/outbox.hpp"
 #include "actors/primary/change_feed.hpp"
 #include "actors/primary/key_waits.hpp"
@@ -33,6 +34,7 @@ class CommitQueue final : public Journal, public Outbox {
 
   /// T5: `locks` learns of every delete. It must last as long as events are appended.
   void report_removals_to(LockTable& locks) { locks_ = &locks; }
+  void report_leases_to(KeyLeases& leases) { leases_ = &leases; }
   /// W2: and `waits` of every event.
   void report_changes_to(KeyWaits& waits) { waits_ = &waits; }
 
@@ -115,6 +117,7 @@ class CommitQueue final : public Journal, public Outbox {
   ReplyQueue& replies_;
   ChangeFeed& changes_;
   LockTable* locks_ = nullptr;
+  KeyLeases* leases_ = nullptr;
   KeyWaits* waits_ = nullptr;
 
   FramePacker open_frame_;

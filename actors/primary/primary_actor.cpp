@@ -23,7 +23,9 @@ PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions
                      .shard = from.topology->find_shard(self.shard),
                      .head = from.head,
                      .owner_check = options.moves.owner_check,
-                     .enough_copies = options.enough_copies};
+                     .enough_copies = options.enough_copies,
+                     .lease_rules = options.key_leases,
+                     .max_lease_bytes = options.max_owed_bytes};
   for (const FrameBytes& bytes : from.unapplied) {
     const auto frame = decode_frame(*bytes);
     DKV_ASSERT(frame.has_value());  // the replica has checked it
@@ -79,6 +81,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                 [this](std::uint64_t bytes) { return node_without_room(bytes); }) {
   state_.copy.measures().led.add();
   commits_.report_removals_to(transactions_.locks());
+  commits_.report_leases_to(key_leases_);
   commits_.report_changes_to(waits_);
   begin_epoch(epoch, *state_.shard, out);
 }
@@ -156,6 +159,7 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (is_serving()) transactions_.tick(handing_over_, now, out);
+  if (is_serving() && !handing_over_) key_leases_.tick(now, out);
   waits_.tick(now);
   if (admission_.wake_at() <= now) {
     if (handing_over_) admission_.refuse_blocking("the shard is changing its primary; retry", out);
@@ -195,7 +199,10 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
 
 void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
-  const auto is_locked = [this](std::string_view key) { return transactions_.locks().defer_expiry(key); };
+  lease_grace_.tick(state_.copy.leases().leases() != 0 && accepts_renewals(now), now);
+  const auto is_locked = [this](std::string_view key) {
+    return transactions_.locks().defer_expiry(key) || lease_grace_.defers_expiry(key);
+  };
   if (!handing_over_) sweeper_.tick(now, has_lease && !migration_source_.is_holding(), out, is_locked);
   migrator_.tick(now, has_lease && !handing_over_ && !state_.lacks_copies(), out);
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
@@ -205,6 +212,7 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
   commits_.send_committed(Topic::transaction, has_lease, now, out);
+  commits_.send_committed(Topic::key_lease, has_lease, now, out);
   if (snapshots_.has_chunk_to_read() && !is_overloaded())
     snapshots_.read_chunk(state_.copy, state_.head, state_.epoch, out);
   commits_.send_committed(Topic::snapshot, has_lease, now, out);
@@ -224,6 +232,7 @@ TimePoint PrimaryActor::wake_at() const {
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
+  if (!handing_over_) wake = std::min({wake, key_leases_.wake_at(), lease_grace_.wake_at()});
   return std::min({wake, admission_.wake_at(), waits_.wake_at(), transactions_.wake_at(), changes_.wake_at(),
                    migrator_.wake_at(), backups_.wake_at()});
 }
@@ -284,6 +293,10 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
     if (decision.parks) return decision.parks;
     // It needs the lease, or a deposed primary could keep its clients waiting for ever.
     if (decision.repeats) return reply_later(call, {repeat_reply(request)});
+  }
+  if (!request.atomic && request.operations.size() == 1 && request.operations.front().attaches()) {
+    request.atomic = true;  // its lease may be on another shard. The outcome's key stays the same
+    request.number = request.operations.front().number;
   }
   if (request.atomic) {
     if (const auto wait = transactions_.wait_for_first_attempt({request.client_id, request.number}))
@@ -371,6 +384,17 @@ void PrimaryActor::answer(Asker&& asker, Response&& response) {
 }
 
 void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) { admission_.wake(reason, subject); }
+
+// ---- the leases of keys
+
+void PrimaryActor::handle(peer::KeyLeaseNews& message, const Address&, TimePoint now, Effects&) {
+  if (is_serving() && !handing_over_) key_leases_.on_news(message, now);
+}
+
+bool PrimaryActor::accepts_renewals(TimePoint now) const {
+  return now < lease_until_ && moves(now) && !handing_over_ && !migration_source_.is_holding() &&
+         !state_.lacks_copies() && !is_overloaded() && !commits_.backpressure();
+}
 
 // ---- the log and the store
 

@@ -14,6 +14,8 @@
 #include "actors/backup/backup_source.hpp"
 #include "actors/execution/executor.hpp"
 #include "actors/execution/expiry_sweeper.hpp"
+#include "actors/key_lease/key_leases.hpp"
+#include "actors/key_lease/lease_grace.hpp"
 #include "actors/migration/migration_source.hpp"
 #include "actors/migration/migrator.hpp"
 #include "actors/primary/change_feed.hpp"
@@ -115,6 +117,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::SlotsReply& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::TransactionStep& message, const Address& from, TimePoint now, Effects& out);
+  void handle(peer::KeyLeaseNews& message, const Address& from, TimePoint now, Effects& out);
   /// Messages for the member's other roles are ignored.
   template <class Other>
   void handle(Other&, const Address&, TimePoint, Effects&) {}
@@ -142,6 +145,8 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void answer(Asker&& asker, Response&& response) override;
   void wake(WaitReason reason, std::uint64_t subject) override;
   void recover_transactions(TimePoint now, Effects& out);
+
+  bool accepts_renewals(TimePoint now) const;
 
   void write_in_background(TimePoint now, Effects& out);
   void feed_readers(TimePoint now, Effects& out);
@@ -172,6 +177,8 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   KeyWaits waits_{state_, admission_, options_.waits};  // the next two hold calls with positions in it
   Transactions transactions_;
   AdmissionQueue admission_;  // its requests are in the lock table, so it is destroyed first
+  KeyLeases key_leases_{state_, executor_, commits_, transactions_.locks(), *this};
+  LeaseGrace lease_grace_{state_};
   ExpirySweeper sweeper_;
   SnapshotSource snapshots_;
   BackupSource backups_;

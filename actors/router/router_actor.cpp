@@ -12,6 +12,20 @@
 
 namespace dkv {
 
+namespace {
+/// Whether a key that is attached to a lease occurs again.
+bool repeats_attached_key(std::span<const Operation> operations) {
+  std::map<std::string_view, int> uses;
+  for (const Operation& operation : operations) {
+    if (operation.attaches()) uses[operation.key] = 0;
+  }
+  return std::ranges::any_of(operations, [&](const Operation& operation) {
+    const auto found = uses.find(operation.key);
+    return found != uses.end() && ++found->second > 1;
+  });
+}
+}  // namespace
+
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health)
     : self_(self), max_value_bytes_(max_value_bytes), disk_health_(std::move(disk_health)) {}
 
@@ -143,7 +157,8 @@ void RouterActor::route(ClientRequest&& message, Effects& out) {
     const Place& place = place_of(operation);
     const bool fits =
         admit(message.request, operation).has_value() && serves(place, operation, message.request.read);
-    if (!fits || (only != nullptr && only != &place)) return split(std::move(message), out);
+    const bool needs_own_part = operation.attaches() && message.request.operations.size() > 1;
+    if (!fits || needs_own_part || (only != nullptr && only != &place)) return split(std::move(message), out);
     only = &place;
   }
   if (only == nullptr) {
@@ -198,19 +213,25 @@ void RouterActor::route_to(ShardId shard, ClientRequest& message, Effects& out) 
   reply(std::move(message.origin), {request.request_id, elsewhere}, out);
 }
 
+/// A write with a lease may become a transaction, so it is a part of its own. A transaction keeps no order
+/// with other requests, so the parts take turns if its key is used twice.
 void RouterActor::split(ClientRequest message, Effects& out) {
   const rpc::Request& request = message.request;
+  const std::vector<Operation> operations = std::exchange(message.request.operations, {});
   Gathering gathering{std::move(message.origin), request.request_id, {}, 0, kMaxReplyValueBytes, nullptr};
-  gathering.results.resize(request.operations.size());
+  gathering.results.resize(operations.size());
   if (request.session) gathering.session = std::make_shared<Session>();
-  std::map<ShardId, std::vector<std::size_t>> indexes_of;
-  for (std::size_t i = 0; i < request.operations.size(); ++i) {
-    const Operation& operation = request.operations[i];
+  std::map<ShardId, std::vector<std::vector<std::size_t>>> indexes_of;  // of each part
+  for (std::size_t i = 0; i < operations.size(); ++i) {
+    const Operation& operation = operations[i];
     const Place& place = place_of(operation);
     if (auto checked = admit(request, operation); !checked) {
       gathering.results[i] = OperationResult::failed(checked.error().code, checked.error().message);
     } else if (serves(place, operation, request.read)) {
-      indexes_of[place.moved->shard].push_back(i);
+      auto& parts = indexes_of[place.moved->shard];
+      if (parts.empty() || operation.attaches() || operations[parts.back().back()].attaches())
+        parts.emplace_back();
+      parts.back().push_back(i);
     } else {
       gathering.results[i] = moved_result(place.moved);
     }
@@ -219,16 +240,22 @@ void RouterActor::split(ClientRequest message, Effects& out) {
     return reply(std::move(gathering.origin), {gathering.request_id, std::move(gathering.results)}, out);
   }
   const std::uint64_t token = next_token_++;
-  gathering.open_parts = indexes_of.size();
-  const Origin& origin = gatherings_.emplace(token, std::move(gathering)).first->second.origin;
-  for (auto& [shard, indexes] : indexes_of) {
-    const std::uint64_t part = next_token_++;
-    rpc::Request part_request = request;
-    part_request.operations.clear();
-    for (const std::size_t index : indexes) part_request.operations.push_back(request.operations[index]);
-    parts_.emplace(part, Part{token, std::move(indexes)});
-    out.send(member(shard), PartRequest{part, std::move(part_request), origin.connection});
+  for (auto& [shard, parts] : indexes_of) {
+    for (std::vector<std::size_t>& indexes : parts) {
+      PartRequest part{next_token_++, request, gathering.origin.connection};
+      for (const std::size_t index : indexes) part.request.operations.push_back(operations[index]);
+      parts_.emplace(part.token, Part{token, std::move(indexes)});
+      gathering.unsent.emplace_back(shard, std::move(part));
+    }
   }
+  gathering.open_parts = gathering.unsent.size();
+  send_parts(gathering, repeats_attached_key(operations) ? 1 : SIZE_MAX, out);
+  gatherings_.emplace(token, std::move(gathering));
+}
+
+void RouterActor::send_parts(Gathering& gathering, std::size_t most, Effects& out) {
+  for (auto& unsent = gathering.unsent; most > 0 && !unsent.empty(); --most, unsent.pop_front())
+    out.send(member(unsent.front().first), std::move(unsent.front().second));
 }
 
 void RouterActor::handle(PartReply message, Effects& out) {
@@ -254,7 +281,7 @@ void RouterActor::handle(PartReply message, Effects& out) {
   parts_.erase(part);
   if (message.reply.session && gathering->second.session)
     gathering->second.session->take(*message.reply.session);
-  if (--gathering->second.open_parts > 0) return;
+  if (--gathering->second.open_parts > 0) return send_parts(gathering->second, 1, out);
   reply(std::move(gathering->second.origin),
         {gathering->second.request_id, std::move(gathering->second.results),
          std::move(gathering->second.session)},

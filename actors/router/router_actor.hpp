@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -41,6 +42,7 @@ class RouterActor : public Actor {
     std::size_t open_parts = 0;
     std::size_t room = kMaxReplyValueBytes;  // for values, of all parts together
     std::shared_ptr<Session> session;        // where it was asked for: what the parts have shown
+    std::list<std::pair<ShardId, PartRequest>> unsent{};  // each waits for the reply to the part before it
   };
   struct Part {
     std::uint64_t gathering = 0;
@@ -77,6 +79,7 @@ class RouterActor : public Actor {
   void route_scan(ClientRequest message, Effects& out);
   void route_to(ShardId shard, ClientRequest& message, Effects& out);
   void split(ClientRequest message, Effects& out);
+  void send_parts(Gathering& gathering, std::size_t most, Effects& out);
   void query_status(ClientRequest message, Effects& out);
   void finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out);
   void control(ClientRequest message, Effects& out);

@@ -84,8 +84,8 @@ Result<bool> ExpiryScan::take_stored(const Taker& take) {
 /// The cursor is on an outcome. Returns whether the scan goes on; otherwise the next one seeks to the cursor.
 bool ExpiryScan::pass_outcome(std::size_t& passed) {
   index_.note_stored_outcome(index_.cursor_.at_ms);
-  // Content types may lie among the outcomes of the same time.
-  if (copy_.has_types()) return ++passed < kMaxPassedEntries;
+  // Content types may lie among the outcomes of the same time, and leases follow those of slot 0.
+  if (copy_.has_types() || index_.cursor_.key < kLeasePrefix) return ++passed < kMaxPassedEntries;
   index_.cursor_.key = reserved_key(kBehindAllSlots);
   return false;
 }

@@ -26,6 +26,7 @@ void ReadSet::add(const rpc::Request& request, bool has_types, const HighestNumb
     if (operation.is_prefix) continue;  // its scan waits for the disk itself
     const OnceId id{request.client_id, request.atomic || !writes(operation) ? 0 : operation.number};
     add_outcome(operation, id);
+    if (is_on_lease(operation.code)) continue;  // leases are in memory
     if (is_blind_put(operation) && !request.atomic && !id) {
       blind_puts.emplace_back(operation.key);
     } else {

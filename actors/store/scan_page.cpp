@@ -39,9 +39,10 @@ class Page {
     if (!page_.items.empty() && is_full) return stop_before(record.key);
     bytes_ += bytes;
     if (group.empty()) {
+      const LeaseId lease = copy_.leases().lease_of(record.key, record.version);
       page_.items.push_back({std::string(record.key), record.version,
                              has_value ? std::string(record.value) : std::string(),
-                             copy_.clock().ttl_ms(record.expires_ms, now_)});
+                             lease ? lease.ttl_ms : copy_.clock().ttl_ms(record.expires_ms, now_)});
     } else {
       group_ = group;
       passed_of_group_ = 0;

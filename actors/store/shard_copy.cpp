@@ -48,6 +48,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       reserved_(*store_, options.has_types) {
   if (const auto& error = reserved_.note_error()) noted(*error);
   load_transactions();
+  load_leases();
   grow();
 }
 
@@ -68,6 +69,7 @@ void ShardCopy::grow() {
 void ShardCopy::read_note() {
   load_summary();
   load_transactions();
+  load_leases();
 }
 
 void ShardCopy::load_summary() {
@@ -86,6 +88,17 @@ void ShardCopy::load_transactions() {
   const auto scanned = scan(kTransactionPrefix, Direction::up, add, is_wanted, is_wanted);
   reserved_.set_transactions(scanned ? Result<TransactionRecords>(std::move(records))
                                      : noted(scanned.error()));
+}
+
+void ShardCopy::load_leases() {
+  LeaseIndex index;
+  const auto is_wanted = [](std::string_view key) { return key.starts_with(kLeasePrefix); };
+  const auto add = [&](const RecordView& record) {
+    index.apply({EventType::put, record.key, record.value, record.expires_ms}, record.version);
+    return true;
+  };
+  const auto scanned = scan(kLeasePrefix, Direction::up, add, is_wanted, is_wanted);
+  reserved_.set_leases(scanned ? std::move(index) : LeaseIndex(noted(scanned.error())));
 }
 
 /// During a checkpoint writers may take all of max_bytes() before the cache can make room.
@@ -172,6 +185,7 @@ OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, T
   result.version = (*found)->version;
   result.value = std::move((*found)->value);
   result.ttl_ms = clock().ttl_ms((*found)->expires_ms, now);
+  report_lease(operation, leases().lease_of(operation.key, result.version), result);
   if (operation.tells_type) {
     auto type = type_of(operation.key, result.version);
     if (!type) return OperationResult::failed(type.error().code, type.error().message);
@@ -388,6 +402,7 @@ void ShardCopy::drop(Effects& out) {
   out.send(checkpoint_, DiscardMemtable{std::exchange(active_, std::make_unique<Memtable>(spare_))});
   held_.clear();
   reserved_.set_transactions(TransactionRecords{});
+  reserved_.set_leases(LeaseIndex());
   charge_overdraft();
   expiries_ = ExpiryIndex(clock());
 }
@@ -446,8 +461,11 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     if (cache_.bytes() > share().unwritten.bytes()) cache_.clear(out);
   }
   measures().memory_bytes.set(unwritten_bytes());
+  measures().leases.set(leases().leases());
+  measures().attached_keys.set(leases().markers());
   if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) load_summary();
   if (!transactions() && now >= looks_at_ && !health().is_damaged()) load_transactions();
+  if (leases().error() && now >= looks_at_ && !health().is_damaged()) load_leases();
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   // Deletes free a volatile store's memory only at a checkpoint, which is cheap.

@@ -103,6 +103,7 @@ class ShardCopy {
   HighestNumbers& highest_numbers() { return reserved_.highest_numbers(); }
   /// Kept in memory on every copy, so that a new primary reads nothing to find its locks.
   const Result<TransactionRecords>& transactions() const { return reserved_.transactions(); }
+  const LeaseIndex& leases() const { return reserved_.leases(); }
   /// Like get(), which does not see held outcomes. Requires is_outcome_key(key).
   Result<std::optional<StoredRecord>> get_outcome(std::string_view key);
   const HeldOutcomes& held_outcomes() const { return held_; }
@@ -231,6 +232,7 @@ class ShardCopy {
   const Error& noted(const Error& error) const;
   void load_summary();
   void load_transactions();
+  void load_leases();
   void grow();
   // In shard_copy_memory.cpp.
   std::shared_ptr<SpareMemory> new_spare() const;

@@ -200,7 +200,8 @@ void TransactionDriver::on_ask(const Address& from, const TransactionStep& messa
 MergedResults TransactionDriver::merge(Transaction& transaction) {
   std::vector<PartResults> parts;
   for (Part& part : transaction.attempt.parts) {
-    if (!part.results.empty()) parts.push_back({part.indexes, std::move(part.results)});
+    if (!part.results.empty())
+      parts.push_back({part.indexes, std::move(part.results), part.lease_keys.size()});
   }
   return merge_results(transaction.call.request.operations, std::move(parts));
 }

@@ -31,7 +31,7 @@ void LockTable::Index::find(std::string_view key, bool is_exclusive, std::vector
   for (auto at = keys.lower_bound(key); at != keys.end() && at->first == key; ++at) {
     if (is_exclusive || at->second.is_exclusive) found.push_back(at->second.lock);
   }
-  if (!is_exclusive) return;
+  if (!is_exclusive || is_reserved(key)) return;
   const auto covers = [&](const std::string& prefix) { return key.starts_with(prefix); };
   for (const auto& [id, lock] : with_prefixes) {
     if (std::ranges::any_of(lock->keys_.prefixes, covers)) found.push_back(lock);
@@ -53,6 +53,8 @@ std::vector<KeyLock*> LockTable::Index::find(const Footprint& footprint) const {
 }
 
 bool LockTable::blocks(const Operation& operation) const {
+  // A lock protects only that a lease exists.
+  if (operation.code == OpCode::lease_grant || operation.code == OpCode::lease_renew) return false;
   std::vector<KeyLock*> found;
   operation.is_prefix ? held_.find_under(operation.key, found)
                       : held_.find(operation.key, writes(operation), found);
@@ -82,7 +84,7 @@ bool LockTable::defer_expiry(std::string_view key) {
 }
 
 void LockTable::on_removed(std::string_view key) {
-  if (is_reserved(key) || !rules_.expiry_drops_locks) return;
+  if (!rules_.expiry_drops_locks) return;
   std::vector<KeyLock*> found;
   held_.find(key, true, found);
   for (KeyLock* lock : found) lock->drop();

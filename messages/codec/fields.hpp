@@ -31,8 +31,6 @@ namespace dkv {
 
 /// The longest name of a node, a shard or an endpoint.
 inline constexpr std::size_t kMaxWireNameBytes = 1024;
-/// The number of slots. A slot is an index, so a list must check it.
-inline constexpr std::uint16_t kWireSlots = 16384;
 /// For a vector that only the parser's limit on tokens bounds.
 inline constexpr std::size_t kAnyCount = SIZE_MAX;
 

@@ -1,5 +1,6 @@
 #include "messages/reserved/keys.hpp"
 
+#include <cstring>
 #include <xxhash.h>
 
 #include "messages/lease.hpp"
@@ -29,10 +30,12 @@ bool has_marker_layout(std::string_view key) {
 
 }  // namespace
 
-void append_key_hash(std::string& out, std::string_view key) {
-  XXH128_canonical_t hash;
-  XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data(), key.size()));
-  out.append(reinterpret_cast<const char*>(hash.digest), sizeof hash.digest);
+KeyHash hash_of_key(std::string_view key) {
+  XXH128_canonical_t canonical;
+  XXH128_canonicalFromHash(&canonical, XXH3_128bits(key.data(), key.size()));
+  KeyHash hash{};
+  std::memcpy(hash.data(), canonical.digest, hash.size());
+  return hash;
 }
 
 void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes) {
@@ -83,9 +86,8 @@ std::uint16_t record_slot(std::string_view reserved_key) {
 std::string outcome_key(std::uint16_t slot, OnceId id) { return std::string(OutcomeKey(slot, id).view()); }
 
 std::string type_key(std::uint16_t slot, std::string_view key) {
-  std::string type = first_type_key(slot);
-  append_key_hash(type, key);
-  return type;
+  const KeyHash hash = hash_of_key(key);
+  return first_type_key(slot).append(hash.data(), hash.size());
 }
 
 std::string first_type_key(std::uint16_t slot) { return reserved_key(slot).append(kNoClient); }

@@ -13,6 +13,7 @@
 // to sort first.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -77,8 +78,10 @@ inline constexpr char kLeaseTag = 'e';
 inline constexpr char kMarkerTag = 'm';
 inline constexpr std::size_t kMarkerKeyBytes = kLeasePrefix.size() + 1 + 2 + 16;
 
-/// Appends the XXH3-128 of a user key.
-void append_key_hash(std::string& out, std::string_view key);
+/// The XXH3-128 of a user key, as it stands in reserved keys.
+using KeyHash = std::array<char, 16>;
+KeyHash hash_of_key(std::string_view key);
+
 /// The numbers in reserved keys.
 void append_big_endian(std::string& out, std::uint64_t value, std::size_t bytes);
 std::uint64_t read_big_endian(std::string_view bytes);

@@ -13,7 +13,8 @@ std::string marker_key(std::uint16_t slot, std::string_view key) {
   marker.reserve(kMarkerKeyBytes);
   marker.append(kLeasePrefix).push_back(kMarkerTag);
   append_big_endian(marker, slot, sizeof slot);
-  append_key_hash(marker, key);
+  const KeyHash hash = hash_of_key(key);
+  marker.append(hash.data(), hash.size());
   return marker;
 }
 

@@ -52,6 +52,8 @@ void ReservedSummary::load_note(Store& store) {
 }
 
 void ReservedSummary::observe_reserved(const Event& event, Position position) {
+  const Position version = event.is_of_move() ? event.version : position;
+  if (event.key.starts_with(kLeasePrefix)) return leases_.apply(event, version);
   if (event.type == EventType::remove) {
     if (!transactions_) return;
     if (const auto found = transactions_->find(event.key); found != transactions_->end())
@@ -71,9 +73,8 @@ void ReservedSummary::observe_reserved(const Event& event, Position position) {
     case RecordKind::intent:
     case RecordKind::decision:
       if (transactions_) {
-        transactions_->insert_or_assign(
-            std::string(event.key),
-            TransactionRecord{event.is_of_move() ? event.version : position, std::string(event.value)});
+        transactions_->insert_or_assign(std::string(event.key),
+                                        TransactionRecord{version, std::string(event.value)});
       }
       break;
     case RecordKind::lease:

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "actors/store/reserved/highest_numbers.hpp"
+#include "actors/store/reserved/lease_index.hpp"
 #include "actors/store/store.hpp"
 #include "messages/frame.hpp"
 #include "messages/reserved/values.hpp"
@@ -52,6 +53,8 @@ class ReservedSummary {
   /// An error: they could not be read from the store.
   const Result<TransactionRecords>& transactions() const { return transactions_; }
   void set_transactions(Result<TransactionRecords> records) { transactions_ = std::move(records); }
+  const LeaseIndex& leases() const { return leases_; }
+  void set_leases(LeaseIndex index) { leases_ = std::move(index); }
   HighestNumbers& highest_numbers() { return highest_numbers_; }
   const HighestNumbers& highest_numbers() const { return highest_numbers_; }
 
@@ -66,6 +69,7 @@ class ReservedSummary {
   std::shared_ptr<bool> has_types_;
   HighestNumbers highest_numbers_;
   Result<TransactionRecords> transactions_{TransactionRecords{}};
+  LeaseIndex leases_;
 };
 
 }  // namespace dkv
