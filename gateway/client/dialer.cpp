@@ -197,6 +197,7 @@ Dialer::State Dialer::read_greeting() {
       socket_.send(zmq::buffer(kGreetingStart), zmq::send_flags::dontwait);
   }
   const std::string_view mechanism = greeting_->c_str() + kMechanismOffset;
+  is_unknown_server_ = mechanism == "CURVE" && credentials_.is_configured();
   if (mechanism == "CURVE") return refuse(credentials_.why_secure_port_fails(endpoint_));
   if (mechanism == "NULL" && !credentials_.allows_open())
     return refuse(credentials_.why_open_port_fails(endpoint_));

@@ -48,6 +48,8 @@ class Dialer {
   zmq::socket_t take_socket();
   /// Names the cause. REQUIRES: `refused`.
   const std::string& refusal() const { return refusal_; }
+  /// The refusal is that the credentials do not list the server's key.
+  bool is_unknown_server() const { return is_unknown_server_; }
 
  private:
   State start();
@@ -73,6 +75,7 @@ class Dialer {
   zmq::socket_t monitor_;
   std::optional<std::string> greeting_;  // set while socket_ reads it
   std::string refusal_;
+  bool is_unknown_server_ = false;
 };
 
 }  // namespace dkv::client

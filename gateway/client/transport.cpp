@@ -135,6 +135,7 @@ struct Transport::Connection {
   std::optional<Time> replace_by;        // this socket's login or address is out of date
   bool has_failed = false;               // the last attempt to connect or to log in
   std::string refusal;                   // its cause, if that lies in the credentials
+  bool is_unknown_server = false;        // see Dialer
   std::uint64_t bytes_seen = 0;
   Time seen_at{};
   Time moved_at{};
@@ -189,8 +190,9 @@ struct Transport::Connection {
     for (const Unsent& message : unsent) carried_over.push_back(message.id);
   }
 
-  void record_failure(std::string refused_because = {}) {
+  void record_failure(std::string refused_because = {}, bool is_unknown = false) {
     has_failed = true;
+    is_unknown_server = is_unknown;
     refusal = std::move(refused_because);
   }
 
@@ -204,7 +206,7 @@ struct Transport::Connection {
       has_failed = false;
       refusal.clear();
     } else if (state != Dialer::State::dialing) {
-      record_failure(dialer->refusal());
+      record_failure(dialer->refusal(), dialer->is_unknown_server());
       close(now + kReconnectPause);
     }
     return state;
@@ -424,7 +426,12 @@ std::vector<Peer> Transport::take_refusing() {
   return peers;
 }
 
-bool Transport::is_refusing(Peer peer) const { return !state_->connections[peer.value].refusal.empty(); }
+bool Transport::is_refusing(Peer peer) const {
+  const Connection& connection = state_->connections[peer.value];
+  const auto accepts = [](const Connection& other) { return other.refusal.empty() && other.is_connected(); };
+  if (connection.is_unknown_server && std::ranges::any_of(state_->connections, accepts)) return false;
+  return !connection.refusal.empty();
+}
 
 bool Transport::has_failed(Peer peer) const { return state_->connections[peer.value].has_failed; }
 

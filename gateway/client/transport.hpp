@@ -79,7 +79,8 @@ class Transport {
   void log_in_again(Peer peer);
   /// The peers that have refused a login since the last call.
   std::vector<Peer> take_refusing();
-  /// Whether the last login was refused. obstacle() then names the cause.
+  /// Whether the last login was refused. obstacle() then names the cause. An unknown server key does not
+  /// count while another node accepts the credentials: another cluster may have taken over the address.
   bool is_refusing(Peer peer) const;
   /// Whether the last attempt to connect or to log in has failed.
   bool has_failed(Peer peer) const;

@@ -1,5 +1,6 @@
 """A node with data acts on nothing from another cluster, even if that cluster's topology file equals its own."""
 
+import distrikv
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from system_test import SystemTest
 
@@ -66,6 +67,21 @@ class Strangers(SystemTest):
         self.assertFalse(folder.exists())
         self.assert_serves(first, "first")
         self.assert_serves(second, "second")
+
+    def test_a_secure_stranger_makes_a_shard_unavailable_and_the_credentials_stay_valid(self):
+        first, second = self.cluster({"s1": ["b"]}, ["a"], secure=True), self.cluster({"s1": ["b"]}, ["b"], secure=True)
+        first.kill("b")
+        second.kill("b")
+        second.hosts["b"] = first.hosts["b"]
+        second.manage_credentials("issue", "--node", "b", "--host", first.hosts["b"])
+        second.options = ["--new-hosts", f"b={first.hosts['b']}"]
+        second.start("b")
+        second.wait_ready("b")
+        done = first.cli("get", "k", "--timeout=2")
+        self.assertEqual(done.returncode, 3, done.stderr)
+        self.assertIn("unavailable", done.stderr)
+        with distrikv.Client([first.rpc("a")], 2, credentials=first.credentials) as client:
+            self.assertRaises(distrikv.Unavailable, client.get, "k")
 
     def test_replicas_ignore_the_epochs_and_frames_of_another_cluster(self):
         first, second = self.filled("first"), self.filled("second")
