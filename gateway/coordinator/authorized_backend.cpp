@@ -33,6 +33,12 @@ Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
   return audited(authorize(caller_, batch));
 }
 
+Result<void> AuthorizedBackend::admit_again(const Operation& operation) const {
+  if (caller_ == nullptr) return {};
+  const auto present = access_->refresh(caller_);
+  return audited(present ? authorize(*present, operation) : present.error());
+}
+
 Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
   return audited(authorize_watch(caller_, prefix));
 }

@@ -47,6 +47,9 @@ class Backend {
   /// Returns at once. Each request gets one reply by its deadline: a result for each operation, or an error
   /// for all of them. The error overloaded means that nothing ran.
   virtual void submit_to_cluster(std::vector<ClusterRequest> requests) = 0;
+  /// Ends such requests with rpc::Wait early, by their ids. Their replies follow soon: a put's outcome if it
+  /// has one, and unavailable if it never will.
+  virtual void cancel_waits(std::vector<std::uint64_t> request_ids) = 0;
 
   /// A page of the whole cluster's records. Errors: those of Client::scan(); overloaded.
   virtual Result<ScanResult> scan(const ScanOptions& options) = 0;

@@ -56,7 +56,8 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
       clients_(client_options(options),
                std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
       reads_(loop),
-      writes_(loop) {}
+      writes_(loop),
+      waits_(loop) {}
 
 ClientOptions Coordinator::node_client_options() const { return client_options(options_); }
 
@@ -85,10 +86,12 @@ void Coordinator::submit_to_node(std::vector<rpc::Request> requests) { world_.su
 void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
   std::vector<ClusterRequest> reads;
   std::vector<ClusterRequest> writes;
+  std::vector<ClusterRequest> waits;
   for (ClusterRequest& one : requests)
-    (rpc::has_writes(one.request) ? writes : reads).push_back(std::move(one));
+    (one.request.wait ? waits : rpc::has_writes(one.request) ? writes : reads).push_back(std::move(one));
   reads_.submit(std::move(reads));
   writes_.submit(std::move(writes));
+  waits_.submit(std::move(waits));
 }
 
 Result<ScanResult> Coordinator::scan(const ScanOptions& options) {
@@ -106,6 +109,7 @@ void Coordinator::tell_watcher(WatchCommand command) {
 void Coordinator::finish_stop() {
   reads_.stop();
   writes_.stop();
+  waits_.stop();
 }
 
 }  // namespace dkv

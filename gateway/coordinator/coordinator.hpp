@@ -34,6 +34,7 @@ class Coordinator final : public Backend {
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
   void submit_to_node(std::vector<rpc::Request> requests) override;
   void submit_to_cluster(std::vector<ClusterRequest> requests) override;
+  void cancel_waits(std::vector<std::uint64_t> request_ids) override { waits_.cancel(request_ids); }
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return options_.metrics(); }
   Result<std::string> cluster_report() override { return options_.cluster_report(); }
@@ -57,6 +58,7 @@ class Coordinator final : public Backend {
   // only a read can always be repeated.
   RequestLoop reads_;
   RequestLoop writes_;
+  RequestLoop waits_;  // thousands of them must not use up the memory of the others
 };
 
 }  // namespace dkv

@@ -62,6 +62,14 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   if (!refusals.empty()) options_.on_replies(std::move(refusals));
 }
 
+void RequestLoop::cancel(const std::vector<std::uint64_t>& request_ids) {
+  {
+    const std::lock_guard lock(mutex_);
+    incoming_cancels_.insert(incoming_cancels_.end(), request_ids.begin(), request_ids.end());
+  }
+  router_.wake();
+}
+
 void RequestLoop::stop() {
   {
     const std::lock_guard lock(mutex_);
@@ -104,12 +112,16 @@ bool RequestLoop::take_incoming() {
     const auto deadline = pending.call.deadline;
     unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
   }
+  cancelled_waits_ = std::exchange(incoming_cancels_, {});
   return !is_stopped_;
 }
 
 void RequestLoop::turn(Client& client) {
   using Clock = std::chrono::steady_clock;
   for (const auto pending : std::exchange(unstarted_, {})) start(client, pending);
+  for (const std::uint64_t id : cancelled_waits_) {
+    if (const auto wait = waits_.find(id); wait != waits_.end()) client.cancel(wait->second);
+  }
   const auto until = pending_.empty() ? Clock::time_point::max() : pending_.begin()->first;
   for (Completion& completion : client.poll(until)) {
     const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
@@ -149,6 +161,7 @@ void RequestLoop::start(Client& client, PendingMap::iterator pending) {
   entry.ticket = request.atomic ? client.submit_atomically(request.operations, std::move(options))
                                 : client.submit(request.operations, std::move(options));
   by_ticket_.emplace(entry.ticket.value, pending);
+  if (request.wait) waits_[request.request_id] = entry.ticket;
   if (!is_batch) return;
   client.flush();
   router_.flush();
@@ -160,6 +173,7 @@ void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
   }
   const auto entry = pending_.extract(pending);
   pending_bytes_ -= entry.mapped().bytes;
+  if (entry.mapped().call.request.wait) waits_.erase(entry.mapped().call.request.request_id);
   route_reply(entry.mapped().call, std::move(reply), replies_);
 }
 

@@ -33,6 +33,8 @@ class RequestLoop {
 
   /// See Backend::submit_to_cluster(). Any thread.
   void submit(std::vector<ClusterRequest> requests);
+  /// See Backend::cancel_waits(). Any thread.
+  void cancel(const std::vector<std::uint64_t>& request_ids);
   /// Ends unfinished requests as timed out, and refuses later ones. Idempotent.
   void stop();
 
@@ -58,6 +60,7 @@ class RequestLoop {
 
   std::mutex mutex_;
   std::vector<Pending> incoming_;
+  std::vector<std::uint64_t> incoming_cancels_;
   bool is_stopped_ = false;
   std::atomic<std::size_t> pending_bytes_ = 0;
 
@@ -65,6 +68,8 @@ class RequestLoop {
   PendingMap pending_;
   std::vector<PendingMap::iterator> unstarted_;
   std::unordered_map<std::uint64_t, PendingMap::iterator> by_ticket_;
+  std::unordered_map<std::uint64_t, Ticket> waits_;  // by request id
+  std::vector<std::uint64_t> cancelled_waits_;
   std::vector<Ticket> to_cancel_;
   std::vector<rpc::Reply> replies_;
   std::thread thread_;

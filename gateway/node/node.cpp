@@ -441,6 +441,7 @@ class RunningNode final : public Node {
     if (const auto& access = setup_.security.access()) levels.access_refusals = access->refusals();
     levels.http_connections = http_->open().connections;
     levels.http_streams = http_->open().streams;
+    levels.http_waits = http_->open().waits;
     return metrics_page(status.value_or(NodeStatus{}), *options_.measures, levels);
   }
 

@@ -133,6 +133,7 @@ class Silent final : public Backend {
   rpc::Reply call(rpc::Request, std::chrono::milliseconds, Scope) override { return {}; }
   void submit_to_node(std::vector<rpc::Request>) override {}
   void submit_to_cluster(std::vector<ClusterRequest>) override {}
+  void cancel_waits(std::vector<std::uint64_t>) override {}
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
   std::string metrics() override { return {}; }
   Result<std::string> cluster_report() override { return Error{}; }

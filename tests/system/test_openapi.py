@@ -106,7 +106,7 @@ class OpenApiTest(SystemTest):
             self.expect(200, "GET", target, headers={"X-Session": "new"})
             self.expect(304, "GET", target, headers={"If-None-Match": tag})
             self.expect(307, "GET", f"{target}&forward=false", node="c")
-        for target in ("/v1/kv", "/v1/kv?count", "/v1/kv?delimiter=k", "/ui/", "/ui/keys/view.js"):
+        for target in ("/v1/kv", "/v1/kv?count", "/v1/kv?wait=0s", "/v1/kv?delimiter=k", "/ui/", "/ui/keys/view.js"):
             self.expect(200, "GET", target)
         self.expect(304, "GET", "/ui/", headers={"If-None-Match": self.send("GET", "/ui/").headers["ETag"]})
         self.expect(409, "POST", "/v1/kv/k/incr")

@@ -5,6 +5,7 @@
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/pages.hpp"
 #include "messages/no_reply.hpp"
 
@@ -20,18 +21,14 @@ constexpr std::size_t kPrefixRenderCost = 16;
 
 Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
                                                          const Target& target, std::string_view page_origin) {
-  if (const auto none = expect_no_parameters(target); !none) return none.error();
-  auto parsed = read_batch(request.body);
-  if (!parsed) return parsed.error();
-  const auto once = once_id(request.fields);
-  if (!once) return once.error();
+  auto batch = std::make_unique<BatchRequest>();
+  const auto taken = request.method == "POST" ? batch->take_batch(request, target)
+                                              : batch->take_prefix_wait(request, target);
+  if (!taken) return taken.error();
   const auto session = session_of(request.fields);
   if (!session) return session.error();
-  set_once(*parsed, *once);
-  if (const auto allowed = context.backend.admit(*parsed); !allowed) return allowed.error();
+  if (const auto allowed = context.backend.admit(batch->request_); !allowed) return allowed.error();
 
-  auto batch = std::make_unique<BatchRequest>();
-  batch->request_ = std::move(*parsed);
   batch->request_.session = batch->session_ = *session;
   batch->has_writes_ = rpc::has_writes(batch->request_);
   batch->page_origin_ = page_origin;
@@ -41,6 +38,37 @@ Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context,
     batch->answer_bytes_ = std::min(bytes, context.options.max_batch_answer_bytes);
   batch->room_->is_refused = batch->needs_room();
   return batch;
+}
+
+Result<void> BatchRequest::take_batch(const Request& request, const Target& target) {
+  if (auto none = expect_no_parameters(target); !none) return none;
+  auto parsed = read_batch(request.body);
+  if (!parsed) return parsed.error();
+  const auto once = once_id(request.fields);
+  if (!once) return once.error();
+  request_ = std::move(*parsed);
+  set_once(request_, *once);
+  return {};
+}
+
+Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target& target) {
+  if (!request.body.empty()) return no_body_expected();
+  Parameters parameters;
+  if (auto added = parameters.add(target.query, {"prefix", "wait", "keys_only", "read"}); !added)
+    return added;
+  auto waiting = read_waiting(parameters, request);
+  if (!waiting) return waiting.error();
+  const auto keys_only = read_flag(parameters, "keys_only");
+  if (!keys_only) return keys_only.error();
+  waiting_ = std::move(*waiting);
+  keys_only_ = *keys_only;
+  is_head_ = request.method == "HEAD";
+  const std::string* given = parameters.find("prefix");
+  const auto prefix = std::make_shared<const std::string>(given != nullptr ? *given : "");
+  request_.atomic = true;
+  request_.operations.push_back({.key = *prefix, .value = {}, .is_prefix = true});
+  request_.owner = prefix;
+  return {};
 }
 
 bool BatchRequest::reserve() {
@@ -82,18 +110,34 @@ Answer BatchRequest::answer_for(rpc::Reply reply) {
   const bool owns_room = has_writes_ || !std::holds_alternative<Error>(reply.body);
   const auto results = results_of(std::move(reply.body), request_.operations.size());
   if (session_ && reply.session) session_->take(*reply.session);
-  Answer answer = with_session(json_answer(batch_json(request_.operations, results)), session_);
+  Answer answer = with_session(
+      waiting_ ? listing_for(results.front()) : json_answer(batch_json(request_.operations, results)),
+      session_);
   if (owns_room) {
     ByteBudget::Share share = std::move(room_->share);
     // Escapes can multiply the size of smaller values, so such an answer is charged again at its real size.
     if (has_writes_ || room_->value_bytes > 2 * kScanPageBytes) answer.room = std::move(share);
   }
-  if (!request_.atomic) return answer;
+  if (!request_.atomic || waiting_) return answer;
   // An atomic batch has the status of the operation that failed.
   for (const OperationResult& result : results) {
     if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
   }
   if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  return answer;
+}
+
+Answer BatchRequest::listing_for(const OperationResult& result) const {
+  if (result.code != Errc::ok) return answer_to(Error{result.code, result.message});
+  Answer answer{304, "", "", {}};
+  if (!waiting_->known || !waiting_->is_unchanged(result.version)) {
+    auto items = rpc::decode_items(result.value);
+    if (!items) return answer_to(Error{Errc::internal, items.error().message});
+    ScanResult page;
+    page.items = std::move(*items);
+    answer = json_answer(page_json(page, keys_only_));
+  }
+  answer.headers.emplace_back("ETag", etag(result.version));
   return answer;
 }
 

@@ -1,4 +1,5 @@
-// POST /v1/batch in two halves, so that no thread waits for the cluster between them.
+// POST /v1/batch in two halves, so that no thread waits for the cluster between them. GET /v1/kv with `wait`
+// is a batch too: the atomic get of a prefix.
 #pragma once
 
 #include <atomic>
@@ -6,6 +7,7 @@
 #include <string>
 
 #include "gateway/http/context.hpp"
+#include "gateway/http/kv/waiting.hpp"
 
 namespace dkv::http {
 
@@ -25,6 +27,13 @@ class BatchRequest {
   std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
   bool has_writes() const { return has_writes_; }
 
+  /// Null unless it waits for a prefix.
+  Waiting* waiting() const { return waiting_.get(); }
+  const Operation& prefix_get() const { return request_.operations.front(); }
+  /// Gives up the room of a read that will be repeated.
+  void forget_values() { room_ = std::make_shared<Room>(); }
+  bool is_head() const { return is_head_; }
+
   /// What the backend executes, without id and deadline. Requires a successful reserve().
   ClusterRequest cluster_request() const;
   /// Whether finish() would take too long for the event loop.
@@ -39,10 +48,16 @@ class BatchRequest {
     std::atomic<bool> is_refused = false;
   };
 
+  Result<void> take_batch(const Request& request, const Target& target);
+  Result<void> take_prefix_wait(const Request& request, const Target& target);
   Answer answer_for(rpc::Reply reply);
+  Answer listing_for(const OperationResult& result) const;
 
   rpc::Request request_;
   bool has_writes_ = false;
+  std::shared_ptr<Waiting> waiting_;
+  bool keys_only_ = false;
+  bool is_head_ = false;
   std::shared_ptr<Session> session_;
   std::string page_origin_;  // of a page that may read the answer
   ByteBudget* budget_ = nullptr;

@@ -136,6 +136,19 @@ Result<OpCode> operation_of(std::string_view method, std::string_view path) {
                std::string(method) + " applies only to " + paths + "; use PUT to store a value"};
 }
 
+Result<void> take_wait(KeyRequest& asked, const Parameters& parameters, const Request& request) {
+  auto waiting = read_waiting(parameters, request);
+  if (!waiting) return waiting.error();
+  if (!*waiting) return {};
+  asked.waiting = std::move(*waiting);
+  asked.forward = true;
+  if (asked.code == OpCode::get) return {};
+  if (asked.condition.kind != Condition::Kind::missing)
+    return Error{Errc::bad_request, "a PUT can wait only for a free key; add the header If-None-Match: *"};
+  if (!asked.once) asked.once = new_once_id();
+  return {};
+}
+
 Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {
   const OperationKind kind = kind_of(asked.code);
   std::array<std::string_view, 6> names;
@@ -146,11 +159,13 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
   names[count++] = kind.writes ? "ack" : "read";
   if (kind.takes_ttl) names[count++] = "ttl";
   if (kind.takes_ttl && !kind.takes_amount) names[count++] = "lease";
+  if (asked.code == OpCode::get || asked.code == OpCode::put) names[count++] = "wait";
+  if (asked.code == OpCode::put) names[count++] = "waited";
   names[count++] = "forward";
   Parameters parameters;
   if (auto added = parameters.add(target.query, std::span(names).first(count)); !added) return added;
   if (auto taken = take_mode(asked, parameters, request.fields); !taken) return taken;
-  if (!kind.takes_amount) return {};
+  if (!kind.takes_amount) return take_wait(asked, parameters, request);
   asked.amount = 1;
   if (auto taken = take_integer_parameter(parameters, "by", asked.amount); !taken) return taken;
   if (auto taken = take_integer_parameter(parameters, "min", asked.bounds.min); !taken) return taken;
@@ -267,6 +282,7 @@ rpc::Request KeyRequest::request() const {
   request.client_id = once.client_id;
   request.operations.push_back(operation());
   request.session = session;
+  if (waiting) request.wait = waiting->for_primary();
   request.owner = owned;
   return request;
 }

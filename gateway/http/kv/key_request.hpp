@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/waiting.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/target.hpp"
 #include "messages/rpc.hpp"
@@ -54,6 +55,7 @@ struct KeyRequest {
   Preconditions tags{};
   bool checks_tags = false;  // a write whose preconditions do not fit into one Condition
   OnceId once{};
+  std::shared_ptr<Waiting> waiting{};  // null without `wait`
   std::shared_ptr<Session> session{};  // goes up to what the answer shows
   std::string page{};  // the origin of a page that may read the answer
   std::shared_ptr<Owned> owned = std::make_shared<Owned>();

@@ -142,6 +142,10 @@ bool Connection::has_large_body() const {
   return phase_ == Phase::body && (chunked_ || body_bytes_ > kSmallBytes);
 }
 
+Waiting* Connection::waiting() const { return batch_ ? batch_->waiting() : question_->waiting.get(); }
+
+Operation Connection::awaited() const { return batch_ ? batch_->prefix_get() : question_->operation(); }
+
 bool Connection::has_slow_work() const {
   return has_large_body() || (batch_ && reply_ && batch_->is_slow_to_finish(*reply_));
 }

@@ -31,6 +31,7 @@ namespace dkv::http {
 class BatchRequest;
 class Responder;
 struct KeyRequest;
+struct Waiting;
 
 using Clock = std::chrono::steady_clock;
 
@@ -53,6 +54,7 @@ struct Shared {
   ByteBudget answers;                   // large ones, until they are sent
   std::atomic<std::size_t> open{0};     // connections
   std::atomic<std::size_t> streams{0};  // of them, event streams
+  std::atomic<std::size_t> waits{0};    // of them, requests with `wait`
   std::atomic<bool> stopping{false};    // answer what is there, then close
   // Only on a secure node:
   AccessControl* access = nullptr;
@@ -120,6 +122,7 @@ class Connection {
   const std::shared_ptr<const WatchAsked>& watch() const { return watch_; }
   /// There may be something to read. `has_ended`: and the client sends nothing after it.
   void expect_input(bool has_ended);
+  bool has_ended() const { return has_ended_; }
   /// Goes as far as it can. `timed_out`: the last wait's deadline has passed.
   Wait serve(Responder& responder, bool timed_out);
   /// Whether it receives a large body, or has a large batch to render. Others would wait meanwhile.
@@ -130,6 +133,10 @@ class Connection {
   /// What the backend is to be asked, while it waits for that. Requires that batch() is null.
   KeyRequest& question() { return *question_; }
   BatchRequest* batch() { return batch_.get(); }
+  /// Null unless that request has the parameter `wait`.
+  Waiting* waiting() const;
+  /// The operation of such a request.
+  Operation awaited() const;
   /// The reply to it: serve() goes on from there.
   void take(rpc::Reply reply) { reply_ = std::move(reply); }
 

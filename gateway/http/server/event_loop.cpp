@@ -36,6 +36,8 @@ constexpr std::chrono::milliseconds kForwardSlack{500};
 constexpr std::size_t kMostReads = 64;
 /// Reads that take longer are waiting in their shard, within its memory, and must not delay the others.
 constexpr std::chrono::milliseconds kReadWindow{5};
+/// How often a secure node looks for changed users while requests wait.
+constexpr std::chrono::milliseconds kWaitReview{250};
 /// How often the sockets are looked at before requests that have come are handed on.
 constexpr int kMostRounds = 8;
 
@@ -145,6 +147,7 @@ std::chrono::nanoseconds EventLoop::patience() {
   if (!writes_.empty()) until = std::min(until, gathers_until_);
   if (!waiting_reads_.empty()) until = std::min(until, read_window_ends_);
   if (!waiting_batches_.empty()) until = std::min(until, refuses_batches_at_);
+  if (shared_.access != nullptr && shared_.waits != 0) until = std::min(until, Clock::now() + kWaitReview);
   if (!next_turn_.empty() || may_submit() || !mailbox_.may_sleep()) return 0ns;
   if (until == Clock::time_point::max()) return -1ns;
   return std::clamp<std::chrono::nanoseconds>(until - Clock::now(), 0ns, 1min);
@@ -152,8 +155,12 @@ std::chrono::nanoseconds EventLoop::patience() {
 
 void EventLoop::read_mail() {
   mailbox_.read(mail_);
+  const std::uint64_t generation = shared_.access != nullptr ? shared_.access->generation() : 0;
+  if (std::exchange(reviewed_generation_, generation) != generation) review_waits();
   for (auto& reply : mail_.replies) answer(std::move(reply));
   mail_.replies.clear();
+  for (const std::uint64_t watch : mail_.news) on_news(watch);
+  mail_.news.clear();
   if (mail_.stops && !std::exchange(stops_, true)) close_all_but_asking();
   for (auto& [connection, wait] : mail_.connections) {
     // What happened while it was away was told to nobody: it is told anew.
@@ -272,7 +279,8 @@ void EventLoop::on_events(int fd, std::uint32_t events) {
     held->connection->expect_input((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
   const bool is_only_input = events != 0 && (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
   if (is_only_input && held->awaits == Wait::For::output) return;
-  if (held->question == 0) serve(held, false);
+  if (held->question == 0) return serve(held, false);
+  if (held->waiting != nullptr && held->connection->has_ended()) review_wait(held);
 }
 
 void EventLoop::serve(List::iterator held, bool timed_out) {
@@ -317,6 +325,7 @@ void EventLoop::expire(Clock::time_point now) {
 
 void EventLoop::close_all_but_asking() {
   listener_.close();
+  review_waits();
   while (!idle_.empty()) let_go(idle_.begin());
   for (auto held = busy_.begin(); held != busy_.end();) {
     const auto one = held++;
@@ -327,11 +336,13 @@ void EventLoop::close_all_but_asking() {
 // ---- questions to the backend ----
 
 void EventLoop::ask(List::iterator held) {
-  if (held->connection->batch() != nullptr) return ask_batch(held);
+  const bool waits = held->connection->waiting() != nullptr;
+  if (held->connection->batch() != nullptr) return waits ? begin_wait(held) : ask_batch(held);
   if (auto names = api_.shard_names().question()) {
     names->request_id = kNamesQuestion;
     questions_.push_back(std::move(*names));  // before the other: its reply comes first
   }
+  if (waits) return begin_wait(held);
   number(*held);
   held->is_passed_on = false;
   if (!kind_of(held->connection->question().code).writes) {
@@ -374,10 +385,10 @@ void EventLoop::resume_batches() {
 
 /// A single key comes here after the node has said that another one has it, and so that nothing was done: it
 /// is still done once at most.
-void EventLoop::pass_on(List::iterator held) {
+void EventLoop::pass_on(List::iterator held, Clock::time_point timeout_from) {
   number(*held);
   held->is_passed_on = true;
-  await(held, Clock::now() + options_.call_timeout + kForwardSlack, false);
+  await(held, timeout_from + options_.call_timeout + kForwardSlack, false);
   add_forward(*held);
 }
 
@@ -433,6 +444,7 @@ void EventLoop::submit() {
   }
   resume_batches();
   hand_over(forwards_, &Backend::submit_to_cluster);
+  if (!cancelled_waits_.empty()) backend_.cancel_waits(std::exchange(cancelled_waits_, {}));
 }
 
 template <class Requests>
@@ -450,13 +462,20 @@ void EventLoop::hand_over(Requests& requests, void (Backend::*send)(Requests)) {
 }
 
 bool EventLoop::may_submit() const {
-  return !questions_.empty() || !forwards_.empty() || (reads_ < kMostReads && !waiting_reads_.empty());
+  return !questions_.empty() || !forwards_.empty() || !cancelled_waits_.empty() ||
+         (reads_ < kMostReads && !waiting_reads_.empty());
+}
+
+/// The connection that has the question's descriptor now, or the end of busy_.
+EventLoop::List::iterator EventLoop::holder_of(std::uint64_t question) {
+  const auto found = held_.find(static_cast<int>(question & ((1U << kDescriptorBits) - 1)));
+  return found == held_.end() || found->second->question == 0 ? busy_.end() : found->second;
 }
 
 /// Who waits for the reply to a question; the end of busy_ when nobody does any more.
 EventLoop::List::iterator EventLoop::asker(std::uint64_t question) {
-  const auto found = held_.find(static_cast<int>(question & ((1U << kDescriptorBits) - 1)));
-  return found == held_.end() || found->second->question != question ? busy_.end() : found->second;
+  const auto held = holder_of(question);
+  return held != busy_.end() && held->question == question ? held : busy_.end();
 }
 
 void EventLoop::answer(rpc::Reply reply) {
@@ -466,13 +485,14 @@ void EventLoop::answer(rpc::Reply reply) {
   }
   const auto held = asker(reply.request_id);
   if (held == busy_.end()) return;  // it comes too late
+  if (held->waiting != nullptr && goes_on_waiting(held, reply)) return;
   if (held->connection->batch() == nullptr) {
     end_read(*held);
     KeyRequest& asked = held->connection->question();
     if (asked.session && reply.session) asked.session->take(*reply.session);
     if (!held->is_passed_on && KeyApi::must_forward(asked, reply)) return pass_on(held);
     if (asked.prepare_next_attempt(reply)) return ask_again(*held);
-    if (kind_of(asked.code).writes) ++answered_writes_;
+    if (kind_of(asked.code).writes && !asked.waiting) ++answered_writes_;
   }
   held->question = 0;
   held->connection->take(std::move(reply));
@@ -481,6 +501,8 @@ void EventLoop::answer(rpc::Reply reply) {
 
 /// Without a reply in time.
 void EventLoop::give_up(List::iterator held) {
+  if (const Waiting* waiting = held->waiting; waiting != nullptr && !waiting->is_asking)
+    return waiting->ended ? answer({held->question, *waiting->ended}) : ask_waiting(held);
   const BatchRequest* batch = held->connection->batch();
   const bool has_writes =
       batch != nullptr ? batch->has_writes() : kind_of(held->connection->question().code).writes;

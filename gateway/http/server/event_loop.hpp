@@ -46,6 +46,8 @@ class EventLoop {
   void add(ConnectionPtr connection, const Wait& wait) { mailbox_.add(std::move(connection), wait); }
   /// Any thread: what the backend has replied to what it was given.
   void take(std::vector<rpc::Reply> replies) { mailbox_.add(std::move(replies)); }
+  /// The watcher's thread. False if the watch is not one of a waiting request.
+  bool tell(const WatchNews& news);
   /// Has the listener and every connection closed that has no request under way, the others after their
   /// answers. Never waits. Idempotent; one thread at a time.
   void stop();
@@ -62,6 +64,8 @@ class EventLoop {
     bool is_idle = false;
     Wait::For awaits = Wait::For::input;
     std::uint64_t stranger = 0;  // its key in strangers_
+    Waiting* waiting = nullptr;  // the connection's, until the request is answered
+    bool is_probed = false;      // by TCP keepalive
   };
   using List = std::list<Held>;
   /// A batch that waits for memory for its answer.
@@ -94,13 +98,14 @@ class EventLoop {
   void ask(List::iterator held);
   void ask_batch(List::iterator held);
   void resume_batches();
-  void pass_on(List::iterator held);
+  void pass_on(List::iterator held, Clock::time_point timeout_from = Clock::now());
   void ask_again(Held& held);
   void add_forward(const Held& held);
   void end_read(Held& held);
   void submit_reads();
   void number(Held& held);
   rpc::Request question_of(const Held& held) const;
+  List::iterator holder_of(std::uint64_t question);
   List::iterator asker(std::uint64_t question);
   bool may_submit() const;
   void submit();
@@ -108,6 +113,16 @@ class EventLoop {
   void hand_over(Requests& requests, void (Backend::*send)(Requests));
   void answer(rpc::Reply reply);
   void give_up(List::iterator held);
+
+  // In event_loop_waits.cpp.
+  void begin_wait(List::iterator held);
+  void ask_waiting(List::iterator held);
+  bool goes_on_waiting(List::iterator held, rpc::Reply& reply);
+  void watch_prefix(List::iterator held);
+  void on_news(std::uint64_t watch);
+  std::optional<Error> why_end_wait(const Held& held) const;
+  void review_wait(List::iterator held);
+  void review_waits();
 
   Descriptor listener_;
   Shared& shared_;
@@ -140,6 +155,8 @@ class EventLoop {
   Clock::time_point read_window_ends_;
   std::deque<WaitingBatch> waiting_batches_;
   Clock::time_point refuses_batches_at_;  // unless one of them gets its memory first
+  std::vector<std::uint64_t> cancelled_waits_;  // to be submitted after forwards_
+  std::uint64_t reviewed_generation_ = 0;       // of the AccessControl
   std::uint64_t last_question_ = 0;
   bool stops_ = false;
   bool ends_ = false;

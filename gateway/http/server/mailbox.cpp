@@ -26,6 +26,12 @@ void Mailbox::add(ConnectionPtr connection, const Wait& wait) {
   ring();
 }
 
+void Mailbox::add_news(std::uint64_t watch) {
+  const std::lock_guard lock(mutex_);
+  mail_.news.push_back(watch);
+  ring();
+}
+
 void Mailbox::stop() {
   const std::lock_guard lock(mutex_);
   mail_.stops = true;
@@ -49,6 +55,7 @@ void Mailbox::read(Mail& mail) {
   sleeps_ = is_new_ = false;
   mail.replies.swap(mail_.replies);
   mail.connections.swap(mail_.connections);
+  mail.news.swap(mail_.news);
   mail.stops = mail_.stops;
   mail.ends = mail_.ends;
 }

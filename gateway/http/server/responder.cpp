@@ -28,6 +28,7 @@ Responder::Outcome Responder::respond(const Request& request, std::string_view c
   if (route == nullptr)
     return may_wait() ? run_httplib(request, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};
+  if (is_prefix_wait(request, *target)) return begin_batch(request, *target, connection, output);
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
     return begin_key(request, *target, connection, output);
@@ -61,7 +62,7 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
   } catch (const std::exception&) {
     refusal = failed_inside();
   }
-  append_answer(refusal, false, connection, date_.now(), output);
+  append_answer(refusal, request.method == "HEAD", connection, date_.now(), output);
   return {};
 }
 
@@ -88,7 +89,7 @@ Responder::Outcome Responder::finish(const KeyRequest& asked, rpc::Reply& reply,
 
 Responder::Outcome Responder::finish(BatchRequest& batch, rpc::Reply& reply, std::string_view connection,
                                      std::string& output) {
-  return finish_with([&] { return batch.finish(std::move(reply)); }, false, connection, output);
+  return finish_with([&] { return batch.finish(std::move(reply)); }, batch.is_head(), connection, output);
 }
 
 void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output) {

@@ -168,7 +168,7 @@ void HttpServer::stop() {
 }
 
 void HttpServer::tell(const WatchNews& news) {
-  if (impl_->streams_) impl_->streams_->tell(news);
+  if (impl_->loop_ && !impl_->loop_->tell(news)) impl_->streams_->tell(news);
 }
 
 void HttpServer::announce(const Topology& topology) {
@@ -181,6 +181,8 @@ void HttpServer::take(std::vector<rpc::Reply> replies) {
 
 std::uint16_t HttpServer::port() const { return impl_->port_; }
 
-HttpServer::Open HttpServer::open() const { return {impl_->shared_.open, impl_->shared_.streams}; }
+HttpServer::Open HttpServer::open() const {
+  return {impl_->shared_.open, impl_->shared_.streams, impl_->shared_.waits};
+}
 
 }  // namespace dkv

@@ -82,6 +82,7 @@ class HttpServer {
   struct Open {
     std::size_t connections = 0;
     std::size_t streams = 0;  // of them
+    std::size_t waits = 0;    // likewise: requests with `wait`
   };
   Open open() const;
 

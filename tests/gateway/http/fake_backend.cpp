@@ -100,6 +100,18 @@ void FakeBackend::submit_to_cluster(std::vector<ClusterRequest> requests) {
   if (on_replies) on_replies(std::move(replies));
 }
 
+void FakeBackend::cancel_waits(std::vector<std::uint64_t> request_ids) {
+  std::vector<rpc::Reply> replies;
+  for (const std::uint64_t id : request_ids) {
+    const std::lock_guard lock(mutex_);
+    if (std::erase_if(forwarded_, [&](const auto& call) { return call.request.request_id == id; }) == 0)
+      continue;
+    --waiting_;
+    replies.push_back({id, Error{Errc::unavailable, "cancelled"}});
+  }
+  on_replies(std::move(replies));
+}
+
 rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
   std::vector<OperationResult> results;
   for (const auto& operation : request.operations) results.push_back(perform(operation));
@@ -184,12 +196,12 @@ void FakeBackend::hold() {
   held_ = true;
 }
 
-void FakeBackend::release() {
+void FakeBackend::release(bool holds_next) {
   std::vector<rpc::Reply> replies;
   std::vector<ClusterRequest> forwarded;
   {
     const std::lock_guard lock(mutex_);
-    held_ = false;
+    held_ = holds_next;
     changed_.notify_all();
     forwarded.swap(forwarded_);
     waiting_ -= static_cast<int>(submitted_.size() + forwarded.size());

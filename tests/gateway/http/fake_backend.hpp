@@ -24,6 +24,8 @@ class FakeBackend : public Backend {
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
   void submit_to_node(std::vector<rpc::Request> requests) override;
   void submit_to_cluster(std::vector<ClusterRequest> requests) override;
+  /// Refuses those that are held.
+  void cancel_waits(std::vector<std::uint64_t> request_ids) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return "up 1\n"; }
   Result<std::string> cluster_report() override;
@@ -45,7 +47,8 @@ class FakeBackend : public Backend {
 
   /// From here on operations and scans wait, until release().
   void hold();
-  void release();
+  /// With `holds_next`, later operations wait again.
+  void release(bool holds_next = false);
   /// Returns once `count` operations are waiting.
   void await_held(int count);
 

@@ -118,6 +118,15 @@ class OpenApi : public SecureServerTest {
     return all;
   }
 
+  /// The fake backend neither waits nor reads prefixes.
+  void add_wait(Question& asked, const std::string& time) {
+    if (asked.method == "PUT") asked.fields = "If-None-Match: *\r\n";
+    if (asked.target.starts_with("/v1/kv?"))
+      backend.answers_all =
+          OperationResult{Errc::ok, false, {Epoch{1}, Seq{1}}, rpc::encode_items({}), 0, {}, {}};
+    if (!time.empty()) asked.target += separator(asked.target) + "wait=" + time;
+  }
+
   static bool is_of_the_layout(const std::string& path) {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
            path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/") ||
@@ -176,6 +185,7 @@ class OpenApi : public SecureServerTest {
     auto asked = question(path, method, status == "307" ? foreign : status == "201" ? "new-" + key : key);
     if (status == "404" && path == "/v1/users/{user}") asked.target = "/v1/users/ghost";
     if (status == "201" && method == "put") asked.target = "/v1/kv/" + key_of_shard("delhi", "new");
+    if (path == "/v1/kv" && (status == "304" || status == "413")) add_wait(asked, "0s");
     if (status == "304") asked.fields = "If-None-Match: " + ask(asked).header("etag") + "\r\n";
     if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
@@ -299,6 +309,8 @@ TEST_F(OpenApi, DescribesEveryOperationOfTheTable) {
     if (kind.takes_amount) expected["by"] = expected["min"] = expected["max"] = false;
     if (kind.takes_ttl) expected["ttl"] = false;
     if (kind.takes_ttl && !kind.takes_amount) expected["lease"] = false;
+    if (code == OpCode::get || code == OpCode::put) expected["wait"] = false;
+    if (code == OpCode::put) expected["waited"] = false;
     std::map<std::string, bool> is_required;
     for (const Json& one : parameters(path, method)) {
       if (one.at("in") == "query")
@@ -353,9 +365,11 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
       if (name == "ID") ServerTest::ask("LOCK", "/v1/files/" + key, R"({"ID":"lock-1"})");
       auto asked = question(path, method, key);
       if (name == "lease" || name == "ttl") asked.target = asked.target.substr(0, asked.target.find("?ttl="));
+      if (name.starts_with("wait")) add_wait(asked, name == "waited" ? "1h" : "");
       if (!is_needed_with_others(name))
         asked.target += separator(asked.target) + name + "=" + text_of(one.at("example"));
       EXPECT_LT(ask(asked).status, 400);
+      backend.answers_all.reset();
     }
   });
 }

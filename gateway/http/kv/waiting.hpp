@@ -1,0 +1,45 @@
+// The parameter `wait`: how long a request waits, and for what. server/event_loop_waits.cpp carries it out.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/server/target.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv::http {
+
+struct Waiting {
+  std::chrono::steady_clock::time_point until;
+  Caller caller;
+  std::uint64_t waited_ms = 0;  // by earlier requests of the client, which count in a put's queue
+  std::optional<Tags> known{};  // a read's If-None-Match
+  Position seen{};              // the version for which a primary parks a get
+
+  // The event loop's own.
+  bool is_asking = false;        // the backend owes a reply
+  std::uint64_t watch = 0;       // of a prefix, once it was found unchanged
+  bool is_stale = false;         // the watch has told something since the last read began
+  std::optional<Error> ended{};  // why it must end before its time
+
+  /// Whether a read that finds this version, or ETag, goes on waiting. Zero: missing, or empty.
+  bool is_unchanged(Position present) const;
+  /// For the time that is left.
+  std::shared_ptr<const rpc::Wait> for_primary() const;
+};
+
+/// Null without the parameter. Errors: bad_request.
+Result<std::shared_ptr<Waiting>> read_waiting(const Parameters& parameters, const Request& request);
+
+/// Whether it is GET or HEAD /v1/kv with the parameter. Other scans need a thread.
+bool is_prefix_wait(const Request& request, const Target& target);
+
+/// An idempotency key for a waiting put that has none (K2). Any thread.
+OnceId new_once_id();
+
+}  // namespace dkv::http
