@@ -98,6 +98,12 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     if (auto allowed = authorize(message.request.caller, message.request); !allowed)
       return reply(std::move(message.origin), {id, allowed.error()}, out);
   }
+  if (message.request.wait) {
+    if (auto valid = rpc::check_wait(message.request); !valid)
+      return reply(std::move(message.origin), {id, valid.error()}, out);
+    if (auto enabled = check_enabled(*topology_, message.request); !enabled)
+      return reply(std::move(message.origin), {id, not_enabled(enabled.error())}, out);
+  }
   switch (message.request.type) {
     case rpc::Type::operations:
       return message.request.atomic ? route_atomic(std::move(message), out) : route(std::move(message), out);
@@ -143,10 +149,6 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
   }
   if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
-  if (request.wait) {
-    if (auto valid = rpc::check_wait(request); !valid) return valid;
-    if (auto enabled = check_enabled(*topology_, request); !enabled) return not_enabled(enabled.error());
-  }
   return check_alone(operation, max_value_bytes_);
 }
 

@@ -150,6 +150,31 @@ TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
   }
 }
 
+TEST_F(Router, RefusesAWaitThatCannotBeServedAndRedirectsOthers) {
+  const auto wait = [&](rpc::Request request, const rpc::Wait& how = {}) {
+    request.wait = std::make_shared<const rpc::Wait>(how);
+    ask(std::move(request));
+    return world_.said<ClientReply>();
+  };
+  const auto expect_refusal = [](const ClientReply& reply, const char* cause) {
+    ASSERT_EQ(error_of(reply), Errc::bad_request) << cause;
+    EXPECT_NE(std::get<Error>(reply.reply.body).message.find(cause), std::string::npos) << cause;
+  };
+  auto next = std::make_shared<Topology>(*topology_);
+  world_.tell(TopologyChanged{next});
+  expect_refusal(wait(get("k")), "distrikv enable transactions");
+  next->transactions = true;
+  EXPECT_EQ(result_of(wait(get(key_of(kFar)))).code, Errc::moved);
+  expect_refusal(wait(get("k"), {.wait_ms = rpc::kMaxWaitMs + 1}), "1 h");
+  expect_refusal(wait(get("k"), {.park_ms = 0}), "park_ms");
+  expect_refusal(wait(get("k"), {.withdraws = true}), "withdrawn");
+  expect_refusal(wait(request_of({{OpCode::get, {"a", ""}}, {OpCode::get, {"b", ""}}})), "one operation");
+  rpc::Request acquisition = put("k", "v");
+  expect_refusal(wait(acquisition), "missing");
+  acquisition.operations.front().condition.kind = Condition::Kind::missing;
+  expect_refusal(wait(acquisition), "idempotency key");  // K2
+}
+
 TEST_F(Router, PutsResultsTogetherInTheOrderAsked) {
   ask(request_of({{OpCode::get, {key_of(kNear), ""}},
                   {OpCode::get, {key_of(kFar), ""}},
