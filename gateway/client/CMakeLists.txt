@@ -3,6 +3,7 @@ dkv_library(dkv_client
           batch.cpp batch_table.cpp client.cpp cluster.cpp credentials_source.cpp dialer.cpp dispatcher.cpp flight_table.cpp
           http_connection.cpp http_requester.cpp pending_batches.cpp questions.cpp recovery.cpp reply_handler.cpp retry_queue.cpp
           route_table.cpp scan_round.cpp sender.cpp topology_source.cpp transaction.cpp watch.cpp watch_nodes.cpp
+          lease.cpp renewer.cpp wait.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 add_library(distrikv::client ALIAS dkv_client)
@@ -13,7 +14,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
 endif()
 # find_package(distrikv) gives distrikv::client. The headers keep their paths, below a folder of ours.
 install(TARGETS dkv_client dkv_topology dkv_messages ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
-foreach(header gateway/client/client.hpp gateway/client/options.hpp gateway/client/transaction.hpp gateway/client/watch.hpp
+foreach(header gateway/client/client.hpp gateway/client/lease.hpp gateway/client/options.hpp gateway/client/transaction.hpp gateway/client/watch.hpp
     messages/ids.hpp messages/lease.hpp messages/limits.hpp messages/once.hpp messages/operation.hpp messages/reserved/keys.hpp messages/result.hpp
     messages/rpc.hpp messages/scan.hpp messages/session.hpp messages/status.hpp messages/user.hpp topology/topology.hpp)
   cmake_path(GET header PARENT_PATH folder)

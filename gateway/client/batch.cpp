@@ -41,6 +41,7 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
     // Most writes, whose texts are empty and stay so.
     kept.created = result.created;
     kept.version = result.version;
+    kept.ttl_ms = result.ttl_ms;
   } else {
     kept = std::move(result);
   }

@@ -8,12 +8,21 @@
 #include <string>
 #include <vector>
 
+#include "gateway/client/batch_wait.hpp"
 #include "gateway/client/login_grace.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/client/transport.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv::client {
+
+/// So that a clock's range is enough for any timeout.
+inline constexpr std::chrono::milliseconds kLongestTimeout = std::chrono::hours(24 * 365 * 100);
+
+/// Whether it needs an idempotency number to be sent again. Operations on leases do not.
+inline bool is_unsafe_to_repeat(const Operation& operation) {
+  return writes(operation) && !is_on_lease(operation.code);
+}
 
 struct Target {
   Peer peer;
@@ -56,6 +65,7 @@ struct Batch {
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
   std::size_t replies = 0;             // to those flights
   std::uint64_t next_number = 0;       // the client's next automatic number when it began
+  std::unique_ptr<BatchWait> wait;     // null unless it waits
 
   // BatchTable's own.
   Ticket ticket;

@@ -28,9 +28,25 @@ Batch& BatchTable::begin() {
   return batch;
 }
 
-void BatchTable::end(Batch& batch) {
+void BatchTable::unlink(Batch& batch) {
+  if (batch.wait) {
+    waits_.erase({batch.deadline, &batch});
+    return;
+  }
   (batch.older == nullptr ? oldest_ : batch.older->younger) = batch.younger;
   (batch.younger == nullptr ? youngest_ : batch.younger->older) = batch.older;
+}
+
+void BatchTable::set_wait(Batch& batch, const BatchWait& wait, Time deadline) {
+  unlink(batch);
+  batch.wait = std::make_unique<BatchWait>(wait);
+  batch.deadline = deadline;
+  waits_.emplace(deadline, &batch);
+}
+
+void BatchTable::end(Batch& batch) {
+  unlink(batch);
+  batch.wait.reset();
   const std::size_t slot = slot_of(batch.ticket);
   batch.ticket = {};
   batch.session.reset();

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <vector>
 
 #include "gateway/client/batch.hpp"
@@ -21,12 +22,19 @@ class BatchTable {
   /// end().
   Batch& begin();
   void end(Batch& batch);
+  /// Makes it a waiting batch, whose deadline is out of the others' order, or changes that deadline.
+  void set_wait(Batch& batch, const BatchWait& wait, Time deadline);
   /// nullptr when it has ended.
   Batch* find(Ticket ticket);
   bool contains(Ticket ticket) const;
-  /// nullptr when there is none.
+  /// Of those that do not wait. nullptr when there is none.
   Batch* oldest() const { return oldest_; }
-  bool empty() const { return oldest_ == nullptr; }
+  /// The one with the earliest deadline. nullptr when there is none.
+  Batch* most_urgent() const {
+    if (waits_.empty() || (oldest_ != nullptr && oldest_->deadline <= waits_.begin()->first)) return oldest_;
+    return waits_.begin()->second;
+  }
+  bool empty() const { return size() == 0; }
   std::size_t size() const { return slots_.size() - free_.size(); }
   /// No more can begin.
   bool is_full() const { return size() == std::size_t{1} << kSlotBits; }
@@ -36,11 +44,14 @@ class BatchTable {
   static constexpr unsigned kSlotBits = 24;
   static std::size_t slot_of(Ticket ticket) { return ticket.value & ((1U << kSlotBits) - 1); }
 
+  void unlink(Batch& batch);
+
   std::deque<Batch> slots_;
   std::vector<std::uint32_t> free_;  // of them
   std::uint64_t begun_ = 0;
   Batch* oldest_ = nullptr;
   Batch* youngest_ = nullptr;
+  std::set<std::pair<Time, Batch*>> waits_;  // by deadline; they are not in the list
 };
 
 }  // namespace dkv::client

@@ -16,9 +16,6 @@ using client::Clock;
 using client::Time;
 
 namespace {
-// So that a clock's range is enough for any time-out.
-constexpr std::chrono::milliseconds kLongestWait = std::chrono::hours(24 * 365);
-
 // The random pause before a transaction reruns is at most this long. The limit doubles each time.
 constexpr std::chrono::milliseconds kFirstRerunPause{4};
 constexpr std::chrono::milliseconds kLongestRerunPause{128};
@@ -31,6 +28,16 @@ Result<Body> body_of(Result<rpc::Reply> answer) {
   if (!answer) return answer.error();
   if (auto* body = std::get_if<Body>(&answer->body)) return std::move(*body);
   return Error{Errc::internal, "the node sent an unexpected reply"};
+}
+
+Result<PutResult> put_result(OperationResult result) {
+  if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
+  return PutResult{result.version, result.created};
+}
+
+Result<TouchResult> touch_result(OperationResult result) {
+  if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
+  return TouchResult{result.version};
 }
 
 rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool with_trust = false) {
@@ -67,7 +74,7 @@ std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
 }  // namespace
 
 Client::Client(ClientOptions options)
-    : deadline_(options.deadline), dispatcher_(std::make_unique<client::Dispatcher>(std::move(options))) {}
+    : deadline_(options.deadline), dispatcher_(std::make_shared<client::Dispatcher>(std::move(options))) {}
 Client::~Client() = default;
 Client::Client(Client&&) noexcept = default;
 Client& Client::operator=(Client&&) noexcept = default;
@@ -88,15 +95,22 @@ Result<RecordResult> Client::get_record(std::string_view key, CallOptions option
   OperationResult result = run(operation, std::move(options));
   if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
   return RecordResult{{std::move(result.value), result.version, result.ttl_ms},
-                      result.content_type ? *result.content_type : ""};
+                      result.content_type ? *result.content_type : "",
+                      parse_lease(result.lease()).value_or(LeaseId{})};
 }
 
 Result<PutResult> Client::put(std::string_view key, std::string_view value, Condition condition, Ttl ttl,
                               CallOptions options, std::string_view content_type) {
-  OperationResult result =
-      run({OpCode::put, key, value, true, condition, 0, ttl, 0, content_type}, std::move(options));
-  if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
-  return PutResult{result.version, result.created};
+  return put_result(
+      run({OpCode::put, key, value, true, condition, 0, ttl, 0, content_type}, std::move(options)));
+}
+
+Result<PutResult> Client::put_with_lease(std::string_view key, std::string_view value, const LeaseId& lease,
+                                         Condition condition, CallOptions options,
+                                         std::string_view content_type) {
+  Operation operation{OpCode::put, key, value, true, condition, 0, {}, 0, content_type};
+  operation.attach(lease);
+  return put_result(run(operation, std::move(options)));
 }
 
 Result<RemoveResult> Client::remove(std::string_view key, Condition condition, CallOptions options) {
@@ -106,9 +120,14 @@ Result<RemoveResult> Client::remove(std::string_view key, Condition condition, C
 }
 
 Result<TouchResult> Client::touch(std::string_view key, Ttl ttl, CallOptions options, Condition condition) {
-  OperationResult result = run({OpCode::touch, key, {}, false, condition, 0, ttl}, std::move(options));
-  if (result.code != Errc::ok) return Error{result.code, std::move(result.message)};
-  return TouchResult{result.version};
+  return touch_result(run({OpCode::touch, key, {}, false, condition, 0, ttl}, std::move(options)));
+}
+
+Result<TouchResult> Client::touch_with_lease(std::string_view key, const LeaseId& lease, CallOptions options,
+                                             Condition condition) {
+  Operation operation{OpCode::touch, key, {}, false, condition};
+  operation.attach(lease);
+  return touch_result(run(operation, std::move(options)));
 }
 
 Result<IncrementResult> Client::increment(std::string_view key, std::int64_t amount, CallOptions options,
@@ -137,7 +156,7 @@ Result<void> Client::run_transaction(const std::function<Result<void>(Transactio
   CallOptions each;
   each.ack = options.ack;
   each.session = options.session;
-  const Time until = Clock::now() + std::min(timeout, kLongestWait);
+  const Time until = Clock::now() + std::min(timeout, client::kLongestTimeout);
   for (auto pause = kFirstRerunPause;; pause = std::min(2 * pause, kLongestRerunPause)) {
     Transaction transaction(*this, each);
     Result<void> done = transaction.run(function);
@@ -177,7 +196,7 @@ Result<Completion> Client::wait_any(std::chrono::milliseconds timeout) {
 
 Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& completion) {
   if (dispatcher_->take_any(completion)) return {};  // without a look at the clock
-  const Time until = Clock::now() + std::min(timeout, kLongestWait);
+  const Time until = Clock::now() + std::min(timeout, client::kLongestTimeout);
   for (bool is_first = true;; is_first = false) {
     if (dispatcher_->take_any(completion)) return {};
     if (!dispatcher_->has_pending())

@@ -14,9 +14,10 @@
 // - unauthenticated: the credentials are unreadable, or nodes have refused them for a second. The message
 //   names the cause, and nothing was done.
 //
-// Not thread-safe, and without a thread of its own: make one Client per thread. Progress happens only inside
-// its calls; a batch that was submitted waits for its answer, and for its retries, until the next wait. Not
-// to be used in a child after fork(). All clients of a process share one ZeroMQ context with one I/O thread.
+// Not thread-safe: make one Client per thread. Only leases and locks use a background thread. All other
+// progress happens inside its calls; a batch that was submitted waits for its answer, and for its retries,
+// until the next wait. Not to be used in a child after fork(). All clients of a process share one ZeroMQ
+// context with one I/O thread.
 #pragma once
 
 #include <chrono>
@@ -27,6 +28,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "gateway/client/lease.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/client/transaction.hpp"
 #include "messages/result.hpp"
@@ -49,6 +51,12 @@ struct GetResult {
 
 struct RecordResult : GetResult {
   std::string content_type;  // empty: none
+  LeaseId lease{};           // false: none
+};
+
+struct PrefixResult {
+  std::vector<rpc::ScanItem> items;  // in key order
+  Position etag;                     // zero if there are none
 };
 
 struct PutResult {
@@ -102,6 +110,34 @@ class Client {
   /// a condition it is condition_failed.
   Result<TouchResult> touch(std::string_view key, Ttl ttl, CallOptions options = {},
                             Condition condition = {});
+
+  /// Like put() and touch(), but the key is deleted when the lease ends. In a batch, use Operation::attach().
+  /// Errors: also lease_ended.
+  Result<PutResult> put_with_lease(std::string_view key, std::string_view value, const LeaseId& lease,
+                                   Condition condition = {}, CallOptions options = {},
+                                   std::string_view content_type = {});
+  Result<TouchResult> touch_with_lease(std::string_view key, const LeaseId& lease, CallOptions options = {},
+                                       Condition condition = {});
+
+  /// Creates a lease of 2 s to 24 h, and renews it in the background.
+  Result<Lease> lease(std::chrono::milliseconds ttl);
+  /// Creates a lease that the caller renews. It is in the slot of `key`, by default in a random durable one.
+  Result<LeaseId> grant_lease(std::chrono::milliseconds ttl, std::string_view key = {});
+  /// Errors of both: lease_ended. A revocation that had to be sent again may report that too.
+  Result<void> renew_lease(const LeaseId& id);
+  Result<void> revoke_lease(const LeaseId& id);
+
+  /// Waits until the key is free and all earlier waiters have had it, and creates it. The result is held().
+  /// After an error no lock stays, unless the cluster cannot be reached: then it expires.
+  /// Errors: condition_failed at the timeout; aborted if it was cancelled.
+  Result<Lock> lock(std::string_view key, const LockOptions& options = {});
+
+  /// Waits while the key has this version, or with zero while it is missing. Returns the current record, also
+  /// at the timeout. It may skip versions. Submitted batches go on meanwhile. Errors: not_found.
+  Result<RecordResult> wait(std::string_view key, Position version, std::chrono::milliseconds timeout);
+  /// The same for all keys with the prefix, which it reads atomically. It also uses the nodes' HTTP ports.
+  /// Submitted batches go on only during its reads. Errors: too_large for more than 1,000 keys or 4 MiB.
+  Result<PrefixResult> wait_prefix(std::string_view prefix, Position etag, std::chrono::milliseconds timeout);
 
   /// Any number of operations on any keys, together; one result each, in their order. Each is answered
   /// for itself: some may fail where others succeed. Those of one shard run in their order as long as none
@@ -172,6 +208,8 @@ class Client {
   /// Returns all finished batches. If there is none, it first waits for any event, at most until `until`.
   std::vector<Completion> poll(std::chrono::steady_clock::time_point until);
   /// Finishes a batch now, with the results that its deadline would give. Ignores one that has finished.
+  /// A waiting put first leaves its queue, and finishes within 0.5 s or at a second call. Its result is then
+  /// its outcome, or unavailable if it was not done.
   void cancel(Ticket ticket);
 
   /// The topology that this client goes by; fetched when it has none yet. Errors: unavailable.
@@ -206,12 +244,16 @@ class Client {
   Result<ReportedTopology> ask_for_whole_topology(const std::string& endpoint, bool with_founders);
   Result<void> run_transaction(const std::function<Result<void>(Transaction&)>& function,
                                const CallOptions& options, std::chrono::milliseconds timeout);
+  Lease keep(const LeaseId& id, std::chrono::nanoseconds sent_at);
+  Result<Lock> try_lock(std::string_view key, const LockOptions& options, std::chrono::milliseconds wait,
+                        const std::function<bool()>& is_cancelled);
   OperationResult run(const Operation& operation, CallOptions options);
   Result<rpc::Reply> ask(const std::string& endpoint, rpc::Type type,
                          std::shared_ptr<const rpc::Control> control = nullptr);
 
   std::chrono::milliseconds deadline_;
-  std::unique_ptr<client::Dispatcher> dispatcher_;
+  std::shared_ptr<client::Dispatcher> dispatcher_;  // shared with its leases
+  std::shared_ptr<client::Renewer> renewer_;        // from the first lease on
 };
 
 }  // namespace dkv

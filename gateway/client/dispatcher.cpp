@@ -44,12 +44,12 @@ Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how,
 void Dispatcher::flush() { sender_.flush(); }
 
 void Dispatcher::cancel(Ticket ticket) {
-  if (Batch* const batch = batches_.find(ticket)) recovery_.expire(*batch);
+  if (Batch* const batch = batches_.find(ticket)) recovery_.cancel(*batch);
 }
 
 std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   flush();
-  while (batches_.find(ticket) != nullptr) turn(Time::max());
+  while (is_pending(ticket)) turn(Time::max());
   return batches_.take(ticket);
 }
 
@@ -87,7 +87,7 @@ void Dispatcher::turn(Time until) {
 }
 
 Time Dispatcher::next_expiry() const {
-  return std::min(flights_.next_expiry(), has_pending() ? batches_.oldest()->deadline : Time::max());
+  return std::min(flights_.next_expiry(), has_pending() ? batches_.most_urgent()->deadline : Time::max());
 }
 
 /// An answer that has arrived counts, however late its asker looks.

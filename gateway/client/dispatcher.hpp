@@ -20,6 +20,7 @@ namespace dkv::client {
 class Dispatcher {
  public:
   explicit Dispatcher(ClientOptions options);
+  const ClientOptions& options() const { return options_; }
 
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way.
@@ -32,9 +33,10 @@ class Dispatcher {
   void turn(Time until);
   /// Goes on turning for a random time, at most `longest`.
   void pause(Clock::duration longest);
-  /// Ends the batch as its deadline would.
+  /// See Client::cancel().
   void cancel(Ticket ticket);
-  bool has_pending() const { return batches_.oldest() != nullptr; }
+  bool has_pending() const { return batches_.most_urgent() != nullptr; }
+  bool is_pending(Ticket ticket) { return batches_.find(ticket) != nullptr; }
   /// Waits until the batch is finished. Returns nothing for an unknown ticket.
   std::optional<Completion> wait(Ticket ticket);
   /// The next one into `completion`, whose memory another batch will use. False when there is none.

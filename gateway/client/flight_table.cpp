@@ -15,6 +15,14 @@ void FlightTable::add(std::uint64_t id, Flight&& flight) {
   current_.emplace_hint(current_.end(), id, std::move(flight));
 }
 
+void FlightTable::add_parked(std::uint64_t id, Flight&& flight) {
+  const Time now = Clock::now();
+  flight.expires = now + kParking + try_time_;
+  next_check_ = std::min(next_check_, now + patience_);
+  Flights& parked = parked_[flight.peer];
+  parked.emplace_hint(parked.end(), id, std::move(flight));
+}
+
 Time FlightTable::doubt_at() const {
   if (!overdue_.empty()) return {};  // only operations become overdue
   for (const auto& [id, flight] : current_) {
@@ -24,7 +32,7 @@ Time FlightTable::doubt_at() const {
 }
 
 std::optional<Peer> FlightTable::only_peer() const {
-  if (current_.size() != 1 || !overdue_.empty()) return std::nullopt;
+  if (current_.size() != 1 || !overdue_.empty() || !parked_.empty()) return std::nullopt;
   return current_.begin()->second.peer;
 }
 

@@ -1,5 +1,8 @@
 // The requests that await a reply, by request id. Each has one *try time*, a quarter of the client's
 // deadline. A request that is still awaited after that is *overdue*, and has no timer of its own.
+//
+// The request of a wait is *parked*: its try time starts when the primary must have answered. There may be
+// thousands, so only the oldest of each peer is checked, a few times a second.
 #pragma once
 
 #include <map>
@@ -36,35 +39,59 @@ class FlightTable {
 
   /// Starts the try time. Requires that ids rise.
   void add(std::uint64_t id, Flight&& flight);
+  void add_parked(std::uint64_t id, Flight&& flight);
+  /// Without the parked ones.
   std::size_t size() const { return current_.size() + overdue_.size(); }
 
   /// Removes and returns the flight, if it exists and `accepts` returns true.
   template <class Accepts>
   std::optional<Flight> take_if(std::uint64_t id, const Accepts& accepts) {
-    for (Flights* flights : {&current_, &overdue_}) {
-      const auto found = flights->find(id);
-      if (found != flights->end() && accepts(id, found->second))
-        return std::move(flights->extract(found).mapped());
-    }
-    return std::nullopt;
+    Flights* flights = &current_;
+    auto found = current_.find(id);
+    const auto look_in = [&](Flights& others) {
+      if (found != flights->end()) return;
+      flights = &others;
+      found = others.find(id);
+    };
+    look_in(overdue_);
+    for (auto& [peer, parked] : parked_) look_in(parked);
+    if (found == flights->end() || !accepts(id, found->second)) return std::nullopt;
+    return std::move(flights->extract(found).mapped());
   }
   template <class Ends>
   void remove_if(Scope scope, const Ends& ends) {
     const auto has_ended = [&](const auto& entry) { return ends(entry.first, entry.second); };
     std::erase_if(current_, has_ended);
     if (scope == Scope::all) std::erase_if(overdue_, has_ended);
+    for (auto& [peer, parked] : parked_) std::erase_if(parked, has_ended);
   }
   /// Visits the flights whose try time is over. Removes those for which `ends` returns true; the others
   /// become overdue.
   template <class Ends>
   void expire(Time now, const Ends& ends) {
-    while (next_expiry() <= now) {
+    while (!current_.empty() && current_.begin()->second.expires <= now) {
       auto entry = current_.extract(current_.begin());
       if (!ends(entry.key(), entry.mapped())) overdue_.insert(std::move(entry));
     }
   }
+  /// If a check is due, removes each peer's oldest parked flights while `ends` returns true. It skips those
+  /// that were sent a moment ago, whose connection may still be opening.
+  template <class Ends>
+  void check_parked(Time now, const Ends& ends) {
+    if (now < next_check_) return;
+    for (auto& [peer, parked] : parked_) {
+      for (auto at = parked.begin(); at != parked.end() && doubt_at(at->second) - kParking <= now;) {
+        if (!ends(at->first, at->second)) break;
+        at = parked.erase(at);
+      }
+    }
+    std::erase_if(parked_, [](const auto& entry) { return entry.second.empty(); });
+    next_check_ = parked_.empty() ? Time::max() : now + patience_;
+  }
 
-  Time next_expiry() const { return current_.empty() ? Time::max() : current_.begin()->second.expires; }
+  Time next_expiry() const {
+    return current_.empty() ? next_check_ : std::min(next_check_, current_.begin()->second.expires);
+  }
   /// When the reply is so late that the shard may have another primary.
   Time doubt_at(const Flight& flight) const { return flight.expires - try_time_ + patience_; }
   /// The earliest such time among the flights with operations.
@@ -78,11 +105,14 @@ class FlightTable {
 
  private:
   using Flights = std::map<std::uint64_t, Flight>;
+  static constexpr std::chrono::milliseconds kParking{rpc::kMaxParkMs};
 
   std::chrono::milliseconds try_time_;
   std::chrono::milliseconds patience_;
   Flights current_;  // the first expires first
   Flights overdue_;
+  std::map<Peer, Flights> parked_;
+  Time next_check_ = Time::max();  // of the parked ones
 };
 
 }  // namespace dkv::client

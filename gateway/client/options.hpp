@@ -74,6 +74,14 @@ struct CallOptions {
   bool answers_early = false;
   /// An atomic batch that is refused as unavailable after this time is not sent again.
   std::chrono::steady_clock::time_point last_retry = std::chrono::steady_clock::time_point::max();
+  /// For a batch of one get, or of one put whose key must be missing: it waits this long for the key to
+  /// change, or to be free. The deadline starts after that. Waiting puts are idempotent, and succeed in order
+  /// of arrival. A wait survives failovers and migrations, and does not count against `max_in_flight`.
+  std::optional<std::chrono::milliseconds> wait{};
+  /// The part of `wait` that an earlier request has waited. It keeps a put's position in the queue.
+  std::chrono::milliseconds waited{};
+  /// A get waits while the key has this version. Zero: while it is missing.
+  Position known{};
 };
 
 struct Completion {

@@ -13,6 +13,9 @@ namespace {
 // Memory for results that is kept for the next batches; and how many of them in one.
 constexpr std::size_t kMaxSpares = 4096;
 constexpr std::size_t kMaxSpareResults = 64;
+// How long a new wait is retried while nodes are overloaded, if the deadline is not shorter.
+constexpr std::chrono::milliseconds kAdmissionTime{5000};
+constexpr std::chrono::milliseconds kWithdrawalTime{500};
 
 /// Makes the operations that will be sent independent of the caller's buffers.
 void copy_into_storage(Batch& batch) {
@@ -60,10 +63,16 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.session = std::move(how.session);
   batch.reserve_value = std::move(how.reserve_value);
   number_writes(batch, how);
-  if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
+  const auto refuse = [&](const char* why) {
     for (std::uint32_t place = 0; place < operations.size(); ++place)
-      batch.finish(place, OperationResult::failed(Errc::bad_request,
-                                                  "the idempotency number is too large for this batch"));
+      batch.finish(place, OperationResult::failed(Errc::bad_request, why));
+  };
+  if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
+    refuse("the idempotency number is too large for this batch");
+  } else if (how.wait && (atomic || operations.size() != 1)) {
+    refuse("only a single operation can wait, and not in an atomic batch");
+  } else if (how.wait) {
+    begin_wait(batch, how);
   } else if (atomic) {
     auto refused = refuse_batch(operations, kMaxValueBytes, static_cast<bool>(batch.once));
     for (std::uint32_t place = 0; place < refused.size(); ++place)
@@ -87,8 +96,8 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
 void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
   batch.once = how.once ? how.once : OnceId{};
   const auto is_get = [](const Operation& operation) { return operation.code == OpCode::get; };
-  if (!how.once && (options_.exactly_once || how.exactly_once) &&
-      std::ranges::any_of(batch.operations, writes) &&
+  if (!how.once && (options_.exactly_once || how.exactly_once || how.wait) &&
+      std::ranges::any_of(batch.operations, is_unsafe_to_repeat) &&
       !(batch.atomic && std::ranges::any_of(batch.operations, is_get))) {
     batch.once = next_once_;
     next_once_.number += batch.operations.size();
@@ -96,6 +105,23 @@ void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
   batch.unanswered.assign(batch.once ? batch.operations.size() : 0, false);
   for (std::size_t i = 0; i < batch.operations.size(); ++i)
     batch.operations[i].number = batch.once && !batch.atomic ? batch.once.number + i : 0;
+}
+
+void PendingBatches::begin_wait(Batch& batch, const CallOptions& how) {
+  const Time now = Clock::now();
+  const auto whole = std::clamp(*how.wait, {}, kLongestTimeout);
+  const Time began = now - std::clamp(how.waited, {}, whole);
+  const BatchWait wait{began, began + whole, how.known, now,
+                       now + std::min(options_.deadline, kAdmissionTime)};
+  table_.set_wait(batch, wait, wait.ends + options_.deadline);
+  if (is_automatic(batch.once)) releaser_.on_wait(batch);
+}
+
+void PendingBatches::withdraw(Batch& batch, std::size_t settling_flight) {
+  BatchWait wait = *batch.wait;
+  wait.withdraws = true;
+  wait.settling_flight = settling_flight;
+  table_.set_wait(batch, wait, std::min(batch.deadline, Clock::now() + kWithdrawalTime));
 }
 
 /// Resets a recycled batch.
@@ -157,7 +183,9 @@ std::optional<Completion> PendingBatches::take(Ticket ticket) {
 
 std::optional<Release> PendingBatches::release_after(OnceId once, ShardId shard, std::size_t operations) {
   if (!is_automatic(once) || !releaser_.is_due_after(shard, operations)) return std::nullopt;
-  return releaser_.releasable(next_once_.client_id, *oldest());
+  const Batch* const oldest = table_.oldest();
+  return releaser_.releasable(next_once_.client_id,
+                              oldest != nullptr ? oldest->next_number : next_once_.number);
 }
 
 }  // namespace dkv::client

@@ -26,7 +26,9 @@ class PendingBatches {
   /// Null once the batch has completed.
   Batch* find(Ticket ticket) { return table_.find(ticket); }
   /// The batch with the earliest deadline. Null if there is none.
-  Batch* oldest() const { return table_.oldest(); }
+  Batch* most_urgent() const { return table_.most_urgent(); }
+  /// From now on the waiting put is sent as a withdrawal, and has little time left.
+  void withdraw(Batch& batch, std::size_t settling_flight);
 
   /// Call it after finishing operations. If they were the last, `batch` is invalid afterwards.
   void complete_if_done(Batch& batch);
@@ -40,7 +42,7 @@ class PendingBatches {
   std::optional<Completion> take(Ticket ticket);
 
   /// Counts a request with writes that went to the shard, and returns the release that should follow it, if
-  /// any. Requires a pending batch.
+  /// any.
   std::optional<Release> release_after(OnceId once, ShardId shard, std::size_t operations);
   /// A node has refused a release.
   void pause_releases() { releaser_.pause(); }
@@ -48,6 +50,7 @@ class PendingBatches {
  private:
   Batch& new_batch(std::size_t operations);
   void number_writes(Batch& batch, const CallOptions& how);
+  void begin_wait(Batch& batch, const CallOptions& how);
   bool is_automatic(OnceId once) const { return once && once.client_id == next_once_.client_id; }
 
   const ClientOptions& options_;

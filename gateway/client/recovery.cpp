@@ -7,6 +7,8 @@ namespace dkv::client {
 namespace {
 /// A refusal that is forgotten only makes an error message less helpful.
 constexpr std::size_t kMaxKeptRefusals = 1024;
+/// A wait may have no deadline, so other traffic must not hide the loss of its reply for longer.
+constexpr std::chrono::seconds kLongestLinger{10};
 }  // namespace
 
 void Recovery::note_refusal(Peer peer, const rpc::Reply& reply) {
@@ -34,16 +36,22 @@ std::optional<std::string> Recovery::earlier_refusal(const Batch& batch, Peer pe
 }
 
 void Recovery::expire_flights(Time now) {
-  flights_.expire(now, [&](std::uint64_t id, const Flight& flight) {
+  const auto ends = [&](std::uint64_t id, const Flight& flight, bool may_linger = true) {
     const bool unsent = transport_.withdraw(flight.peer, id);
     cluster_.set_problem(unsent ? transport_.obstacle(flight.peer)
                                 : "no answer from " + transport_.endpoint(flight.peer));
     if (!flight.has_operations()) return true;
     cluster_.topology().want();
-    if (!unsent && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
+    if (!unsent && may_linger && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
     retry(flight, unsent);
     if (!unsent) explain_silence(flight);
     return true;
+  };
+  flights_.expire(now, ends);
+  flights_.check_parked(now, [&](std::uint64_t id, const Flight& flight) {
+    const bool is_lost = transport_.delivery_of(flight.peer, id) != Delivery::connected;
+    if (is_lost || flight.expires + kLongestLinger <= now) return ends(id, flight, false);
+    return flight.expires <= now && ends(id, flight);
   });
 }
 
@@ -61,8 +69,8 @@ void Recovery::explain_silence(const Flight& flight) {
 
 bool Recovery::expire_batches(Time now) {
   bool has_expired = false;
-  while (batches_.oldest() != nullptr && batches_.oldest()->deadline <= now) {
-    expire(*batches_.oldest());
+  while (batches_.most_urgent() != nullptr && batches_.most_urgent()->deadline <= now) {
+    expire(*batches_.most_urgent());
     has_expired = true;
   }
   return has_expired;
@@ -76,6 +84,17 @@ void Recovery::expire(Batch& batch) {
                            ? Error{Errc::unavailable, "timed out before the request was sent"}
                            : cluster_.topology_problem());
   batches_.complete_if_done(batch);
+}
+
+void Recovery::cancel(Batch& batch) {
+  if (!batch.wait || !is_unsafe_to_repeat(batch.operations.front()) || batch.wait->withdraws)
+    return expire(batch);
+  batches_.withdraw(batch, batch.unanswered.front() ? 0 : batch.flights.size() + 1);
+  if (batch.flights.empty()) return;  // it is about to be sent
+  flights_.take_if(batch.flights.back(), [&](std::uint64_t id, const Flight& flight) {
+    retry(flight, transport_.withdraw(flight.peer, id));
+    return true;
+  });
 }
 
 /// Finishes the expired batch's operations in the flight. Returns whether the flight ends too.

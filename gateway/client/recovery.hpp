@@ -23,11 +23,14 @@ class Recovery {
         retries_(retries) {}
 
   /// Retries the flights whose try time is over, unless a large message to or from their node is under way.
+  /// Also retries the parked ones whose connection is gone.
   void expire_flights(Time now);
   /// Completes the batches whose deadline has passed. Returns whether there were any.
   bool expire_batches(Time now);
   /// Completes the batch with what is known now, and withdraws its unsent requests.
   void expire(Batch& batch);
+  /// Like expire(), but a waiting put is first withdrawn from its queue, which also tells its outcome.
+  void cancel(Batch& batch);
   /// Gives up the late flights whose connection is gone, and the repeatable overdue ones whose node has
   /// fallen silent. Read the replies that have arrived first.
   void give_up_lost(Time now);

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 
 #include "gateway/client/batch.hpp"
 #include "messages/ids.hpp"
@@ -14,8 +15,12 @@ namespace dkv::client {
 
 class Releaser {
  public:
+  /// A waiting put outlasts younger batches.
+  void on_wait(const Batch& batch) { waiting_.insert(batch.once.number); }
+
   /// A request of a batch that got no reply may still arrive, so the batch's outcomes must stay.
   void on_end(const Batch& batch) {
+    if (batch.wait) waiting_.erase(batch.once.number);
     const bool is_in_doubt =
         batch.replies != batch.flights.size() ||
         std::find(batch.unanswered.begin(), batch.unanswered.end(), true) != batch.unanswered.end();
@@ -31,9 +36,10 @@ class Releaser {
     return Clock::now() >= resumes_at_;
   }
 
-  /// `oldest` is the oldest batch that has not ended.
-  Release releasable(std::uint64_t client_id, const Batch& oldest) const {
-    return {client_id, first_, std::max(first_, oldest.next_number)};
+  /// All batches with numbers below `end` have ended, except for waiting puts.
+  Release releasable(std::uint64_t client_id, std::uint64_t end) const {
+    if (!waiting_.empty()) end = std::min(end, *waiting_.begin());
+    return {client_id, first_, std::max(first_, end)};
   }
 
   /// A node runs an older release, and counts each of these requests as an error.
@@ -46,6 +52,7 @@ class Releaser {
 
   std::uint64_t first_ = 1;
   std::map<ShardId, std::size_t> sent_;  // operations since its last release
+  std::set<std::uint64_t> waiting_;      // the numbers of waiting puts
   Time resumes_at_{};
 };
 

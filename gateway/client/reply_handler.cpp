@@ -17,7 +17,7 @@ constexpr std::uint32_t kMovesAtOnce = 3;
 
 Repeatable repeatable(const Batch& batch, std::uint32_t place, bool as_one) {
   if (batch.once) return batch.unanswered[place] ? Repeatable::and_pending : Repeatable::yes;
-  return as_one || writes(batch.operations[place]) ? Repeatable::no : Repeatable::yes;
+  return as_one || is_unsafe_to_repeat(batch.operations[place]) ? Repeatable::no : Repeatable::yes;
 }
 
 /// Whether an atomic batch has no final result. It is retried only as a whole, so all results then become the
@@ -99,11 +99,31 @@ void ReplyHandler::on_results(const Flight& flight, std::span<OperationResult> r
   }
 }
 
+/// The wait has had no effect so far. This forgets its past, so that it takes no more memory as it goes on.
+void ReplyHandler::on_repeat(Batch& batch, const Share& share) {
+  BatchWait& wait = *batch.wait;
+  if (wait.withdraws) {
+    if (batch.flights.size() == wait.settling_flight) batch.unanswered.front() = false;
+    return batches_.fail(share, {Errc::unavailable, "the wait was cancelled"}, true);
+  }
+  wait.pending_at = Clock::now();
+  wait.admit_by = Time::max();
+  batch.setbacks = batch.moves = 0;
+  batch.login_grace = {};
+  batch.flights.pop_back();
+  if (batch.once) --batch.replies;
+  batch.results.front() = OperationResult::failed(Errc::unavailable, "timed out behind an older waiter");
+  retries_.add(batch, {share.ticket, share.first, share.count, {}}, When::at_once);
+}
+
 void ReplyHandler::on_share(Peer sender, const Share& share, std::span<OperationResult> results,
                             bool overflow) {
   Batch* const found = batches_.find(share.ticket);
   if (found == nullptr) return;
   Batch& batch = *found;
+  if (batch.wait && results.front().code == Errc::repeat) return on_repeat(batch, share);
+  if (batch.wait && results.front().code == Errc::overloaded && Clock::now() >= batch.wait->admit_by)
+    return batches_.fail(share, {Errc::overloaded, results.front().message}, true);
   std::vector<std::uint32_t> later;
   std::map<Target, std::vector<std::uint32_t>> elsewhere;
   std::vector<std::uint32_t> crowded_out;

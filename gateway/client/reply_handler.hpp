@@ -25,6 +25,7 @@ class ReplyHandler {
 
  private:
   void on_results(const Flight& flight, std::span<OperationResult> results);
+  void on_repeat(Batch& batch, const Share& share);
   void on_share(Peer sender, const Share& share, std::span<OperationResult> results, bool overflow);
 
   Cluster& cluster_;

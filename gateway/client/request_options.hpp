@@ -14,6 +14,11 @@ inline CallOptions call_options_of(const rpc::Request& request) {
   CallOptions options(request.read);
   options.ack = request.ack;
   options.answers_early = request.answers_early;
+  if (request.wait) {
+    options.wait = std::chrono::milliseconds(request.wait->wait_ms);
+    options.waited = std::chrono::milliseconds(request.wait->waited_ms);
+    options.known = request.wait->known;
+  }
   if (request.client_id != 0 && !request.operations.empty())
     options.once = {request.client_id, request.atomic ? request.number : request.operations.front().number};
   return options;

@@ -25,7 +25,8 @@ constexpr auto kOnceWindow = 9min;
 void Sender::redispatch(const Share& share) {
   Batch* const batch = batches_.find(share.ticket);
   if (batch == nullptr) return;
-  const bool is_too_late = batch->once && Clock::now() > batch->deadline - options_.deadline + kOnceWindow;
+  const Time pending_at = batch->wait ? batch->wait->pending_at : batch->deadline - options_.deadline;
+  const bool is_too_late = batch->once && Clock::now() > pending_at + kOnceWindow;
   if (!is_too_late) return dispatch(*batch, share);
   batches_.fail(share, {Errc::unavailable, "the retry limit of nine minutes was reached"}, true);
 }
@@ -95,13 +96,14 @@ Sender::Gathering& Sender::gathering_for(const Target& target, bool writes, cons
 }
 
 /// In a frame of its own, behind what was gathered for the same shard before.
-void Sender::send_atomic(const Batch& batch, const Share& share, bool has_writes) {
+void Sender::send_alone(const Batch& batch, const Share& share, bool has_writes) {
   for (Gathering& open : gathering_) {
     if (open.target == *share.target) send(open);
   }
-  Gathering alone{*share.target, has_writes, batch.read, batch.ack, {share},
-                  share.count,   0,          {},         true,      batch.once};
+  Gathering alone{*share.target, has_writes, batch.read, batch.ack,    {share},
+                  share.count,   0,          {},         batch.atomic, batch.once};
   alone.answers_early = batch.answers_early;
+  if (batch.wait) alone.wait = batch.wait->to_send(Clock::now());
   send(alone);
 }
 
@@ -110,9 +112,10 @@ void Sender::gather(Batch& batch, const Share& share) {
   if (batch.is_paced && flights_.has_repeatable(batch, share.target->peer))
     return retries_.add(batch, {share.ticket, share.first, share.count, {}}, RetryQueue::When::at_once);
   const auto places = batch.places_of(share);
-  const bool has_writes = std::any_of(places.begin(), places.end(),
-                                      [&](std::uint32_t place) { return writes(batch.operations[place]); });
-  if (batch.atomic) return send_atomic(batch, share, has_writes);
+  const bool has_writes = std::any_of(places.begin(), places.end(), [&](std::uint32_t place) {
+    return is_unsafe_to_repeat(batch.operations[place]);
+  });
+  if (batch.atomic || batch.wait) return send_alone(batch, share, has_writes);
   Gathering& open = gathering_for(*share.target, has_writes, batch);
   Share part{share.ticket, share.first, 0, share.target};
   for (std::uint32_t i = 0; i < share.count; ++i) {
@@ -164,6 +167,7 @@ void Sender::send(Gathering& open) {
   request.ack = open.ack;
   request.atomic = open.atomic;
   request.answers_early = open.answers_early;
+  if (open.wait) request.wait = std::make_shared<const rpc::Wait>(*open.wait);
   request.client_id = open.once.client_id;
   if (open.atomic) request.number = open.once.number;
   request.session = session_of(open);
@@ -186,7 +190,11 @@ void Sender::send(Gathering& open) {
   for (const Operation& operation : request.operations) flight.codes.push_back(operation.code);
   if (!cluster_.send(flight.peer, request))
     return retries_.add_all(flight, cluster_.problem(), RetryQueue::When::after_pause);
-  flights_.add(request.request_id, std::move(flight));
+  if (open.wait && !open.wait->withdraws) {
+    flights_.add_parked(request.request_id, std::move(flight));
+  } else {
+    flights_.add(request.request_id, std::move(flight));
+  }
   if (!open.writes) return;
   if (const auto release = batches_.release_after(open.once, open.target.shard, request.operations.size()))
     send_release(open.target, *release);

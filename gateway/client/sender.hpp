@@ -61,11 +61,12 @@ class Sender {
     bool atomic = false;
     OnceId once{};  // of an atomic batch; otherwise only the client id counts
     bool answers_early = false;
+    std::optional<rpc::Wait> wait{};
   };
 
   void part(Batch& batch, const Share& share);
   Target target_of(const Batch& batch, std::uint32_t place);
-  void send_atomic(const Batch& batch, const Share& share, bool has_writes);
+  void send_alone(const Batch& batch, const Share& share, bool has_writes);
   void gather(Batch& batch, const Share& share);
   Gathering& gathering_for(const Target& target, bool writes, const Batch& batch);
   void send(Gathering& gathering);

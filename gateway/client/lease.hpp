@@ -1,0 +1,101 @@
+// What Client::lease() and Client::lock() return. A background thread of the client keeps them up to date.
+//
+// Their const methods never block, and any thread may call them. revoke(), release() and the destructors use
+// the Client's connections, so they count as calls of it. They may outlive it. Do not use or destroy them in
+// a child after fork().
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "messages/lease.hpp"
+#include "messages/operation.hpp"
+#include "messages/result.hpp"
+
+namespace dkv {
+
+namespace client {
+class Dispatcher;
+class Renewer;
+struct LeaseState;
+}  // namespace client
+
+/// A lease that is renewed every fifth of its TTL, until it is revoked or destroyed.
+class Lease {
+ public:
+  Lease(Lease&&) noexcept = default;
+  /// Revokes the lease that it replaces.
+  Lease& operator=(Lease&& other) noexcept;
+  /// Revokes it. If that fails, the lease expires.
+  ~Lease();
+
+  LeaseId id() const;
+  /// Whether it has certainly not expired: a renewal that was sent within 60% of the TTL has committed (L3).
+  /// It turns true again if a later renewal succeeds.
+  bool alive() const;
+  /// Whether it is known to be over for good.
+  bool has_ended() const;
+  /// When the last successful renewal, or the grant, was sent. On CLOCK_BOOTTIME, which counts a suspend.
+  std::chrono::nanoseconds renewed_at() const;
+  /// Ends it; its keys are deleted shortly after. A lease that had ended is no error, and later calls do
+  /// nothing. After an error it is not renewed either, and expires.
+  Result<void> revoke();
+
+ private:
+  friend class Client;
+  friend class Lock;
+  Lease(std::shared_ptr<client::Dispatcher> dispatcher, std::shared_ptr<client::Renewer> renewer, LeaseId id,
+        std::chrono::nanoseconds sent_at);
+  Result<void> end(const Operation* release);
+
+  std::shared_ptr<client::Dispatcher> dispatcher_;  // null once it is revoked
+  std::shared_ptr<client::Renewer> renewer_;
+  std::shared_ptr<client::LeaseState> state_;
+};
+
+struct LockOptions {
+  /// The key's value while the lock is held. In an election it names the leader.
+  std::string value{};
+  /// Of the lock's lease: how long a dead holder keeps the lock.
+  std::chrono::milliseconds ttl{15'000};
+  /// Not set: no limit. Zero: one try.
+  std::optional<std::chrono::milliseconds> timeout{};
+  /// Called on the caller's thread about every 50 ms while it waits. It must not call the client.
+  std::function<bool()> is_cancelled{};
+};
+
+/// A key that this client has created with a lease of its own. A holder can be paused at any moment, so every
+/// write needs fencing: check() inside the store, and token() outside (K1).
+class Lock {
+ public:
+  Lock(Lock&&) noexcept = default;
+  /// Releases the lock that it replaces.
+  Lock& operator=(Lock&& other) noexcept;
+  /// Releases it. If that fails, the lock expires.
+  ~Lock();
+
+  /// The key's version. Each later holder's is greater.
+  Position token() const;
+  /// For an atomic batch, which then fails unless the lock is still held. It refers to this lock's memory.
+  Operation check() const;
+  /// Whether its lease is alive, and no change of the key has been seen.
+  bool held() const { return lease_.alive() && !has_changed(); }
+  /// Whether the key has been seen deleted or overwritten.
+  bool has_changed() const;
+  const Lease& lease() const { return lease_; }
+  /// Deletes the key if it is unchanged, and revokes the lease. Later calls do nothing.
+  /// Errors: condition_failed if the lock had been lost.
+  Result<void> release();
+
+ private:
+  friend class Client;
+  Lock(Lease lease, std::string_view key, Position token);
+
+  Lease lease_;
+};
+
+}  // namespace dkv

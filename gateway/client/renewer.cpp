@@ -1,0 +1,146 @@
+#include "gateway/client/renewer.hpp"
+
+#include <csignal>
+#include <ctime>
+#include <list>
+#include <map>
+
+#include "gateway/client/dispatcher.hpp"
+
+namespace dkv::client {
+
+namespace {
+
+/// Renewals that are due within one tick share a request. A lock that is held for less is never observed.
+constexpr std::chrono::milliseconds kRenewerTick{50};
+constexpr std::chrono::milliseconds kPauseAfterError{200};
+constexpr int kRenewalsPerTtl = 5;
+
+/// The leases that the thread has taken, and their requests.
+class KeptLeases {
+ public:
+  explicit KeptLeases(const ClientOptions& options) : dispatcher_(options) {}
+
+  bool empty() const { return leases_.empty(); }
+  void add(std::shared_ptr<LeaseState> state) { leases_.push_back({std::move(state)}); }
+
+  /// Sends what is due, and takes the answers of one tick.
+  void tick() {
+    const auto now = boot_time();
+    for (auto lease = leases_.begin(); lease != leases_.end();) {
+      if (lease->state->has_ended) {
+        forget(*lease);
+        lease = leases_.erase(lease);
+      } else {
+        send_due(*lease++, now);
+      }
+    }
+    dispatcher_.flush();
+    for (const Time until = Clock::now() + kRenewerTick; Clock::now() < until;) {
+      dispatcher_.turn(until);
+      for (Completion completion; dispatcher_.take_any(completion);) on_completion(completion);
+    }
+  }
+
+ private:
+  struct Request {
+    Ticket ticket{};  // zero: none is open
+    std::chrono::nanoseconds sent_at{};
+
+    bool may_follow(std::chrono::nanoseconds now) const {
+      return ticket == Ticket{} && now >= sent_at + kPauseAfterError;
+    }
+  };
+  struct Kept {
+    std::shared_ptr<LeaseState> state;
+    Request renewal{};
+    Request observation{};
+  };
+
+  void send_due(Kept& lease, std::chrono::nanoseconds now) {
+    const LeaseState& state = *lease.state;
+    const auto send = [&](Request& request, const Operation& operation, const CallOptions& options) {
+      request = {dispatcher_.submit({&operation, 1}, options), now};
+      open_.emplace(request.ticket, &lease);
+    };
+    if (now >= state.renewed_at.load() + state.ttl() / kRenewalsPerTtl && lease.renewal.may_follow(now))
+      send(lease.renewal, {OpCode::lease_renew, state.record_key, {}}, {});
+    if (state.is_lock && !state.has_changed && lease.observation.may_follow(now)) {
+      CallOptions waiting;
+      waiting.wait = std::chrono::milliseconds::max();
+      waiting.known = state.token;
+      send(lease.observation, {OpCode::get, state.lock_key, {}}, waiting);
+    }
+  }
+
+  void on_completion(const Completion& completion) {
+    const auto found = open_.extract(completion.ticket);
+    if (found.empty()) return;
+    Kept& lease = *found.mapped();
+    const OperationResult& result = completion.results.front();
+    if (completion.ticket == lease.renewal.ticket) {
+      lease.renewal.ticket = {};
+      return lease.state->on_renewal(result.code, lease.renewal.sent_at);
+    }
+    lease.observation.ticket = {};
+    if (is_answer(result.code) && (result.code != Errc::ok || result.version != lease.state->token))
+      lease.state->has_changed = true;
+  }
+
+  void forget(const Kept& lease) {
+    for (const Ticket ticket : {lease.renewal.ticket, lease.observation.ticket}) {
+      if (open_.erase(ticket) != 0) dispatcher_.cancel(ticket);
+    }
+  }
+
+  Dispatcher dispatcher_;
+  std::list<Kept> leases_;
+  std::map<Ticket, Kept*> open_;
+};
+
+}  // namespace
+
+std::chrono::nanoseconds boot_time() {
+  timespec now{};
+  ::clock_gettime(CLOCK_BOOTTIME, &now);
+  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
+}
+
+void LeaseState::on_renewal(Errc code, std::chrono::nanoseconds sent_at) {
+  if (code == Errc::lease_ended) has_ended = true;
+  if (code != Errc::ok) return;
+  for (auto known = renewed_at.load();
+       known < sent_at && !renewed_at.compare_exchange_weak(known, sent_at);) {
+  }
+}
+
+Renewer::Renewer(const ClientOptions& options) {
+  // The caller's deadline and ack mode must not weaken renewals.
+  const ClientOptions own{.seeds = options.seeds,
+                          .is_among_nodes = options.is_among_nodes,
+                          .credentials = options.credentials,
+                          .allow_open = options.allow_open};
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  thread_ = std::jthread([this, own](const std::stop_token& stop) { run(stop, own); });
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+void Renewer::add(std::shared_ptr<LeaseState> lease) {
+  const std::lock_guard lock(mutex_);
+  added_.push_back(std::move(lease));
+  has_work_.notify_one();
+}
+
+void Renewer::run(const std::stop_token& stop, const ClientOptions& options) {
+  KeptLeases leases(options);
+  for (; !stop.stop_requested(); leases.tick()) {
+    std::unique_lock lock(mutex_);
+    if (leases.empty() && !has_work_.wait(lock, stop, [this] { return !added_.empty(); })) return;
+    for (auto& lease : std::exchange(added_, {})) leases.add(std::move(lease));
+  }
+}
+
+}  // namespace dkv::client
