@@ -36,6 +36,7 @@ class FakeNode:
         self.acks = []  # what requests asked for
         self.names = []  # client id and number of each
         self.sessions = []
+        self.wait = None  # of the request that is being answered
         self.senders = []  # a connection each
         self.scan_script = self.serve_scan
         self.scans = []  # what was asked
@@ -81,6 +82,7 @@ class FakeNode:
             else:
                 self.requests += 1
                 self.atomic = body[3:4] == [True]
+                self.wait = protocol.WaitFields(*body[5]) if len(body) > 5 else None
                 self.acks.append(body[1])
                 replies = self.script(body[2], request_id)
             for reply in replies:

@@ -140,7 +140,8 @@ class Vectors(unittest.TestCase):
                     client_id=meaning["client_id"], number=meaning["number"], control=expected_control(meaning),
                     atomic=meaning.get("atomic", False), scan=expected_scan(meaning), numbers=numbers_of(meaning),
                     session=session_of(meaning), whole=meaning.get("whole", False),
-                    answers_early=meaning.get("answers_early", False))
+                    answers_early=meaning.get("answers_early", False),
+                    wait=protocol.WaitFields(**meaning["wait"]) if "wait" in meaning else None)
                 self.assertEqual(data.hex(), vector["hex"])
 
     def test_answers_say_what_is_sent_again(self):

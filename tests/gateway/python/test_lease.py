@@ -1,0 +1,135 @@
+"""Leases, locks and waits against a scripted node: what the clients send, and what they trust."""
+
+import asyncio
+import collections
+import gc
+import threading
+import time
+import unittest
+
+import distrikv
+import msgpack
+from distrikv import lease as leases
+from distrikv.errors import REPEAT
+from distrikv.operations import GET, LEASE_GRANT, LEASE_RENEW, LEASE_REVOKE, PUT, REMOVE
+from forked import in_child
+from test_async_client import until
+from test_client import FakeNodeTest
+
+Seen = collections.namedtuple("Seen", "wait name ack at")
+OK, SILENCE, LONG = 0, None, 3600
+
+
+class LeaseNodeTest(FakeNodeTest):
+    def setUp(self):
+        self.fake = self.node(self.serve)
+        self.seen = collections.defaultdict(list)
+        self.answers = {GET: lambda _: SILENCE}  # by operation: the code for the nth one, from 0
+
+    def serve(self, operations, request_id):
+        results = []
+        for code, *fields in operations:
+            seen = self.seen[code]
+            seen.append(Seen(self.fake.wait, self.fake.names[-1], self.fake.acks[-1], leases._now()))
+            answer = self.answers.get(code, lambda _: OK)(len(seen) - 1)
+            if answer is SILENCE:
+                return []
+            value = b"5-1-%d-%d" % (len(seen), fields[2]) if code == LEASE_GRANT else b""
+            results.append([OK, 1, 7, False, value] if answer == OK else [answer, "scripted", *[1, 6] * (answer == 14)])
+        return [msgpack.packb([1, 1, request_id, results])]
+
+
+class LeaseTest(LeaseNodeTest):
+    def test_a_holder_counts_from_sending_a_renewal_and_needs_its_commit(self):  # L3
+        self.answers[LEASE_RENEW] = lambda nth: distrikv.DiskFull.code if nth else OK
+        lease = self.client(self.fake, ack="local").lease(2)
+        state = lease._holding.state
+        asyncio.run(until(lambda: len(self.seen[LEASE_RENEW]) > 1 and not lease.alive()))
+        self.assertTrue(self.seen[LEASE_GRANT][0].at < state.renewed_at < self.seen[LEASE_RENEW][0].at)
+        self.assertEqual({(one.name, one.ack) for one in self.seen[LEASE_GRANT] + self.seen[LEASE_RENEW]}, {((0, 0), 0)})
+        self.answers[LEASE_RENEW] = lambda _: distrikv.LeaseEnded.code
+        asyncio.run(until(lambda: state.has_ended))
+
+    def test_a_waiting_put_keeps_its_key_and_its_time_waited(self):  # K2, K3
+        self.answers[PUT] = lambda nth: time.sleep(0.005) or (REPEAT, 7, 8, REPEAT, OK)[nth]
+        with self.client(self.fake).lock("k", ttl=LONG) as lock:
+            self.assertEqual(lock.token, (1, 7))
+        (name,) = {one.name for one in self.seen[PUT]}
+        self.assertNotEqual(name, (0, 0))
+        waited = [one.wait.waited_ms for one in self.seen[PUT]]
+        self.assertEqual((len(waited), waited), (5, sorted(set(waited))))
+        self.assertEqual((len(self.seen[REMOVE]), len(self.seen[LEASE_REVOKE])), (1, 1))
+
+    def test_a_waiter_that_times_out_revokes_its_lease(self):  # K2
+        self.answers[PUT] = lambda _: distrikv.ConditionFailed.code
+        with self.assertRaises(distrikv.LockTimeout) as caught:
+            self.client(self.fake).lock("k", timeout=0)
+        self.assertEqual((caught.exception.version, len(self.seen[LEASE_REVOKE])), ((1, 6), 1))
+
+    def test_a_waiter_whose_lease_has_ended_queues_again(self):
+        self.answers[PUT] = lambda nth: OK if nth else distrikv.LeaseEnded.code
+        self.assertTrue(self.client(self.fake).lock("k", ttl=LONG).held())
+        self.assertEqual(len(self.seen[LEASE_GRANT]), 2)
+
+    def test_a_failed_revocation_raises_only_when_it_was_asked_for(self):
+        self.answers[LEASE_REVOKE] = lambda _: distrikv.DiskFull.code
+        client = self.client(self.fake)
+        with client.lease(LONG) as lease:
+            pass
+        self.assertFalse(lease.alive())
+        self.assertRaises(distrikv.DiskFull, client.lease(LONG).revoke)
+
+    def test_a_forked_child_leaves_its_parents_lock_and_renews_its_own_lease(self):
+        client = self.client(self.fake)
+        lock = client.lock("k", ttl=LONG)
+
+        def child():
+            lock.__exit__()
+            state = client.lease(2)._holding.state
+            granted_at = state.renewed_at
+            asyncio.run(until(lambda: state.renewed_at > granted_at))
+        self.assertEqual(in_child(child), "None")
+        self.assertEqual(self.seen[LEASE_REVOKE], [])
+
+    def test_the_thread_ends_with_its_client(self):
+        before = set(threading.enumerate())
+        for end in distrikv.Client.close, lambda client: client._cluster.network.close():
+            client = distrikv.Client(self.fake.endpoint, 20)
+            client.lease(LONG)
+            end(client)
+            del client
+            gc.collect()
+            self.assertEqual(set(threading.enumerate()), before)
+
+    def test_bad_arguments_raise_before_anything_is_sent(self):
+        client = self.client(self.fake)
+        for error, call in ((ValueError, lambda: client.put("k", "v", ttl=5, lease="id")), (TypeError, lambda: client.touch("k")),
+                            (TypeError, lambda: client.put("k", "v", lease=5)), (TypeError, lambda: client.wait("k", 5)),
+                            (ValueError, lambda: client.lock("k", timeout=-1)), (TypeError, lambda: client.lease(None))):
+            self.assertRaises(error, call)
+        self.assertEqual(self.fake.requests, 0)
+
+
+class AsyncLeaseTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.kv = await self.enterAsyncContext(distrikv.AsyncClient(self.fake.endpoint, 20))
+
+    async def test_a_cancelled_waiter_withdraws_and_revokes_even_if_cancelled_again(self):  # K2
+        self.answers[PUT] = lambda _: SILENCE
+        waiter = asyncio.create_task(self.kv.lock("k"))
+        await until(lambda: self.seen[PUT])
+        while waiter.cancel():
+            await asyncio.sleep(0)
+        await self.kv.close()
+        self.assertTrue(self.seen[PUT][-1].wait.withdraws)
+        self.assertEqual((len(self.seen[LEASE_REVOKE]), len(asyncio.all_tasks())), (1, 1))
+
+    async def test_waits_do_not_delay_other_calls(self):
+        waits = [asyncio.create_task(self.kv.wait("k")) for _ in range(1100)]
+        await until(lambda: len(self.seen[GET]) >= len(waits))
+        async with self.kv.lease(LONG) as lease:
+            self.assertEqual(await self.kv.put("k", "v", lease=lease), (1, 7))
+        self.assertFalse(any(wait.done() for wait in waits))
+        await self.kv.close()
+        self.assertEqual({type(error) for error in await asyncio.gather(*waits, return_exceptions=True)}, {distrikv.Unavailable})
