@@ -31,6 +31,14 @@ class AsyncBridge:
             return await asyncio.to_thread(function, types.SimpleNamespace(put=txn.put, delete=txn.delete, add=txn.add, **reads))
         return self._wait(self._client.transact(call, **options))
 
+    def lease(self, ttl: float) -> Any:
+        lease = self._wait(self._client.lease(ttl))
+        return types.SimpleNamespace(id=lease.id, alive=lease.alive, revoke=lambda: self._wait(lease.revoke()))
+
+    def lock(self, *arguments: Any, **options: Any) -> Any:
+        lock = self._wait(self._client.lock(*arguments, **options))
+        return types.SimpleNamespace(token=lock.token, check=lock.check, held=lock.held, release=lambda: self._wait(lock.release()))
+
     def __getattr__(self, name: str) -> Any:
         def method(*arguments: Any, **options: Any) -> Any:
             result = getattr(self._client, name)(*arguments, **options)

@@ -8,7 +8,7 @@ import distrikv
 
 ERRORS = {"aborted": distrikv.Conflict, "condition_failed": distrikv.ConditionFailed, "not_a_counter": distrikv.NotACounter,
           "bad_request": distrikv.BadRequest, "too_large": distrikv.TooLarge, "unavailable": distrikv.Unavailable,
-          "unknown_outcome": distrikv.UnknownOutcome}
+          "unknown_outcome": distrikv.UnknownOutcome, "lease_ended": distrikv.LeaseEnded, "overloaded": distrikv.Overloaded}
 Json = dict[str, Any]
 
 

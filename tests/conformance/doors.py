@@ -3,7 +3,7 @@
 Operations are dictionaries: {"op": "get" | "put" | "delete" | "increment" | "touch" | "check", "key": bytes,
 "prefix": whether the key is one, "value": bytes, "by": int, "min": int, "max": int,
 "condition": None | "exists" | "missing" | (epoch, seq) | the value as bytes, "ttl": None | "forever" | "keep" | seconds,
-"content_type": of a put in a batch,
+"content_type": of a put in a batch, "lease": an id, in place of the ttl,
 "once": a name by which it is done once, "session": whether it is of the door's session, "replica": of a get}.
 """
 
@@ -20,13 +20,14 @@ import zmq
 
 import distrikv
 from async_bridge import AsyncBridge
+from cpp_coordination import CppCoordination
 from cpp_transaction import CppTransaction
 from distrikv import protocol
 from distrikv.client import _once_id
 
 Version = Tuple[int, int]
 NAMES = {0: "ok", 1: "not_found", 3: "bad_request", 4: "too_large", 14: "condition_failed", 15: "not_a_counter",
-         16: "aborted", 17: "reused"}
+         16: "aborted", 17: "reused", 20: "lease_ended"}
 
 
 class Answer(NamedTuple):
@@ -97,8 +98,7 @@ def batch_json(operations: List[Dict[str, Any]], atomic: bool, **more: Any) -> s
             one.update(by=operation["by"], **bounds_of(operation))
         if operation.get("ttl") is not None:
             one["ttl"] = ttl_text(operation["ttl"])
-        if "content_type" in operation:
-            one["content_type"] = operation["content_type"]
+        one.update({name: operation[name] for name in ("content_type", "lease") if name in operation})
         one.update(condition_fields(operation.get("condition")))
         all_.append(one)
     return json.dumps({"operations": all_, "atomic": atomic, **more})
@@ -201,6 +201,7 @@ class Http(Door):
         else:
             method = {"get": "GET", "put": "PUT", "delete": "DELETE"}[op]
             how = "" if operation.get("ttl") is None else "?ttl=" + ttl_text(operation["ttl"])
+            how += "?lease=" + operation["lease"] if "lease" in operation else ""
             how += "?read=replica" if "replica" in operation else ""
             response = self._ask(method, path + how, operation.get("value"), headers)
         self.session = response.headers.get("X-Session", self.session)
@@ -278,9 +279,9 @@ def python_operation(operation: Dict[str, Any]) -> distrikv.Operation:
     if operation["op"] == "increment":
         return distrikv.increment(key, operation["by"], condition=condition, ttl=seconds, **bounds_of(operation))
     if operation["op"] == "touch":
-        return distrikv.touch(key, seconds, condition=condition)
+        return distrikv.touch(key, seconds, condition=condition, lease=operation.get("lease"))
     return distrikv.put(key, operation["value"], True, condition=condition, ttl=seconds, keep_ttl=ttl == "keep",
-                        content_type=operation.get("content_type"))
+                        content_type=operation.get("content_type"), lease=operation.get("lease"))
 
 
 def python_answer(operation: Dict[str, Any], result: distrikv.Result) -> Answer:
@@ -300,9 +301,14 @@ class Python(Door):
     def __init__(self, endpoint: str, timeout: float = 20.0, **options: Any) -> None:
         self.client = self.client_type([endpoint], timeout, **options)
         self.session = distrikv.Session()
+        self.lease, self.lock = self.client.lease, self.client.lock
+        self.wait, self.wait_prefix = self.client.wait, self.client.wait_prefix
 
     def close(self) -> None:
         self.client.close()
+
+    def fenced_put(self, lock: Any, key: bytes, value: bytes) -> None:
+        self.client.execute_atomically([lock.check(), distrikv.put(key, value)])
 
     def one(self, operation: Dict[str, Any]) -> Answer:
         session = self.session if "session" in operation else None
@@ -415,7 +421,7 @@ class Rpc(Door):
     count = delete_all = scan  # type: ignore[assignment]
 
 
-class Cpp(Door):
+class Cpp(Door, CppCoordination):
     name = "c++"
 
     def __init__(self, endpoint: str, driver: str) -> None:
@@ -490,6 +496,8 @@ class CommandLine(Door):
         words += [f"--{name}={bound}".encode() for name, bound in bounds_of(operation).items()]
         if op in ("put", "increment") and operation.get("ttl") is not None:
             words += [b"--ttl", ttl_text(operation["ttl"]).encode()]
+        if "lease" in operation:
+            words += [b"--lease", operation["lease"].encode()]
         if "once" in operation:
             words += [b"--once", operation["once"].encode()]
         if "session" in operation:

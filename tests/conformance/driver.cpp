@@ -1,6 +1,6 @@
 // The C++ client behind lines of JSON, for run.py: a batch, as POST /v1/batch takes it, beside which there
 // may be "once", a name, and "session", whether it is of this process's session; or {"scan": {...}}, or
-// {"remove_all": {...}}. A line of answer for each.
+// {"remove_all": {...}}. A line of answer for each. coordination_driver.hpp has more lines.
 //
 // {"transact": TIMEOUT_MS} is answered with {"run": true} each time that the function starts, and at last
 // with
@@ -12,6 +12,7 @@
 #include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json_bytes.hpp"
+#include "tests/conformance/coordination_driver.hpp"
 
 namespace dkv {
 namespace {
@@ -108,10 +109,11 @@ void print_answer(const std::string& line) {
 }
 
 /// Answers lines until the input ends, or until the function of `transaction` is to return.
-Result<void> serve(Client& client, const std::shared_ptr<Session>& session, Transaction* transaction) {
+Result<void> serve(Client& client, const std::shared_ptr<Session>& session, CoordinationDriver& coordination,
+                   Transaction* transaction) {
   const auto function = [&](Transaction& begun) {
     print_answer("{\"run\":true}\n");
-    return serve(client, session, &begun);
+    return serve(client, session, coordination, &begun);
   };
   for (std::string line; std::getline(std::cin, line);) {
     auto json = nlohmann::json::parse(line, nullptr, false);
@@ -123,6 +125,8 @@ Result<void> serve(Client& client, const std::shared_ptr<Session>& session, Tran
       print_answer(done ? "{}\n" : error_line(done.error()));
     } else if (const auto answer = transaction != nullptr ? step(*transaction, json) : std::nullopt) {
       print_answer(*answer);
+    } else if (const auto done = coordination.answer(json); !done || !done->is_null()) {
+      print_answer(done ? done->dump() + "\n" : error_line(done.error()));
     } else {
       print_answer(is("scan")         ? scan(client, json["scan"])
                    : is("remove_all") ? remove_all(client, json["remove_all"])
@@ -138,6 +142,7 @@ Result<void> serve(Client& client, const std::shared_ptr<Session>& session, Tran
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   dkv::Client client({.seeds = {argv[1]}});
-  static_cast<void>(dkv::serve(client, std::make_shared<dkv::Session>(), nullptr));
+  dkv::CoordinationDriver coordination(client);
+  static_cast<void>(dkv::serve(client, std::make_shared<dkv::Session>(), coordination, nullptr));
   return 0;
 }

@@ -12,76 +12,14 @@ import os
 import sys
 import time
 import traceback
-import unittest
-import uuid
 from typing import Any, Callable, Dict, List, Optional
 
 import distrikv
+from coordination_cases import COORDINATION_CASES
 from doors import Answer, Asyncio, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
+from keys import SPREAD, Keys, expect, raises
 
 BINARY = bytes(range(256))
-SPREAD = [bytes([byte]) for byte in b"abcdefgh"]  # names that hardly ever share a shard
-raises = unittest.TestCase().assertRaises
-
-
-class Keys:
-    """A door, and keys that nobody else has."""
-
-    def __init__(self, door: Door) -> None:
-        self.door = door
-        self.prefix = f"{door.name}-{uuid.uuid4()}/".encode()
-        self.calls = 0
-
-    def _one(self, op: str, name: bytes, **more: Any) -> Answer:
-        self.calls += 1
-        return self.door.one({"op": op, "key": self.prefix + name, **more})
-
-    def get(self, name: bytes) -> Answer:
-        return self._one("get", name)
-
-    def put(self, name: bytes, value: bytes, condition: Any = None, ttl: Any = None) -> Answer:
-        return self._one("put", name, value=value, condition=condition, ttl=ttl)
-
-    def touch(self, name: bytes, ttl: Any, condition: Any = None) -> Answer:
-        return self._one("touch", name, ttl=ttl, condition=condition)
-
-    def delete(self, name: bytes, condition: Any = None) -> Answer:
-        return self._one("delete", name, condition=condition)
-
-    def increment(self, name: bytes, by: int = 1, condition: Any = None, **more: Any) -> Answer:
-        return self._one("increment", name, by=by, condition=condition, **more)
-
-    def batch(self, *operations: Dict[str, Any], atomic: bool = True, once: Optional[str] = None,
-              spread: bool = False) -> List[Answer]:
-        """The keys of an atomic batch get one hash tag, unless it is `spread`."""
-        self.calls += 1
-        tag = b"{" + self.prefix + b"}" if atomic and not spread else self.prefix
-        return self.door.batch([{**operation, "key": tag + operation["key"]} for operation in operations], atomic, once)
-
-    def transact(self, function: Callable[[Any], Any], **options: Any) -> Any:
-        self.calls += 1
-        return self.door.transact(function, **options)
-
-    def once(self, op: str, name: bytes, once: str, **more: Any) -> Answer:
-        return self._one(op, name, once=self.prefix.decode() + once, **more)
-
-    def tagged(self, name: bytes) -> Answer:
-        """get() of a key that an atomic batch has named so."""
-        self.calls += 1
-        return self.door.one({"op": "get", "key": b"{" + self.prefix + b"}" + name})
-
-
-def expect(answer: Answer, code: str, value: Optional[bytes] = None, created: Optional[bool] = None,
-           version: Any = None) -> Answer:
-    """Of what the door tells: `version` is one that it must be, or "none" for no record."""
-    assert answer.code == code, f"{answer}, where {code} was expected"
-    assert value is None or answer.value == value, f"{answer}, where {value!r} was expected"
-    assert created is None or answer.created in (None, created), f"{answer}, where created={created} was expected"
-    if version == "none":
-        assert answer.version is None, f"{answer}, where there is no record"
-    elif version is not None:
-        assert answer.version in (None, version), f"{answer}, where version {version} was expected"
-    return answer
 
 
 def a_value_comes_back(keys: Keys) -> None:
@@ -546,11 +484,12 @@ CASES: List[Callable[[Keys], None]] = [
     a_batch_is_of_any_keys, a_scan_is_in_order, a_prefix_has_direct_children,
     all_keys_of_a_range_are_counted_and_deleted, a_write_with_a_name_is_done_once,
     a_write_that_was_not_done_stays_so_by_its_name, a_batch_with_a_name_is_done_once,
-    a_session_sees_what_it_wrote_at_any_copy, a_reserved_key_is_refused, many_keys_are_written_and_read]
+    a_session_sees_what_it_wrote_at_any_copy, a_reserved_key_is_refused, many_keys_are_written_and_read,
+    *COORDINATION_CASES]
 
 
-def run(case: Callable[[Keys], None], door: Door) -> str:
-    keys = Keys(door)
+def run(case: Callable[[Keys], None], door: Door, other: distrikv.Client) -> str:
+    keys = Keys(door, other)
     try:
         case(keys)
     except Unfit:
@@ -571,13 +510,14 @@ def main() -> int:
     doors = [Http(arguments.http), Forward(arguments.http), Rpc(arguments.rpc),
              Cpp(arguments.rpc, os.path.join(arguments.programs, "conformance_driver")), Python(arguments.rpc),
              Asyncio(arguments.rpc), CommandLine(arguments.rpc, os.path.join(arguments.programs, "distrikv"))]
+    other = distrikv.Client(arguments.rpc, 20)
     failed = 0
     print(f"{'case':46}" + "".join(f"{door.name:>8}" for door in doors))
     for case in CASES:
-        outcomes = [run(case, door) for door in doors]
+        outcomes = [run(case, door, other) for door in doors]
         failed += outcomes.count("FAILED")
         print(f"{case.__name__.replace('_', ' '):46}" + "".join(f"{outcome:>8}" for outcome in outcomes), flush=True)
-    for door in doors:
+    for door in [*doors, other]:
         door.close()
     return 1 if failed else 0
 

@@ -1,0 +1,181 @@
+// Leases, locks and waits against scripted nodes: what the client sends, and what it trusts.
+#include <gtest/gtest.h>
+
+#include "gateway/client/client.hpp"
+#include "gateway/client/renewer.hpp"
+#include "tests/gateway/client/fake_node.hpp"
+
+namespace dkv::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+class ClientLease : public ::testing::Test {
+ protected:
+  struct Seen {
+    OpCode code;
+    std::optional<rpc::Wait> wait;
+    OnceId once;
+    AckMode ack;
+    std::chrono::nanoseconds at;
+  };
+  /// The code for the nth operation of a kind, from 0. Nothing: no reply.
+  using Answer = std::function<std::optional<Errc>(const Seen&, std::size_t)>;
+
+  ClientLease() {
+    node_.set_topology(topology_of({&node_}));
+    node_.set_script([this](const rpc::Request& request) { return serve(request); });
+  }
+  ~ClientLease() override { node_.stop(); }
+
+  std::vector<std::string> serve(const rpc::Request& request) {
+    const std::lock_guard lock(mutex_);
+    std::vector<OperationResult> results;
+    for (const Operation& operation : request.operations) {
+      auto& all = seen_[operation.code];
+      all.push_back({operation.code, request.wait ? std::optional(*request.wait) : std::nullopt,
+                     OnceId{request.client_id, operation.number}, request.ack, client::boot_time()});
+      const Answer& answer = answers_[operation.code];
+      const auto code = answer ? answer(all.back(), all.size() - 1) : Errc::ok;
+      if (!code) return {};
+      OperationResult& result = results.emplace_back();
+      result.code = *code;
+      result.version = {Epoch{1}, Seq{7}};
+      if (operation.code == OpCode::lease_grant)
+        result.value = to_string(LeaseId{SlotId{5}, {Epoch{1}, Seq{all.size()}}, operation.ttl.ms});
+    }
+    return {rpc::encode(rpc::Reply{request.request_id, std::move(results)})};
+  }
+
+  void on(OpCode code, Answer answer) {
+    const std::lock_guard lock(mutex_);
+    answers_[code] = std::move(answer);
+  }
+  void always(OpCode code, std::optional<Errc> answer) {
+    on(code, [=](const Seen&, std::size_t) { return answer; });
+  }
+  std::vector<Seen> seen(OpCode code) {
+    const std::lock_guard lock(mutex_);
+    return seen_[code];
+  }
+  static bool comes_true(const std::function<bool()>& condition) {
+    for (int i = 0; i < 6000 && !condition(); ++i) std::this_thread::sleep_for(10ms);
+    return condition();
+  }
+
+  FakeNode node_;
+  Client client_{{.seeds = {node_.endpoint()}, .deadline = 60s, .ack = AckMode::local, .max_in_flight = 8}};
+  std::mutex mutex_;
+  std::map<OpCode, Answer> answers_;
+  std::map<OpCode, std::vector<Seen>> seen_;
+};
+
+TEST_F(ClientLease, CountsFromSendingARenewalAndNeedsItsCommit) {  // L3
+  on(OpCode::lease_renew, [](const Seen&, std::size_t nth) { return nth == 0 ? Errc::ok : Errc::disk_full; });
+  const auto lease = client_.lease(2s);
+  ASSERT_TRUE(lease);
+  const auto granted_at = lease->renewed_at();
+  ASSERT_TRUE(comes_true([&] { return lease->renewed_at() > granted_at && !lease->alive(); }));
+  const Seen renewal = seen(OpCode::lease_renew).front();
+  EXPECT_LT(lease->renewed_at(), renewal.at);
+  EXPECT_EQ(renewal.ack, AckMode::committed);
+  EXPECT_FALSE(renewal.once);
+  EXPECT_FALSE(lease->has_ended());
+  always(OpCode::lease_renew, Errc::lease_ended);
+  EXPECT_TRUE(comes_true([&] { return lease->has_ended(); }));
+}
+
+TEST_F(ClientLease, IsRevokedOnceAlsoAfterItsClientIsGone) {
+  {
+    auto lease = client_.lease(1h);
+    auto other = client_.lease(1h);
+    ASSERT_TRUE(lease && other);
+    client_ = Client({.seeds = {node_.endpoint()}});
+    *lease = std::move(*other);
+    EXPECT_EQ(seen(OpCode::lease_revoke).size(), 1U);
+    EXPECT_TRUE(lease->alive());
+  }
+  EXPECT_EQ(seen(OpCode::lease_revoke).size(), 2U);
+}
+
+TEST_F(ClientLease, AWaitingPutKeepsItsKeyAndItsTimeWaited) {  // K2, K3
+  on(OpCode::put, [](const Seen&, std::size_t nth) {
+    std::this_thread::sleep_for(5ms);
+    return std::array{Errc::repeat, Errc::unavailable, Errc::unknown_outcome, Errc::repeat, Errc::ok}.at(nth);
+  });
+  const auto lock = client_.lock("k", {.ttl = 1h});
+  ASSERT_TRUE(lock) << lock.error().message;
+  const auto puts = seen(OpCode::put);
+  ASSERT_EQ(puts.size(), 5U);
+  EXPECT_TRUE(puts.front().once);
+  for (std::size_t i = 1; i < puts.size(); ++i) {
+    EXPECT_EQ(puts[i].once, puts.front().once);
+    EXPECT_GT(puts[i].wait->waited_ms, puts[i - 1].wait->waited_ms);
+    EXPECT_EQ(puts[i].wait->wait_ms, rpc::kMaxWaitMs);
+    EXPECT_EQ(puts[i].ack, AckMode::committed);
+  }
+}
+
+TEST_F(ClientLease, AWaiterThatGivesUpRevokesItsLease) {  // K2
+  always(OpCode::put, Errc::condition_failed);
+  EXPECT_EQ(client_.lock("k", {.timeout = 0ms}).error().code, Errc::condition_failed);
+  EXPECT_EQ(seen(OpCode::lease_revoke).size(), 1U);
+
+  on(OpCode::put, [](const Seen& put, std::size_t) {
+    return put.wait->withdraws ? std::optional(Errc::repeat) : std::nullopt;
+  });
+  const auto has_arrived = [&] { return seen(OpCode::put).size() > 1; };
+  EXPECT_EQ(client_.lock("k", {.is_cancelled = has_arrived}).error().code, Errc::aborted);
+  EXPECT_TRUE(seen(OpCode::put).back().wait->withdraws);
+  EXPECT_EQ(seen(OpCode::lease_revoke).size(), 2U);
+}
+
+TEST_F(ClientLease, AWaiterWhoseLeaseHasEndedQueuesAgain) {
+  on(OpCode::put, [](const Seen&, std::size_t nth) { return nth == 0 ? Errc::lease_ended : Errc::ok; });
+  const auto lock = client_.lock("k", {.ttl = 1h});
+  ASSERT_TRUE(lock);
+  EXPECT_EQ(lock->lease().id().version.seq, Seq{2});
+}
+
+TEST_F(ClientLease, WaitsNeitherDelayOtherCallsNorLetThemReleaseTheirOutcome) {  // R27
+  on(OpCode::put,
+     [](const Seen& put, std::size_t) { return put.wait ? std::nullopt : std::optional(Errc::ok); });
+  CallOptions waiting;
+  waiting.wait = 1h;
+  const Operation take{OpCode::put, "k", "v", false, {Condition::Kind::missing}};
+  for (int i = 0; i < 20; ++i) client_.submit({&take, 1}, waiting);
+  CallOptions idempotent;
+  idempotent.exactly_once = true;
+  const std::vector<Operation> puts(512, {OpCode::put, "k", "v"});
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(client_.execute(puts, idempotent).back().code, Errc::ok);
+  ASSERT_FALSE(node_.releases().empty());
+  for (const Release& release : node_.releases()) EXPECT_EQ(release.end, release.first);
+  EXPECT_FALSE(client_.wait_any(0ms));
+}
+
+TEST_F(ClientLease, AWaitOutlastsTheDeadlineAndItsConnection) {
+  always(OpCode::get, std::nullopt);
+  Client hasty({.seeds = {node_.endpoint()}, .deadline = 50ms});
+  CallOptions waiting;
+  waiting.wait = 1h;
+  const Operation get{OpCode::get, "k", {}};
+  hasty.submit({&get, 1}, waiting);
+  ASSERT_TRUE(comes_true([&] { return !hasty.wait_any(60ms) && !seen(OpCode::get).empty(); }));
+  node_.stop();
+  always(OpCode::get, Errc::ok);
+  node_.start();
+  const auto woken = hasty.wait_any(60s);
+  ASSERT_TRUE(woken);
+  EXPECT_EQ(woken->results.front().code, Errc::ok);
+}
+
+TEST_F(ClientLease, OnlyASingleOperationWaits) {
+  CallOptions waiting;
+  waiting.wait = 1h;
+  const std::vector<Operation> gets(2, {OpCode::get, "k", {}});
+  EXPECT_EQ(client_.execute(gets, waiting).front().code, Errc::bad_request);
+  EXPECT_EQ(client_.execute_atomically({gets.data(), 1}, waiting).front().code, Errc::bad_request);
+}
+
+}  // namespace
+}  // namespace dkv::test

@@ -1,0 +1,77 @@
+"""The leases, locks and waits of the Python, asyncio and C++ clients, side by side on real nodes."""
+
+import concurrent.futures
+import contextlib
+import sys
+import time
+
+import distrikv
+from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
+from system_test import SystemTest
+
+sys.path.append(str(ROOT / "tests/conformance"))
+import doors  # noqa: E402
+
+KINDS = (doors.Python, doors.Asyncio, lambda node: doors.Cpp(node, str(PROGRAMS / "conformance_driver")))
+TTL = 8
+
+
+class ClientLocksTest(SystemTest):
+    def setUp(self):
+        self.pool = concurrent.futures.ThreadPoolExecutor(4 * len(KINDS))
+        self.addCleanup(self.pool.shutdown, wait=False)
+        self.nodes = self.cluster()
+        self.client = self.enterContext(distrikv.Client(self.nodes.rpc("b"), PATIENCE_S, exactly_once=True))
+
+    def doors(self):
+        return [self.enterContext(contextlib.closing(kind(self.nodes.rpc("b")))) for kind in KINDS]
+
+    def keys_of_first_shard(self, count):
+        topology = self.client.topology()
+        keys = (b"key/%d" % number for number in range(1000))
+        return [key for key in keys if topology.shards[topology.owners[distrikv.slot_of(key)]].name == "s1"][:count]
+
+    def await_waiters(self, count):
+        eventually(lambda: self.nodes.metric("a", "distrikv_waiting_requests") >= count, f"{count} waiting requests")
+
+    def test_waiters_of_all_clients_get_the_lock_in_order_of_arrival(self):  # K3
+        (key,) = self.keys_of_first_shard(1)
+
+        def take_turn(door):
+            lock = door.lock(key, b"", 600, PATIENCE_S)
+            self.assertTrue(lock.release())
+            return lock.token
+
+        self.client.put(key, "first")
+        turns = []
+        for door in self.doors() + self.doors():
+            turns.append(self.pool.submit(take_turn, door))
+            self.await_waiters(len(turns))
+        time.sleep(2)  # each has been told to repeat
+        self.client.delete(key)
+        tokens = [turn.result() for turn in turns]
+        self.assertEqual(tokens, sorted(set(tokens)))
+
+    def test_holders_and_waiters_survive_a_failover_and_a_migration(self):
+        awaited, *keys = self.keys_of_first_shard(1 + len(KINDS))
+        locks = [door.lock(key, b"", TTL) for door, key in zip(self.doors(), keys)]
+        expiry_without_renewals = time.monotonic() + TTL
+        successors = [self.pool.submit(door.lock, key, b"", 600, 4 * PATIENCE_S) for door, key in zip(self.doors(), keys)]
+        reads = [self.pool.submit(door.wait, awaited, None, 4 * PATIENCE_S) for door in self.doors()]
+        listings = [self.pool.submit(door.wait_prefix, b"late/", None, 4 * PATIENCE_S) for door in self.doors()]
+        self.await_waiters(3 * len(KINDS))  # each holder observes its key
+        self.nodes.kill("a")
+        self.client.put(awaited + b"/probe", "v")
+        self.nodes.start("a")
+        self.nodes.wait_healthy()
+        self.succeeds(self.nodes.cli("shard", "remove", "s1", "--timeout", str(PATIENCE_S)))
+        time.sleep(max(0, expiry_without_renewals - time.monotonic()))
+        eventually(lambda: all(lock.held() for lock in locks), "renewals")
+        self.assertEqual([one.result() for one in successors + reads + listings if one.done()], [])
+
+        self.client.put_many({awaited: "changed", "late/k": "new"})
+        self.assertEqual({read.result().value for read in reads}, {b"changed"})
+        self.assertEqual({listing.result().items[0].value for listing in listings}, {b"new"})
+        for lock, successor in zip(locks, successors):
+            self.assertTrue(lock.release())
+            self.assertGreater(successor.result().token, lock.token)
