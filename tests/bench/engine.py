@@ -9,7 +9,7 @@ from contest import NOT_INSTALLED, OURS, Contest, Row, Schedule, fastest
 from engine_servers import PEERS, PIPELINE, RECORD_BYTES, Work, version_of
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize
 from servers import append_command, machine, run
-from session import conduct, parser_of
+from session import add_only, conduct, parser_of
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
 
 STORES = ("redis", "valkey")
@@ -86,10 +86,8 @@ def table(report: Figures) -> str:
 def main(arguments: list[str]) -> int:
     names = [row.name for row in rows(*KEYS)]
     parser = parser_of("scripts/bench engine", arguments, rounds=(3, 1), seconds=(30, 0.2))
-    parser.add_argument("--only", type=lambda text: text.split(","), default=[], help="rows to measure: " + ", ".join(names))
+    add_only(parser, names, [])
     options = parser.parse_args(arguments)
-    if unknown := [name for name in options.only if name not in names]:
-        parser.error(f"unknown row {unknown[0]}; choose from " + ", ".join(names))
     return conduct(options, (OURS, *STORES, "appended"), lambda run_dir: measure(options, run_dir), table)
 
 

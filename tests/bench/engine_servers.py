@@ -72,13 +72,12 @@ class Ours(Node):
 
     def size_and_restart(self) -> Figures:
         """The memory and disk in use, and the time from kill -9 until the node is ready again."""
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
-        anonymous = next(int(line.split()[1]) for line in status.splitlines() if line.startswith("RssAnon:"))
+        memory = self.memory_bytes()
         disk = sum(file.stat().st_blocks * 512 for file in self.folder.glob("data/**/*") if file.is_file())
         self.kill()
         begin = time.monotonic()
         self.start()
-        return {"memory_bytes": anonymous * 1024, "disk_bytes": disk, "restart_seconds": time.monotonic() - begin}
+        return {"memory_bytes": memory, "disk_bytes": disk, "restart_seconds": time.monotonic() - begin}
 
 
 class Peer(Server):

@@ -16,7 +16,7 @@ from large_node import VALUE_BYTES, LargeNode
 from large_peers import DEPTH, RocksDb, kept_in_memory, read_at_random, read_in_sequence, time_cold_sequence
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
 from servers import Failed, Load, machine, run
-from session import add_baseline, conduct, is_quick, parser_of, positive, say
+from session import add_baseline, add_only, conduct, is_quick, parser_of, positive, say
 from tables import aligned, goal_text, verdict
 
 OURS, ROCKSDB = "large", "rocksdb"
@@ -312,11 +312,9 @@ def table(report: Figures) -> str:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench large", arguments, rounds=(3, 1), seconds=(3, 0.1))
     parser.add_argument("--keys", type=positive(int), default=QUICK_KEYS if is_quick(arguments) else KEYS, help="number of keys")
-    parser.add_argument("--only", type=lambda text: text.split(","), default=list(ROWS), help="rows to measure: " + ", ".join(ROWS))
+    add_only(parser, list(ROWS), list(ROWS))
     add_baseline(parser)
     options = parser.parse_args(arguments)
-    if unknown := [name for name in options.only if name not in ROWS]:
-        parser.error(f"unknown row {unknown[0]}; choose from " + ", ".join(ROWS))
     if options.baseline and not (options.baseline / "distrikv").is_file():
         parser.error(f"there is no distrikv in {options.baseline}")
     return conduct(options, (OURS, ROCKSDB), lambda run_dir: measure(options, run_dir), table)

@@ -202,6 +202,11 @@ class Server:
     def last_words(self) -> str:
         return " | ".join((self.folder / "log").read_text(errors="replace").splitlines()[-5:])
 
+    def memory_bytes(self) -> int:
+        """Resident, without mapped files."""
+        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        return 1024 * next(int(line.split()[1]) for line in status.splitlines() if line.startswith("RssAnon:"))
+
     def cpu_seconds(self) -> float:
         """User and system time, that of children which have ended (Redis rewrites its file in one) included."""
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()

@@ -92,10 +92,13 @@ class EtcdCluster:
     def cpu_seconds(self) -> float:
         return sum(member.cpu_seconds() for member in self.members)
 
-    def leader(self) -> str:
+    def endpoints(self) -> str:
+        return ",".join(f"{HOST}:{member.port}" for member in self.members)
+
+    def leader(self) -> Etcd:
         for member in self.members:
             if b"\netcd_server_is_leader 1\n" in fetch(f"http://{HOST}:{member.port}/metrics"):
-                return f"{HOST}:{member.port}"
+                return member
         raise Failed("etcd has no leader")
 
 
@@ -104,7 +107,7 @@ def started(system: str, folder: Path, options: argparse.Namespace) -> Iterator[
     """The system's servers, and the endpoint to load."""
     if system == ETCD:
         with EtcdCluster(folder, options.programs) as etcd:
-            yield etcd, etcd.leader()
+            yield etcd, f"{HOST}:{etcd.leader().port}"
         return
     with Cluster(folder, options.baseline if system == BASELINE else options.programs, SHARDS) as cluster:
         yield cluster, cluster.nodes[NAMES[0]].endpoint

@@ -237,6 +237,26 @@ TEST_F(Bench, TransactionsCompareWithEtcdAndABaseline) {
   EXPECT_LE(report["rows"].back()["systems"]["ours"]["batch"]["slowest_share"].get<double>(), 1.0);
 }
 
+TEST_F(Bench, CoordinationMeasuresTheSelectedRows) {
+  const Finished done = quick({"bench", "coordination", "--only", "locks,wakeups,waiters"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json report = found();
+  EXPECT_EQ(keys_of(report["rows"]), (Names{"locks", "wakeups", "waiters"}));
+  for (const Json& row : report["rows"]) {
+    for (const Json& summary : row) expect_load_figures(summary);
+  }
+  const Json& waiters = report["rows"]["waiters"];
+  expect_ratio(waiters["ours, HTTP"]["ratio"], waiters["ours, HTTP"], waiters["ours, none"]);
+}
+
+TEST_F(Bench, CoordinationCountsTheLeasedKeysAfterAFailover) {
+  const Finished done = quick({"bench", "coordination", "--only", "leases"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json ours = found()["leases"]["ours"];
+  EXPECT_GT(ours["keys_left"].get<int>(), 0);
+  EXPECT_GT(ours["server_memory_bytes"].get<double>(), 0);
+}
+
 TEST_F(Bench, IdempotentComparesWithPlainWritesBeforeAndAfter) {
   const Finished done = quick({"bench", "idempotent"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;

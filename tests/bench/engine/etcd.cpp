@@ -7,6 +7,7 @@
 
 #include "tests/bench/engine/drive.hpp"
 #include "tests/bench/engine/grpc_connection.hpp"
+#include "tests/bench/engine/protobuf.hpp"
 
 namespace dkv::bench {
 
@@ -17,54 +18,6 @@ constexpr std::size_t kFillConnections = 4;
 constexpr std::size_t kFillUnderWay = 4;
 constexpr std::size_t kMostInTransaction = 100;  // etcd takes 128
 constexpr std::size_t kNumbersBytes = 16;        // at most, beside a put's key and value
-
-void put_varint(std::string& out, std::uint64_t value) {
-  for (; value >= 0x80; value >>= 7) out.push_back(static_cast<char>(value | 0x80));
-  out.push_back(static_cast<char>(value));
-}
-
-/// A field of a protobuf message: bytes, or a message.
-void put_field(std::string& out, int number, std::string_view bytes) {
-  out.push_back(static_cast<char>(number << 3 | 2));
-  put_varint(out, bytes.size());
-  out.append(bytes);
-}
-
-void put_field(std::string& out, int number, std::uint64_t value) {
-  out.push_back(static_cast<char>(number << 3));
-  put_varint(out, value);
-}
-
-std::uint64_t take_varint(std::string_view& in) {
-  std::uint64_t value = 0;
-  for (unsigned shift = 0; !in.empty() && shift < 64; shift += 7) {
-    const auto byte = static_cast<unsigned char>(in.front());
-    in.remove_prefix(1);
-    value |= std::uint64_t{byte & 0x7fU} << shift;
-    if (byte < 0x80) break;
-  }
-  return value;
-}
-
-/// Skips to the next field with that number, and returns its bytes; of an integer, its varint. Empty at the
-/// end.
-std::string_view take_field(std::string_view& message, std::uint64_t number) {
-  while (!message.empty()) {
-    const std::uint64_t tag = take_varint(message);
-    std::string_view bytes = message;
-    const std::uint64_t value = take_varint(message);
-    if ((tag & 7) == 2) {
-      bytes = message.substr(0, value);
-      message.remove_prefix(bytes.size());
-    }
-    if (tag >> 3 == number) return bytes;
-  }
-  return {};
-}
-
-std::string_view field_of(std::string_view message, std::uint64_t number) {
-  return take_field(message, number);
-}
 
 struct Account {
   std::string_view key;
@@ -78,9 +31,8 @@ std::vector<Account> accounts_in(std::string_view answer) {
   while (!answer.empty()) {
     const std::string_view record = field_of(field_of(take_field(answer, 3), 1), 2);
     if (record.empty()) continue;
-    std::string_view revision = field_of(record, 3);
     accounts.push_back(
-        {field_of(record, 1), take_varint(revision), std::stoll(std::string(field_of(record, 5)))});
+        {field_of(record, 1), integer_of(record, 3), std::stoll(std::string(field_of(record, 5)))});
   }
   return accounts;
 }

@@ -1,5 +1,7 @@
 #include "tests/bench/engine/grpc_connection.hpp"
 
+#include <poll.h>
+
 namespace dkv::bench {
 
 namespace {
@@ -16,6 +18,7 @@ enum FrameType : std::uint8_t {
 constexpr std::uint8_t kAck = 1;
 constexpr std::uint8_t kEndStream = 1;
 constexpr std::uint8_t kEndHeaders = 4;
+constexpr std::uint32_t kInitialWindowSize = 4;  // a setting
 
 constexpr std::size_t kFrameHeaderBytes = 9;
 constexpr std::uint32_t kGivenRoom = 1 << 30;
@@ -37,19 +40,30 @@ void put_header(std::string& out, std::string_view name, std::string_view value)
   out.append(value);
 }
 
+std::string headers_of(std::string_view authority, std::string_view method) {
+  using namespace std::string_view_literals;
+  std::string headers = "\x83\x86";                       // :method POST, :scheme http
+  put_header(headers, "\x04"sv, method);                  // :path
+  put_header(headers, "\x01"sv, authority);               // :authority
+  put_header(headers, "\x0f\x10"sv, "application/grpc");  // content-type
+  put_header(headers, "\x00\x02te"sv, "trailers");
+  return headers;
+}
+
 }  // namespace
 
 GrpcConnection::GrpcConnection(int socket, std::string_view authority, std::string_view method,
                                std::size_t least_bytes, Continuation continuation)
-    : stream_(socket), least_bytes_(least_bytes), continuation_(std::move(continuation)) {
-  using namespace std::string_view_literals;
-  headers_ = "\x83\x86";                                   // :method POST, :scheme http
-  put_header(headers_, "\x04"sv, method);                  // :path
-  put_header(headers_, "\x01"sv, authority);               // :authority
-  put_header(headers_, "\x0f\x10"sv, "application/grpc");  // content-type
-  put_header(headers_, "\x00\x02te"sv, "trailers");
+    : stream_(socket),
+      least_bytes_(least_bytes),
+      continuation_(std::move(continuation)),
+      authority_(authority),
+      headers_(headers_of(authority, method)) {
   stream_.unsent = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-  put_frame(kSettings, 0, 0, {});
+  std::string settings;
+  put_big_endian(settings, kInitialWindowSize, 2);
+  put_big_endian(settings, kGivenRoom, 4);
+  put_frame(kSettings, 0, 0, settings);
   give_room(kGivenRoom);
 }
 
@@ -73,15 +87,61 @@ void GrpcConnection::call(std::string_view message, std::size_t operations) {
 }
 
 void GrpcConnection::send(std::string_view message, Call call) {
+  const std::uint32_t stream = put_headers(headers_);
+  write(stream, message, true);
+  calls_[stream] = std::move(call);
+}
+
+std::uint32_t GrpcConnection::put_headers(std::string_view headers) {
+  put_frame(kHeaders, kEndHeaders, next_stream_, headers);
+  return std::exchange(next_stream_, next_stream_ + 2);
+}
+
+std::uint32_t GrpcConnection::open(std::string_view method) {
+  return inboxes_.try_emplace(put_headers(headers_of(authority_, method))).first->first;
+}
+
+void GrpcConnection::write(std::uint32_t stream, std::string_view message, bool is_last) {
   DKV_ASSERT(message.size() <= kMostBytes);
-  put_frame(kHeaders, kEndHeaders, next_stream_, headers_);
   std::string body(1, '\0');  // not compressed
   put_big_endian(body, static_cast<std::uint32_t>(message.size()), 4);
   body.append(message);
-  put_frame(kData, kEndStream, next_stream_, body);
+  put_frame(kData, is_last ? kEndStream : 0, stream, body);
   room_ -= static_cast<std::int64_t>(body.size());
-  calls_[next_stream_] = std::move(call);
-  next_stream_ += 2;
+}
+
+Result<std::string> GrpcConnection::read(std::uint32_t stream) {
+  for (Inbox& inbox = inboxes_.at(stream);;) {
+    if (inbox.bytes.size() >= kMessageHeaderBytes) {
+      const std::size_t size = big_endian(std::string_view(inbox.bytes).substr(1, 4));
+      if (inbox.bytes.size() >= kMessageHeaderBytes + size) {
+        std::string message = inbox.bytes.substr(kMessageHeaderBytes, size);
+        inbox.bytes.erase(0, kMessageHeaderBytes + size);
+        return message;
+      }
+    }
+    if (inbox.has_ended) return Error{Errc::unavailable, "the server refused a call"};
+    if (auto good = exchange(); !good) return good.error();
+  }
+}
+
+Result<std::string> GrpcConnection::ask(std::string_view method, std::string_view message) {
+  const std::uint32_t stream = open(method);
+  write(stream, message, true);
+  auto answer = read(stream);
+  inboxes_.erase(stream);
+  return answer;
+}
+
+/// Sends, and waits until something has come.
+Result<void> GrpcConnection::exchange() {
+  constexpr int kSilenceMs = 60'000;
+  if (auto good = flush(); !good) return good;
+  pollfd polled{socket(), static_cast<short>(has_unsent() ? POLLIN | POLLOUT : POLLIN), 0};
+  if (::poll(&polled, 1, kSilenceMs) == 0)
+    return Error{Errc::unavailable, "no reply from the server for a minute"};
+  static thread_local Outcome unused;
+  return receive(unused);
 }
 
 Result<void> GrpcConnection::receive(Outcome& outcome) {
@@ -118,8 +178,12 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
     case kData:
       unreturned_ += static_cast<std::uint32_t>(frame.body.size());
       if (unreturned_ >= kReturnedTogether) give_room(std::exchange(unreturned_, 0));
-      calls_[frame.stream].received += frame.body.size();
-      if (continuation_) calls_[frame.stream].answer.append(frame.body);
+      if (const auto call = calls_.find(frame.stream); call != calls_.end()) {
+        call->second.received += frame.body.size();
+        if (continuation_) call->second.answer.append(frame.body);
+      } else if (inboxes_.contains(frame.stream)) {
+        inboxes_[frame.stream].bytes.append(frame.body);
+      }
       return {};
     case kHeaders:
       break;
@@ -127,8 +191,10 @@ Result<void> GrpcConnection::take(const Frame& frame, Clock::time_point now, Out
       return {};
   }
   if ((frame.flags & kEndStream) == 0) return {};
-  const Call call = std::move(calls_[frame.stream]);
-  calls_.erase(frame.stream);
+  if (inboxes_.contains(frame.stream)) inboxes_[frame.stream].has_ended = true;
+  const auto ended = calls_.extract(frame.stream);
+  if (ended.empty()) return {};
+  const Call& call = ended.mapped();
   if (call.received < kMessageHeaderBytes + least_bytes_)
     return Error{Errc::unavailable, "the server refused a call, or a key is missing"};
   if (continuation_) {

@@ -1,6 +1,6 @@
 // A client's end of one gRPC connection without TLS: as much of HTTP/2 (RFC 9113) as many unary calls of one
-// method need. Headers are sent as literals (RFC 7541) and never decoded: a call that failed has no message
-// in its answer.
+// method need, or blocking calls and streams of any method. Headers are sent as literals (RFC 7541) and never
+// decoded: a call that failed has no message in its answer.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +40,15 @@ class GrpcConnection {
   /// Reads what has come, and adds calls that have ended to the outcome.
   Result<void> receive(Outcome& outcome);
 
+  /// Begins a call of any method, for write() and read(), and returns its stream.
+  std::uint32_t open(std::string_view method);
+  /// The message leaves with the next read(). The caller keeps less than 32 KiB of a stream unanswered.
+  void write(std::uint32_t stream, std::string_view message, bool is_last);
+  /// Waits for the stream's next message. Errors: the call failed, or the server was silent for a minute.
+  Result<std::string> read(std::uint32_t stream);
+  /// A unary call.
+  Result<std::string> ask(std::string_view method, std::string_view message);
+
  private:
   static constexpr std::size_t kMessageHeaderBytes = 5;
 
@@ -57,7 +66,9 @@ class GrpcConnection {
   };
 
   void put_frame(std::uint8_t type, std::uint8_t flags, std::uint32_t stream, std::string_view body);
+  std::uint32_t put_headers(std::string_view headers);
   void send(std::string_view message, Call call);
+  Result<void> exchange();
   void give_room(std::uint32_t bytes);
   Result<void> take(const Frame& frame, Clock::time_point now, Outcome& outcome);
 
@@ -65,7 +76,13 @@ class GrpcConnection {
   std::size_t least_bytes_;
   Continuation continuation_;  // optional
   std::uint64_t finished_ = 0;
-  std::string headers_;  // the same for every call
+  std::string authority_;
+  std::string headers_;  // of call()
+  struct Inbox {
+    std::string bytes;
+    bool has_ended = false;
+  };
+  std::unordered_map<std::uint32_t, Inbox> inboxes_;  // of the streams from open()
   std::unordered_map<std::uint32_t, Call> calls_;
   std::uint32_t next_stream_ = 1;
   std::int64_t room_ = 65'535;    // that the server has left for messages

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/bench/engine/append_floor.hpp"
+#include "tests/bench/engine/coordination.hpp"
 #include "tests/bench/engine/etcd.hpp"
 #include "tests/bench/engine/load.hpp"
 #include "tests/bench/engine/redis.hpp"
@@ -48,6 +49,7 @@ struct Arguments {
   EtcdLoad etcd;
   RedisLoad redis;
   Transfers transfers;
+  Coordination coordination;
   bool on_etcd = false;
   bool fills = false;
   bool shuffled = false;
@@ -196,6 +198,25 @@ void add_transfers_command(CLI::App& app, Arguments& given) {
       [&] { given.code = report(given.on_etcd ? run_etcd_transfers(transfers) : run_transfers(transfers)); });
 }
 
+void add_coordination_command(CLI::App& app, Arguments& given) {
+  using Work = Coordination::Work;
+  Coordination& plan = given.coordination;
+  CLI::App& command = *app.add_subcommand("coordination", "Use locks, waiting reads or leases");
+  command.add_option("--endpoints", plan.endpoints, "The servers, as HOST:PORT")->required()->delimiter(',');
+  command.add_option("--work", plan.work, "locks or wakeups; waiters or leases, until standard input ends")
+      ->transform(CLI::CheckedTransformer(std::map<std::string, Work>{{"locks", Work::locks},
+                                                                      {"wakeups", Work::wakeups},
+                                                                      {"waiters", Work::waiters},
+                                                                      {"leases", Work::leases}}));
+  command.add_flag("--etcd", given.on_etcd, "The servers are etcd");
+  add_count(command, "--clients", plan.clients, "Clients that share the lock or the leases");
+  command.add_option("--count", plan.count, "Number of waiters or leases")->check(CLI::Range(1UL, 1UL << 20));
+  command.add_option("--ttl", plan.ttl_seconds, "Seconds that a lease lasts")->check(CLI::Range(2, 3600));
+  add_seconds(command, plan.seconds);
+  command.callback(
+      [&] { given.code = report(run_coordination(plan, given.on_etcd ? join_etcd : join_cluster)); });
+}
+
 void add_append_command(CLI::App& app, Arguments& given) {
   Load& load = given.load;
   CLI::App& command = *app.add_subcommand("append", "Append batches to a file, with fdatasync after each");
@@ -216,6 +237,7 @@ int run(int argc, char** argv) {
   add_etcd_command(app, given);
   add_redis_command(app, given);
   add_transfers_command(app, given);
+  add_coordination_command(app, given);
   add_append_command(app, given);
   try {
     app.parse(argc, argv);

@@ -24,7 +24,7 @@ struct Outcome {
   std::uint64_t checkpoints = 0;  // that the server was seen to finish
   Histogram latency;
   std::optional<Course> course;  // only for a load that runs until standard input ends
-  std::vector<std::uint64_t> ops_by_client;  // only for transfers
+  std::vector<std::uint64_t> ops_by_client;  // only for transfers and locks
 };
 
 /// Measures from its construction until finish().

@@ -1,0 +1,168 @@
+"""scripts/bench coordination: locks, waiting reads and leases on three nodes with three copies, compared with three etcd
+members. Each turn starts a new cluster."""
+
+import argparse
+import select
+import socket
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from pathlib import Path
+
+from cluster import NAMES, Cluster
+from engine_servers import Etcd, version_of
+from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
+from servers import Failed, Load, Server, machine, measure_command, raise_file_limit, run
+from session import add_only, conduct, parser_of, say
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells, verdict
+from transactions import ETCD, OURS, SHARDS, EtcdCluster, started
+
+Servers = Cluster | EtcdCluster
+ROWS = ["locks", "wakeups", "waiters", "leases"]
+# Without --quick, and with it.
+WAITERS, LEASES, TTL_SECONDS = (5000, 50), (10_000, 20), (10, 2)
+KEYS, KEYS_PER_LEASE = 2000, 10
+# The failover, and the time for which neither store lets a lease expire after one.
+FAILOVER_SECONDS = 5
+LOCKS_GOAL, WAITERS_GOAL = 1.5, 0.9
+NOTES = """\
+The servers are all three nodes. etcd is asked at its leader. The latency of a lock is the time spent waiting for it.
+Ratio: ours / etcd, of op/s for locks and of p99 for wakeups; for waiters, op/s relative to the same store without any."""
+
+
+def command_of(servers: Servers, options: argparse.Namespace, work: str, *more: object) -> list[str]:
+    return [str(options.programs / "distrikv-bench"), "coordination", "--endpoints", servers.endpoints(), "--work", work,
+            *(["--etcd"] if isinstance(servers, EtcdCluster) else []), *map(str, more)]
+
+
+@contextmanager
+def held(command: list[str]) -> Iterator[Load]:
+    """Starts work that lasts until the block ends, and waits until it is set up."""
+    with Load(command) as load:
+        if not load.process.stdout.readline():
+            load.finish()  # raises its error
+        yield load
+        load.finish()
+
+
+@contextmanager
+def http_waiters(cluster: Cluster, count: int) -> Iterator[None]:
+    """A connection for each, spread over the nodes."""
+    nodes = list(cluster.nodes.values())
+    with ExitStack() as connections:
+        answers = select.poll()
+        for number in range(count):
+            node = nodes[number % len(nodes)]
+            connection = connections.enter_context(socket.create_connection((node.host, node.ports["http"]), 60))
+            connection.sendall(f"GET /v1/kv/awaited:{number}?wait=1h HTTP/1.1\r\nHost: bench\r\n\r\n".encode())
+            answers.register(connection, select.POLLIN)
+        yield
+        if ended := answers.poll(0):
+            raise Failed(f"{len(ended)} waiting requests ended without a write")
+
+
+def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse.Namespace) -> Iterator[tuple[str, Figures]]:
+    def bench(*words: object) -> list[str]:
+        return [str(options.programs / "distrikv-bench"), *map(str, words), "--endpoint", endpoint, "--keys", str(KEYS)]
+
+    count = WAITERS[options.quick]
+    forms: dict[str, AbstractContextManager[object]] = {
+        "none": nullcontext(),
+        "C++ client" if system == OURS else "watches": held(command_of(servers, options, "waiters", "--count", count))}
+    if isinstance(servers, Cluster):
+        forms["HTTP"] = http_waiters(servers, count)
+    run(bench("fill") if system == OURS else bench("etcd", "--fill"))
+    gets = bench("load" if system == OURS else "etcd", "--gets", "--seconds", options.seconds)
+    for form, waiters in forms.items():
+        with waiters:
+            figures = measure_command(servers, gets)
+        yield f"{system}, {form}", figures
+
+
+def measure_leases(system: str, folder: Path, options: argparse.Namespace) -> Figures:
+    count, ttl = LEASES[options.quick], TTL_SECONDS[options.quick]
+    servers = Cluster(folder, options.programs, SHARDS) if system == OURS else EtcdCluster(folder, options.programs)
+    with servers:
+        members: list[Server] = [*servers.nodes.values()] if isinstance(servers, Cluster) else [*servers.members]
+        empty, begin = sum(member.memory_bytes() for member in members), time.monotonic()
+        with held(command_of(servers, options, "leases", "--count", count, "--ttl", ttl)) as load:
+            ready, cpu = time.monotonic(), servers.cpu_seconds()
+            time.sleep(ttl / 2)
+            share = (servers.cpu_seconds() - cpu) / (time.monotonic() - ready)
+            memory = sum(member.memory_bytes() for member in members)
+            (servers.nodes[NAMES[0]] if isinstance(servers, Cluster) else servers.leader()).kill()
+            time.sleep(ttl + FAILOVER_SECONDS)
+        for member in members:
+            member.kill()
+    found = load.found
+    say(f"{count:,} leases; {system}: {found['ops']:,} keys left")
+    return {"keys": count * KEYS_PER_LEASE, "keys_left": found["ops"], "setup_seconds": ready - begin, "server_cpu": share,
+            "client_cpu": found["cpu_seconds"] / found["seconds"], "server_memory_bytes": memory, "empty_memory_bytes": empty}
+
+
+def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
+    raise_file_limit()
+    systems = [OURS, *([ETCD] if Etcd.is_installed() else [])]
+    rounds: dict[str, dict[str, list[Figures]]] = {row: {} for row in ROWS if row in options.only and row != "leases"}
+    for label, system in turns(systems, options.rounds if rounds else 0):
+        with started(system, run_dir / system, options) as (servers, endpoint):
+            for row, forms in rounds.items():
+                found = measure_gets(system, servers, endpoint, options) if row == "waiters" else [
+                    (system, measure_command(servers, command_of(servers, options, row, "--seconds", options.seconds)))]
+                for form, figures in found:
+                    forms.setdefault(form, []).append(figures)
+                    say(f"{label} {row}; {form}: {figures[RATE]:,.0f}/s, p99 {figures['p99_ms']:.3f} ms")
+    leases = {system: measure_leases(system, run_dir / system, options) for system in systems if "leases" in options.only}
+    return {"bench": "coordination", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
+            "machine": machine(), "etcd": version_of(ETCD) if ETCD in systems else None,
+            "rows": {row: compare(row, forms) for row, forms in rounds.items()}, "leases": leases}
+
+
+def compare(row: str, rounds: dict[str, list[Figures]]) -> Figures:
+    forms = {form: summarize(each) for form, each in rounds.items()}
+    if row == "waiters":
+        for form, summary in forms.items():
+            if summary is not (reference := forms[form.partition(",")[0] + ", none"]):
+                summary["ratio"] = ratio(summary, reference)
+    elif ETCD in forms:
+        forms[OURS]["ratio"] = ratio(forms[OURS], forms[ETCD], RATE if row == "locks" else "p99_ms")
+    return forms
+
+
+def ratio_cells(row: str, form: str, found: Figures) -> tuple[str, str]:
+    if row == "wakeups":
+        return ratio_text(found), f"<= 1 {verdict(found['median'] <= 1)}"
+    return ratio_text(found), goal_text(found, LOCKS_GOAL if row == "locks" else WAITERS_GOAL) if form.startswith(OURS) else ""
+
+
+def table(report: Figures) -> str:
+    quick = report["quick"]
+    titles = {"locks": "hand-overs of one lock among 32 clients", "wakeups": "from a write to its waiting reader",
+              "waiters": f"GETs of 32 callers, beside {WAITERS[quick]:,} waiting requests"}
+    loads: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio", "goal")]
+    for row, forms in report["rows"].items():
+        loads.append((titles[row],))
+        loads += [(f"  {form}", *load_cells(one), *(ratio_cells(row, form, one["ratio"]) if "ratio" in one else ()))
+                  for form, one in forms.items()]
+    leases: list[tuple[str, ...]] = [(f"{LEASES[quick]:,} leases of {TTL_SECONDS[quick]} s through a failover", "keys lost",
+                                      "setup s", "server CPU", "client CPU", "server MiB", "when empty", "goal")]
+    for system, one in report["leases"].items():
+        lost = one["keys"] - one["keys_left"]
+        leases.append((f"  {system}", f"{lost:,} of {one['keys']:,}", f"{one['setup_seconds']:.1f}",
+                       *(f"{one[name]:.0%}" for name in ("server_cpu", "client_cpu")),
+                       *(f"{one[name] / 2**20:,.0f}" for name in ("server_memory_bytes", "empty_memory_bytes")),
+                       f"none lost {verdict(lost == 0)}" if system == OURS else ""))
+    tables = ["\n".join(aligned(lines)) + "\n" for lines in (loads, leases) if len(lines) > 1]
+    return "\n".join([*tables, LOAD_NOTES, NOTES, *([] if report["etcd"] else ["etcd is not installed."])])
+
+
+def main(arguments: list[str]) -> int:
+    parser = parser_of("scripts/bench coordination", arguments, rounds=(3, 1), seconds=(3, 0.2))
+    add_only(parser, ROWS, ROWS)
+    options = parser.parse_args(arguments)
+    return conduct(options, (OURS, ETCD), lambda run_dir: measure(options, run_dir), table)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
