@@ -350,6 +350,12 @@ peer::Body body_of(const json& meaning) {
         .slot = SlotId{step.at("slot")},
         .version = {Epoch{step.at("intent_epoch")}, Seq{step.at("intent_seq")}}};
   }
+  if (meaning.contains("key_lease_news")) {
+    const json& news = meaning.at("key_lease_news");
+    const LeaseId lease = parse_lease(news.at("lease").get<std::string>()).value();
+    return peer::KeyLeaseNews{
+        ShardId{news.at("shard")}, ShardId{news.at("from")}, news.at("asks"), {{lease, news.at("left_ms")}}};
+  }
   if (meaning.contains("identity")) {
     const json& identity = meaning.at("identity");
     return peer::Identity{identity.at("founders").get<std::vector<std::uint64_t>>(),

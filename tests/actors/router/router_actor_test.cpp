@@ -239,6 +239,46 @@ TEST_F(Router, AReplyOverSeveralShardsFitsIntoAMessage) {
   EXPECT_EQ(result_of(reply, 0).code, Errc::too_large);
 }
 
+TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
+  const LeaseId lease{SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs};
+  const auto ask_attaching = [&](const std::string& second_key) {
+    rpc::Request request =
+        request_of({{OpCode::put, {key_of(kShard), "v"}}, {OpCode::get, {second_key, ""}}});
+    request.operations[0].attach(lease);
+    ask(request);
+    return world_.said<PartRequest>();
+  };
+  world_.tell(TopologyChanged{topology_});  // now it is the register's
+  world_.tell(PartReply{ask_attaching(key_of(kShard)).token, versions({1})});
+  const std::string refusal = result_of(world_.said<ClientReply>()).message;
+  EXPECT_NE(refusal.find("distrikv enable transactions"), std::string::npos) << refusal;
+
+  auto enabled = std::make_shared<Topology>(*topology_);
+  enabled->transactions = true;
+  world_.tell(TopologyChanged{enabled});
+  EXPECT_EQ(ask_attaching(key_of(kShard, 1)).request.operations.size(), 1U);
+  EXPECT_EQ(world_.said<PartRequest>().request.operations.at(0).code, OpCode::get);
+
+  const PartRequest first = ask_attaching(key_of(kShard));
+  EXPECT_FALSE(world_.has_said<PartRequest>());
+  world_.tell(PartReply{first.token, versions({2})});
+  world_.tell(PartReply{world_.said<PartRequest>().token, versions({3})});
+  EXPECT_EQ(result_of(world_.said<ClientReply>(), 1).version.seq, Seq{3});
+}
+
+TEST_F(Router, RoutesARenewalByTheLeasesSlot) {
+  auto enabled = std::make_shared<Topology>(*topology_);
+  enabled->transactions = true;
+  world_.tell(TopologyChanged{enabled});
+  rpc::Request request =
+      request_of({{OpCode::lease_renew, {lease_key({SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs}), ""}}});
+  ask(request);
+  EXPECT_EQ(result_of(world_.said<ClientReply>()).moved->shard, kFar);
+  request.atomic = true;
+  ask(request);
+  EXPECT_EQ(result_of(world_.said<ClientReply>()).code, Errc::bad_request);
+}
+
 TEST_F(Router, TellsWhatAnIncrementCameToHoweverFullTheReplyIs) {
   ask(request_of({{OpCode::get, {key_of(kNear), ""}}, {OpCode::increment, {key_of(kShard), ""}}}));
   const auto city = world_.said<PartRequest>();

@@ -94,6 +94,19 @@ TEST_F(SecureRpc, ARequestCarriesItsCallerAndAScopedClientId) {
   EXPECT_EQ(from_node.client_id, 77U);
 }
 
+TEST_F(SecureRpc, OnlyANodeMayNameTheOwnerOfALease) {
+  RawSocket alice = connect("alice");
+  RawSocket other_node(zmq::socket_type::dealer, node_.test.node().rpc, 10, login(node_.key, node_.key));
+  rpc::Request request = put_request(1, "a/1", "v");
+  request.operations[0].attach({SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs});
+  request.operations[0].set_lease_owner(77);
+  alice.send({rpc::encode(request)});
+  const rpc::Request from_alice = routed_.wait_for(1).at(0);
+  EXPECT_EQ(from_alice.operations.at(0).lease_owner(), scoped_client_id(from_alice.caller, 1));
+  other_node.send({rpc::encode(request)});
+  EXPECT_EQ(routed_.wait_for(2).at(1).operations.at(0).lease_owner(), 77U);
+}
+
 TEST_F(SecureRpc, StrangersReachNothing) {
   const std::string& endpoint = node_.test.node().rpc;
   EXPECT_EQ(refusal_of("mallory"), 400U);
