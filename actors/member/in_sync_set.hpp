@@ -73,7 +73,7 @@ class InSyncSet {
   const SourceCheck& sources_;
   Proposer& proposer_;
   PrimaryActor& primary_;
-  Lease lease_;
+  PrimaryLease lease_;
   std::map<NodeId, Replica> replicas_;
   std::vector<NodeId> counted_;
   std::optional<NodeId> candidate_;  // counted, but not yet in sync

@@ -12,9 +12,9 @@
 
 namespace dkv {
 
-class Lease {
+class PrimaryLease {
  public:
-  explicit Lease(Duration length) : length_(length) {}
+  explicit PrimaryLease(Duration length) : length_(length) {}
 
   /// `node` has answered the heartbeat sent at `sent`.
   void granted(NodeId node, TimePoint sent);
