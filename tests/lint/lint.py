@@ -4,7 +4,7 @@
     lint.py cpp BUILD     clang-tidy by .clang-tidy; BUILD is a configured build folder
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
-    lint.py javascript    tsc by gateway/ui/tsconfig.json: types, and unused or unreachable code
+    lint.py javascript    tsc on gateway/ui and gateway/typescript: types, and unused or unreachable code
 
 With --advisory as the last argument, findings give exit code 77, which ctest reports as a skipped test.
 """
@@ -105,7 +105,7 @@ def main() -> bool:
     if sys.argv[1] == "shell":
         return passes("shellcheck", *files)
     if sys.argv[1] == "javascript":
-        return passes("tsc", "--project", "gateway/ui")
+        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/ui", "gateway/typescript")])
     typed = [file for file in files if not file.startswith("tests/")]
     return all([
         passes("/usr/bin/python3", "-m", "flake8", "--isolated", "--select=F,E7,E9,W6", *files),

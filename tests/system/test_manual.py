@@ -130,7 +130,8 @@ class Releases(SystemTest):
     def test_the_newest_version_is_the_same_everywhere(self) -> None:
         version = self.rows[0][0]
         for file, text in (("CMakeLists.txt", f"project(distrikv VERSION {version} "), ("README.md", f"Version {version} "),
-                           ("gateway/python/pyproject.toml", f'version = "{version}"'), ("CHANGELOG.md", f"## {version}")):
+                           ("gateway/python/pyproject.toml", f'version = "{version}"'), ("CHANGELOG.md", f"## {version}"),
+                           ("gateway/typescript/package.json", f'"version": "{version}"')):
             self.assertTrue(text in (ROOT / file).read_text(encoding="utf-8"), f"{file} lacks {text!r}")
 
     def test_help_texts_tell_the_releases_apart(self) -> None:

@@ -66,6 +66,11 @@ class Package(SystemTest):
         self.assertEqual(output("env", f"PYTHONPATH={self.wheel}", sys.executable, "-c", program),
                          f"{self.wheel}/distrikv/__init__.py b'v'\n")
 
+    def test_the_npm_tarball_has_the_code_its_types_and_the_license(self) -> None:
+        [tarball] = self.folder.glob("*.tgz")
+        self.assertLessEqual({f"package/{name}" for name in ("package.json", "LICENSE", "dist/index.js", "dist/index.d.ts")},
+                             set(output("tar", "--list", "--file", tarball).split()))
+
     def test_the_command_of_the_unit_serves_a_one_node_store(self) -> None:
         if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode != 0:
             self.skipTest("namespaces need root")

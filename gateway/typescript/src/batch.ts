@@ -1,0 +1,125 @@
+// Runs operations. They go to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
+import { keyPath, toBytes } from "./bytes.js";
+import { Call, type Effect, inDoubt, isOutcome, randomKey, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
+import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
+import type { HttpRequest, Nodes, Reply } from "./nodes.js";
+import { type Fields, isWrite, type Operation, operationJson, type ResultJson } from "./operations.js";
+import { fromEtag } from "./versions.js";
+
+export type BatchOptions = ReadOptions & WriteOptions;
+export type Outcome<T> = { ok: true; value: T } | { ok: false; error: DistriKVError };
+export type Results<T extends readonly Operation[]> = { -readonly [I in keyof T]: T[I] extends Operation<infer R> ? R : never };
+export type Outcomes<T extends readonly Operation[]> = { -readonly [I in keyof T]: T[I] extends Operation<infer R> ? Outcome<R> : never };
+
+/** A larger value is sent as the body of a PUT. In JSON, the largest ones would exceed the limit of a request. */
+const LARGE_VALUE = 1 << 20;
+
+function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: WriteOptions): [Effect, string?] {
+  if (!operations.some(isWrite)) return ["harmless"];
+  if (options.idempotencyKey !== undefined) return ["idempotent", options.idempotencyKey];
+  const isPossible = !atomic || operations.every(({ fields }) => fields.op !== "get");
+  return nodes.exactlyOnce && isPossible ? ["idempotent", randomKey()] : ["unsafe"];
+}
+
+function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: ReadOptions, key?: string): HttpRequest {
+  const modes = JSON.stringify({ atomic, ack: nodes.ack, read: options.fromReplica ? "replica" : undefined });
+  const body = `${modes.slice(0, -1)},"operations":[${operations.map(operationJson).join(",")}]}`;
+  return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body };
+}
+
+/** A put as a request of its own. It cannot have `if_value`. */
+export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: string): HttpRequest {
+  const headers = { "Content-Type": fields.content_type, "If-Match": fields.if_match, "If-None-Match": fields.if_none_match,
+    "Idempotency-Key": key };
+  const query = { forward: true, ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
+  return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? "") };
+}
+
+function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {
+  const { results } = reply.json() as { results?: ResultJson[] };
+  if (results?.length !== operations.length) throw reply.error();
+  return results;
+}
+
+function failureOf({ error, status, etag }: ResultJson): DistriKVError | undefined {
+  return error && error.code !== "not_found" ? errorOf(status, error, etag && fromEtag(etag)) : undefined;
+}
+
+export async function executeAtomically(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<unknown[]> {
+  if (operations.length === 0) return [];
+  const [effect, key] = idempotency(nodes, operations, true, options);
+  return new Call(nodes, effect, options).run(batchRequest(nodes, operations, true, options, key), (reply) => {
+    const results = resultsOf(reply, operations);
+    for (const [index, result] of results.entries()) {
+      const failure = result.error?.code === "aborted" ? undefined : failureOf(result);
+      if (!failure) continue;
+      // A batch that fails as a whole repeats its error in every result.
+      if (results.length === 1 || results.some(({ error }) => error?.code === "aborted")) failure.operation = index;
+      throw failure;
+    }
+    if (results.some(failureOf)) throw new InternalError("the batch was aborted without a cause");
+    return operations.map((operation, index) => operation.read(results[index] as ResultJson));
+  });
+}
+
+/** One operation of a batch that is not atomic, over the attempts. */
+class Progress {
+  /** Once the operation has an answer that no retry can change. */
+  #outcome: Outcome<unknown> | undefined;
+  #failure: DistriKVError | undefined;
+  #isInDoubt = false;
+
+  constructor(private readonly operation: Operation) {}
+
+  /** Returns the error if the operation needs a retry. */
+  take(result: ResultJson): DistriKVError | undefined {
+    if (this.#outcome) return undefined;
+    const error = (this.#failure = failureOf(result));
+    if (!error) this.#outcome = { ok: true, value: this.operation.read(result) };
+    else if (isOutcome(error)) this.#outcome = { ok: false, error };
+    this.#isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
+    return isTransient(error) ? error : undefined;
+  }
+
+  /** `callError` ended the last attempt. */
+  finish(isCallInDoubt: boolean, callError: DistriKVError | undefined): Outcome<unknown> {
+    if (this.#outcome) return this.#outcome;
+    const error = this.#failure ?? (callError as DistriKVError);
+    return { ok: false, error: isWrite(this.operation) && (this.#isInDoubt || isCallInDoubt) ? inDoubt(error) : withoutEffect(error) };
+  }
+}
+
+/** A retry repeats the whole batch, because the idempotency key identifies each operation by its position. */
+export async function execute(nodes: Nodes, operations: readonly Operation[], options: BatchOptions): Promise<Outcome<unknown>[]> {
+  if (operations.length === 0) return [];
+  const [effect, key] = idempotency(nodes, operations, false, options);
+  const all = operations.map((operation) => new Progress(operation));
+  const call = new Call(nodes, effect, options);
+  let callError: DistriKVError | undefined;
+  try {
+    await call.run(batchRequest(nodes, operations, false, options, key), (reply) => {
+      const results = resultsOf(reply, operations);
+      const errors = all.map((progress, index) => progress.take(results[index] as ResultJson));
+      const isRepeatable = effect !== "unsafe" || errors.every((error) => error && !(error instanceof UnknownOutcome));
+      const error = errors.find(Boolean);
+      if (error && isRepeatable) throw withoutEffect(error); // each operation keeps its own doubt
+    });
+  } catch (error) {
+    if (!(error instanceof DistriKVError) || options.signal?.aborted) throw error;
+    callError = error;
+  }
+  return all.map((progress) => progress.finish(call.isInDoubt, callError));
+}
+
+export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
+  const { fields } = operation;
+  const path = (fields.value?.length ?? 0) > LARGE_VALUE && fields.if_value === undefined ? keyPath(fields.key ?? "") : undefined;
+  if (path !== undefined) {
+    const [effect, key] = idempotency(nodes, [operation], false, options);
+    return new Call(nodes, effect, options).run(putRequest(nodes, path, fields, key),
+      (reply) => operation.read({ status: reply.expect(200, 201).response.status, etag: reply.header("ETag") }));
+  }
+  const [outcome] = (await execute(nodes, [operation], options)) as [Outcome<T>];
+  if (!outcome.ok) throw outcome.error;
+  return outcome.value;
+}

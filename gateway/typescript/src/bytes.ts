@@ -1,0 +1,77 @@
+// Keys and values are bytes. This file converts them to and from text, JSON fields and URLs, without loss.
+
+/** A string stands for its UTF-8 encoding. */
+export type Bytes = string | Uint8Array;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+/** A function takes only so many arguments. */
+const CHUNK_BYTES = 8192;
+
+/** Throws TypeError for other types, and for text that UTF-8 cannot represent. */
+export function checkedBytes(what: string, given: unknown): Bytes {
+  if (typeof given === "string") {
+    if (/\p{Surrogate}/u.test(given)) throw new TypeError(`the ${what} has an unpaired surrogate`);
+    return given;
+  }
+  if (!ArrayBuffer.isView(given)) throw new TypeError(`the ${what} must be a string or a Uint8Array, not ${typeof given}`);
+  // A copy, because the caller may reuse its buffer before a retry or a commit.
+  return new Uint8Array(given.buffer, given.byteOffset, given.byteLength).slice();
+}
+
+export function toBytes(data: Bytes): Uint8Array {
+  return typeof data === "string" ? encoder.encode(data) : data;
+}
+
+/** Throws TypeError if the bytes are not UTF-8. */
+export function toText(what: "key" | "value", data: Bytes): string {
+  try {
+    return typeof data === "string" ? data : decoder.decode(data);
+  } catch {
+    throw new TypeError(`the ${what} is not UTF-8; use the entry's ${what}Bytes`);
+  }
+}
+
+/** One character for each byte. Such strings compare as the keys do, and can index a Map. */
+export function toBinary(data: Bytes): string {
+  const bytes = toBytes(data);
+  let binary = "";
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) binary += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
+  return binary;
+}
+
+/** The field `name` for text, or `name_b64` for bytes. */
+export function jsonField(name: string, data: Bytes): Record<string, string> {
+  return typeof data === "string" ? { [name]: data } : { [`${name}_b64`]: btoa(toBinary(data)) };
+}
+
+/** The reverse of jsonField(). */
+export function fromJsonField(text: string | undefined, base64: string | undefined): Bytes | undefined {
+  if (base64 === undefined) return text;
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+
+function percentEncoded(data: Bytes): string {
+  return toBinary(data).replace(/[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+/** Undefined for the keys "." and "..", which fetch removes from a path even if they are percent-encoded. */
+export function keyPath(key: Bytes): string | undefined {
+  const encoded = percentEncoded(key);
+  return encoded === "." || encoded === ".." ? undefined : `/v1/kv/${encoded}`;
+}
+
+/** An array repeats its parameter. Undefined and false leave it out. */
+export type Query = Record<string, Bytes | readonly Bytes[] | number | boolean | undefined>;
+
+export function queryString(query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, given]) => {
+    if (given === undefined || given === false) return [];
+    const values = typeof given === "number" || given === true ? [String(given)] : [given].flat();
+    return values.map((value) => `${name}=${percentEncoded(checkedBytes(name, value))}`);
+  });
+  return pairs.length > 0 ? `?${pairs.join("&")}` : "";
+}

@@ -1,0 +1,140 @@
+// The client's methods. It holds no connection of its own, so there is nothing to close.
+import { type BatchOptions, execute, executeAtomically, executeOne, type Outcome, type Outcomes, type Results } from "./batch.js";
+import type { Bytes } from "./bytes.js";
+import type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.js";
+import type { Entry, Group, Listing } from "./entry.js";
+import { TooLarge } from "./errors.js";
+import { Lease } from "./lease.js";
+import { Lock, type LockOptions } from "./lock.js";
+import { type ClientOptions, Nodes } from "./nodes.js";
+import {
+  type Conditional, type IncrementOptions, type IncrementResult, op, type Operation, type PutOptions, type PutResult, type TouchOptions,
+} from "./operations.js";
+import { type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
+import { transact, type Transaction } from "./transaction.js";
+import type { Version } from "./versions.js";
+import { wait, type WaitOptions, waitPrefix } from "./wait.js";
+import { watch, type WatchEvent, type WatchOptions } from "./watch.js";
+
+const KEYS_PER_REQUEST = 1000;
+
+/** Any number of concurrent calls can share a client. They have no defined order. */
+export class Client {
+  readonly #nodes: Nodes;
+
+  constructor(options: ClientOptions) {
+    this.#nodes = new Nodes(options);
+  }
+
+  /** The value as text, or undefined for a missing key. Throws TypeError if it is not UTF-8. */
+  async get(key: Bytes, options: ReadOptions = {}): Promise<string | undefined> {
+    return (await this.getEntry(key, options))?.value;
+  }
+
+  async getEntry(key: Bytes, options: ReadOptions = {}): Promise<Entry | undefined> {
+    return executeOne(this.#nodes, op.get(key), options);
+  }
+
+  /** Any number of keys, not atomically. The timeout applies to each request. */
+  async getMany(keys: readonly Bytes[], options: ReadOptions = {}): Promise<(Entry | undefined)[]> {
+    const entries = keys.map((): Entry | undefined => undefined);
+    const queue = keys.map((key, index) => ({ get: op.get(key), index }));
+    while (queue.length > 0) {
+      const round = queue.splice(0, KEYS_PER_REQUEST);
+      const outcomes = await this.execute(round.map(({ get }) => get), options);
+      const hasProgress = outcomes.some(({ ok }) => ok);
+      for (const [at, read] of round.entries()) {
+        const outcome = outcomes[at] as Outcome<Entry | undefined>;
+        if (outcome.ok) entries[read.index] = outcome.value;
+        else if (outcome.error instanceof TooLarge && hasProgress) queue.push(read); // the reply was full
+        else throw outcome.error;
+      }
+    }
+    return entries;
+  }
+
+  async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = {}): Promise<PutResult> {
+    return executeOne(this.#nodes, op.put(key, value, options), options);
+  }
+
+  /** Returns false for a missing key. */
+  async delete(key: Bytes, options: Conditional & WriteOptions = {}): Promise<boolean> {
+    return executeOne(this.#nodes, op.delete(key, options), options);
+  }
+
+  /** A missing key counts as 0. The sum is stored as decimal text. */
+  async increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions & WriteOptions = {}): Promise<IncrementResult> {
+    return executeOne(this.#nodes, op.increment(key, by, options), options);
+  }
+
+  /** Sets the key's TTL or lease. Returns its new version, or undefined for a missing key. */
+  async touch(key: Bytes, options: TouchOptions & WriteOptions): Promise<Version | undefined> {
+    return executeOne(this.#nodes, op.touch(key, options), options);
+  }
+
+  /** The operations succeed or fail independently. Each failure is returned, not thrown. */
+  async execute<T extends readonly Operation[]>(operations: readonly [...T], options: BatchOptions = {}): Promise<Outcomes<T>> {
+    return (await execute(this.#nodes, operations, options)) as Outcomes<T>;
+  }
+
+  /** All or nothing, on any keys. Throws the failed operation's error, with its index in `operation`. */
+  async executeAtomically<T extends readonly Operation[]>(operations: readonly [...T], options: BatchOptions = {}): Promise<Results<T>> {
+    return (await executeAtomically(this.#nodes, operations, options)) as Results<T>;
+  }
+
+  /** Runs `body`, and commits its writes if its reads are unchanged. Otherwise reruns it, until `timeoutMs` has passed. */
+  transact<T>(body: (txn: Transaction) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
+    return transact(this.#nodes, body, options);
+  }
+
+  /** The records with the prefix, in key order. With a delimiter, deeper keys collapse into groups. */
+  scan(prefix: Bytes, options: ScanOptions & { delimiter: Bytes }): AsyncGenerator<Entry | Group, void>;
+  scan(prefix: Bytes, options?: ScanOptions): AsyncGenerator<Entry, void>;
+  scan(prefix: Bytes, options: ScanOptions = {}): AsyncGenerator<Entry | Group, void> {
+    return scan(this.#nodes, prefix, options);
+  }
+
+  count(prefix: Bytes, options: Range & ReadOptions = {}): Promise<number> {
+    return total(this.#nodes, "count", prefix, { count: true }, options);
+  }
+
+  /** Not atomic: call it again after an error. The number omits deletes whose reply was lost. */
+  deleteAll(prefix: Bytes, options: DeleteAllOptions = {}): Promise<number> {
+    return total(this.#nodes, "deleted", prefix, { all: options.everything, ack: this.#nodes.ack }, options);
+  }
+
+  /** Connects when the first event is requested, and resumes at another node without loss. Ends with `break` or the signal. */
+  watch(prefixes: Bytes | readonly Bytes[], options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+    return watch(this.#nodes, prefixes, options);
+  }
+
+  /** Waits while the key has this version or, without one, while it is missing. Returns its state, also at the timeout. */
+  wait(key: Bytes, version?: Version, options: WaitOptions = {}): Promise<Entry | undefined> {
+    return wait(this.#nodes, key, version, options);
+  }
+
+  /** Waits while the prefix has this ETag or, without one, while it is empty. Returns its state, also at the timeout. */
+  waitPrefix(prefix: Bytes, etag?: Version, options: WaitOptions = {}): Promise<Listing> {
+    return waitPrefix(this.#nodes, prefix, etag, options);
+  }
+
+  /** A lease of 2 s to 24 h. The signal applies only to this call. */
+  lease(ttlMs: number, options: Abortable = {}): Promise<Lease> {
+    return Lease.grant(this.#nodes, ttlMs, undefined, options);
+  }
+
+  /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. The caller must release the lock. */
+  lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
+    return Lock.acquire(this.#nodes, key, options);
+  }
+
+  /** Runs `body` with the lock, and releases it. A failed release is ignored, because the lock then expires. */
+  async withLock<T>(key: Bytes, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    const lock = await this.lock(key, options);
+    try {
+      return await body(lock);
+    } finally {
+      await lock.release().catch(() => undefined);
+    }
+  }
+}

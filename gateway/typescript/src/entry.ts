@@ -1,0 +1,80 @@
+// What reads return.
+import { type Bytes, fromJsonField, toBytes, toText } from "./bytes.js";
+import { fromEtag, type Version } from "./versions.js";
+
+/** A key as text and as bytes. */
+export class Keyed {
+  constructor(protected readonly rawKey: Bytes) {}
+
+  /** Throws TypeError if the key is not UTF-8. */
+  get key(): string {
+    return toText("key", this.rawKey);
+  }
+
+  get keyBytes(): Uint8Array {
+    return toBytes(this.rawKey);
+  }
+}
+
+/** In a scan with a delimiter: the common prefix of some deeper keys. */
+export class Group extends Keyed {}
+
+/** A record in a batch's result, a page or an event. */
+export interface EntryJson {
+  key?: string;
+  key_b64?: string;
+  prefix?: string;
+  prefix_b64?: string;
+  value?: string;
+  value_b64?: string;
+  etag?: string | undefined;
+  ttl_ms?: number | undefined;
+  content_type?: string | undefined;
+  lease?: string | undefined;
+}
+
+/** A key with its value. */
+export class Entry extends Keyed {
+  readonly version: Version;
+  /** The time left, or the full TTL of the key's lease. Undefined if the key is permanent. */
+  readonly ttlMs: number | undefined;
+  readonly contentType: string | undefined;
+  /** The id of the key's lease. Only reads of single keys report it. */
+  readonly lease: string | undefined;
+
+  constructor(json: EntryJson, key = keyOf(json), private readonly rawValue = valueOf(json)) {
+    super(key);
+    this.version = fromEtag(json.etag);
+    this.ttlMs = json.ttl_ms;
+    this.contentType = json.content_type;
+    this.lease = json.lease;
+  }
+
+  /** Throws TypeError if the value is not UTF-8. Empty with `keysOnly`. */
+  get value(): string {
+    return toText("value", this.rawValue);
+  }
+
+  get valueBytes(): Uint8Array {
+    return toBytes(this.rawValue);
+  }
+}
+
+export function keyOf(json: EntryJson): Bytes {
+  return fromJsonField(json.key, json.key_b64) ?? "";
+}
+
+function valueOf(json: EntryJson): Bytes {
+  return fromJsonField(json.value, json.value_b64) ?? "";
+}
+
+/** All records with a prefix, as of one instant. */
+export interface Listing {
+  entries: Entry[];
+  /** Changes if one of these keys changes, or if one is added or deleted. */
+  etag: Version;
+}
+
+export function listingOf(items: EntryJson[], etag: string | null | undefined): Listing {
+  return { entries: items.map((item) => new Entry(item)), etag: fromEtag(etag) };
+}

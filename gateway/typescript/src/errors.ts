@@ -1,0 +1,77 @@
+// One class for each error that a caller can act on. A missing key is not an error.
+import type { Version } from "./versions.js";
+
+export class DistriKVError extends Error {
+  override readonly name: string = this.constructor.name;
+  /** As in the HTTP API. Unlike `name`, it survives a minifier. */
+  readonly code: string = "internal";
+  /** The index of the operation that failed an atomic batch, if one did. */
+  operation: number | undefined;
+}
+
+/** The request is invalid, and will never succeed as it is. */
+export class BadRequest extends DistriKVError { override readonly code = "bad_request"; }
+/** A key, value or batch exceeds a limit. */
+export class TooLarge extends DistriKVError { override readonly code = "too_large"; }
+/** The cluster was still too busy at the timeout. Nothing was written. */
+export class Overloaded extends DistriKVError { override readonly code = "overloaded"; }
+/** No node could answer before the timeout. Nothing was written. */
+export class Unavailable extends DistriKVError { override readonly code = "unavailable"; }
+/** The write may have happened, or may still happen. */
+export class UnknownOutcome extends DistriKVError { override readonly code = "unknown_outcome"; }
+/** The shard is read-only until its disk has room. */
+export class DiskFull extends DistriKVError { override readonly code = "disk_full"; }
+/** A node's disk failed. */
+export class IoError extends DistriKVError { override readonly code = "io_error"; }
+/** Stored data failed its checksum. */
+export class Corrupt extends DistriKVError { override readonly code = "corrupt"; }
+/** A defect in a node. A write's outcome is unknown. */
+export class InternalError extends DistriKVError { override readonly code = "internal"; }
+/** The value or the sum is not a signed 64-bit integer. Nothing was written. */
+export class NotACounter extends DistriKVError { override readonly code = "not_a_counter"; }
+/** A transaction's reads kept changing until its timeout. Nothing was written. */
+export class Conflict extends DistriKVError { override readonly code = "aborted"; }
+/** Another write has used this idempotency key. Nothing was written. */
+export class Reused extends DistriKVError { override readonly code = "reused"; }
+/** The token is missing, wrong or revoked. */
+export class Unauthenticated extends DistriKVError { override readonly code = "unauthenticated"; }
+/** The user lacks a grant, or the page's origin is not allowed. */
+export class Forbidden extends DistriKVError { override readonly code = "forbidden"; }
+/** The lease has expired or was revoked. Nothing was written. */
+export class LeaseEnded extends DistriKVError { override readonly code = "lease_ended"; }
+
+/** A condition does not hold, or a sum is out of bounds. Nothing was written. */
+export class ConditionFailed extends DistriKVError {
+  override readonly code = "condition_failed";
+  /** Of the current record; undefined if the key is missing. */
+  version: Version | undefined;
+}
+
+/** Another holder kept the lock until the timeout. */
+export class LockTimeout extends ConditionFailed {}
+
+const BY_CODE: Record<string, typeof DistriKVError | undefined> = {
+  overloaded: Overloaded, unavailable: Unavailable, unknown_outcome: UnknownOutcome, disk_full: DiskFull, io_error: IoError,
+  corrupt: Corrupt, internal: InternalError, not_a_counter: NotACounter, reused: Reused, condition_failed: ConditionFailed,
+  lease_ended: LeaseEnded,
+};
+const BY_STATUS: Record<number, typeof DistriKVError | undefined> = {
+  401: Unauthenticated, 403: Forbidden, 408: Unavailable, 413: TooLarge, 414: TooLarge, 429: Overloaded,
+};
+
+export interface ErrorJson {
+  code: string;
+  message: string;
+}
+
+/** A 5xx without a known code comes from a proxy, which may have passed the request on. */
+export function errorOf(status: number, json: ErrorJson, version?: Version): DistriKVError {
+  const error = new (BY_CODE[json.code] ?? BY_STATUS[status] ?? (status >= 500 ? UnknownOutcome : BadRequest))(json.message);
+  if (error instanceof ConditionFailed) error.version = version;
+  return error;
+}
+
+/** Whether another attempt may succeed. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof Unavailable || error instanceof Overloaded || error instanceof UnknownOutcome;
+}

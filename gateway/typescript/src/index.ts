@@ -1,0 +1,23 @@
+// The package's public names.
+export type { BatchOptions, Outcome, Outcomes, Results } from "./batch.js";
+export type { Bytes } from "./bytes.js";
+export type { Abortable, CallOptions, ReadOptions, WriteOptions } from "./call.js";
+export { Client } from "./client.js";
+export { Entry, Group, type Listing } from "./entry.js";
+export {
+  BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, InternalError, IoError, LeaseEnded, LockTimeout,
+  NotACounter, Overloaded, Reused, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
+} from "./errors.js";
+export { KeyvStore } from "./keyv.js";
+export type { Lease } from "./lease.js";
+export type { Lock, LockOptions } from "./lock.js";
+export type { ClientOptions } from "./nodes.js";
+export {
+  type Condition, type Conditional, ifExists, ifMissing, ifValue, ifVersion, type IncrementOptions, type IncrementResult, op, type Operation,
+  type PutOptions, type PutResult, type TouchOptions,
+} from "./operations.js";
+export type { DeleteAllOptions, Range, ScanOptions } from "./scan.js";
+export type { Pair, Transaction } from "./transaction.js";
+export { compareVersions, Session, type Version } from "./versions.js";
+export type { WaitOptions } from "./wait.js";
+export type { Deletion, WatchEvent, WatchOptions } from "./watch.js";

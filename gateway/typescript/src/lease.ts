@@ -1,0 +1,78 @@
+// A lease that renews itself in the background.
+import type { Bytes } from "./bytes.js";
+import { type Abortable, Call, type CallOptions } from "./call.js";
+import { LeaseEnded } from "./errors.js";
+import type { Nodes } from "./nodes.js";
+import { checkedMs, durationText, sleep, type Stopwatch } from "./time.js";
+
+/** Shares of the TTL. The margin of the second covers clocks that differ in speed (rule L3). */
+const RENEW_AFTER = 0.2;
+const TRUST_FOR = 0.6;
+/** After a renewal that failed at once, such as a refused one. */
+const RETRY_MS = 200;
+
+/** Keeps its keys until it is revoked, or until no renewal has arrived for its TTL. It keeps a Node process running. */
+export class Lease {
+  readonly #nodes: Nodes;
+  readonly #end = new AbortController();
+  /** Since the last confirmed renewal was sent. */
+  #renewed: Stopwatch;
+
+  private constructor(nodes: Nodes, readonly id: string, readonly ttlMs: number, granted: Stopwatch) {
+    this.#nodes = nodes;
+    this.#renewed = granted;
+    void this.#keepRenewing();
+  }
+
+  /** @internal The lease lives in the slot of `key`, if there is one. */
+  static async grant(nodes: Nodes, ttlMs: number, key: Bytes | undefined, options: Abortable): Promise<Lease> {
+    const query = { ttl: durationText(checkedMs("ttlMs", ttlMs, 1)), key };
+    const reply = await new Call(nodes, "harmless", options).run({ method: "POST", path: "/v1/leases", query }, (one) => one.expect(201));
+    return new Lease(nodes, reply.text, ttlMs, reply.sent);
+  }
+
+  /** Aborted with LeaseEnded once the lease is revoked, or a node reports its end. */
+  get signal(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  /** Whether the lease is certain to exist. It turns false before the lease can expire, and true again after a renewal. */
+  alive(): boolean {
+    return this.trustedMs > 0;
+  }
+
+  /** @internal How long alive() stays true without another renewal. */
+  get trustedMs(): number {
+    return this.signal.aborted ? 0 : TRUST_FOR * this.ttlMs - this.#renewed.elapsedMs;
+  }
+
+  /** Ends the lease, and so deletes its keys. The renewals stop even if this throws. */
+  async revoke(options: CallOptions = {}): Promise<void> {
+    this.stop();
+    await new Call(this.#nodes, "harmless", options).run({ method: "DELETE", path: this.#path }, (reply) => reply.expect(204, 410));
+  }
+
+  /** @internal Stops the renewals. */
+  stop(): void {
+    this.#end.abort(new LeaseEnded("the lease was revoked"));
+  }
+
+  get #path(): string {
+    return `/v1/leases/${this.id}`;
+  }
+
+  async #keepRenewing(): Promise<void> {
+    const { signal } = this;
+    // An attempt gets a quarter of this, so a silent node leaves time to renew at another.
+    const timeoutMs = Math.min(this.#nodes.timeoutMs, (TRUST_FOR - RENEW_AFTER) * this.ttlMs);
+    while (!signal.aborted) {
+      await sleep(Math.max(RETRY_MS, RENEW_AFTER * this.ttlMs - this.#renewed.elapsedMs), signal);
+      try {
+        const call = new Call(this.#nodes, "harmless", { signal, timeoutMs });
+        this.#renewed = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).sent);
+      } catch (error) {
+        if (error instanceof LeaseEnded) this.#end.abort(error); // any other failure shows in alive()
+      }
+    }
+  }
+}

@@ -1,0 +1,165 @@
+// The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
+import { type Bytes, type Query, queryString } from "./bytes.js";
+import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { checkedMs, Stopwatch, withAnySignal } from "./time.js";
+import { fromEtag } from "./versions.js";
+
+export interface ClientOptions {
+  /** The URLs of some nodes, or of a load balancer. A function is called before each attempt. */
+  nodes: string | readonly string[] | (() => readonly string[]);
+  /** For a secure cluster. A function is called before each attempt, so the token can be rotated. */
+  token?: string | (() => string | Promise<string>) | undefined;
+  /** For each call, including retries. Default: 10,000. */
+  timeoutMs?: number | undefined;
+  /** "local" waits only for the primary's disk; a failover may lose the write. */
+  ack?: "committed" | "local" | undefined;
+  /** False sends plain writes without an idempotency key. They cost less, but cannot be resent. Default: true. */
+  exactlyOnce?: boolean | undefined;
+  /** Replaces the global fetch, for example to trust a private CA. */
+  fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
+}
+
+export interface HttpRequest {
+  method: "GET" | "PUT" | "POST" | "DELETE";
+  path: string;
+  query?: Query;
+  headers?: Record<string, string | undefined>;
+  body?: Bytes;
+  /** The body of a success is left unread. */
+  isStream?: boolean;
+}
+
+export class Reply {
+  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch) {}
+
+  header(name: string): string | undefined {
+    return this.response.headers.get(name) ?? undefined;
+  }
+
+  get text(): string {
+    return new TextDecoder().decode(this.body);
+  }
+
+  /** Empty if the body is not a JSON object. */
+  json(): { error?: Partial<ErrorJson> } {
+    try {
+      return (JSON.parse(this.text) as object | null) ?? {};
+    } catch {
+      return {};
+    }
+  }
+
+  /** For a reply that the caller did not expect. */
+  error(): DistriKVError {
+    const { status, url } = this.response;
+    const { code = "", message = `unexpected reply from ${url}: HTTP status ${String(status)}` } = this.json().error ?? {};
+    const etag = code === "condition_failed" ? this.header("ETag") : undefined;
+    return errorOf(status, { code, message }, etag && fromEtag(etag));
+  }
+
+  expect(...statuses: number[]): this {
+    if (!statuses.includes(this.response.status)) throw this.error();
+    return this;
+  }
+}
+
+const DEFAULT_TIMEOUT_MS = 10_000;
+/** Half the time for which nodes remember an idempotent write, so that no retry comes too late. */
+const LONGEST_TIMEOUT_MS = 300_000;
+/** A node that gave no reply is asked last for this long. */
+const AVOID_MS = 10_000;
+
+export function checkedTimeout(given: number): number {
+  return checkedMs("timeoutMs", given, 1, LONGEST_TIMEOUT_MS);
+}
+
+/** Only Node says why a request failed. In a browser, any failed request may have arrived. */
+function noReply(node: string, error: unknown): DistriKVError {
+  const { cause, message } = error as { cause?: { code?: string; syscall?: string; message?: string }; message?: string };
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? "") ||
+    /ECONNREFUSED|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? "");
+  const why = [cause?.message, cause?.code, message].find(Boolean) ?? "";
+  return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${why}`, { cause: error });
+}
+
+export class Nodes {
+  readonly timeoutMs: number;
+  readonly ack: ClientOptions["ack"];
+  readonly exactlyOnce: boolean;
+  readonly #options: ClientOptions;
+  readonly #failures = new Map<string, Stopwatch>();
+  /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
+  readonly #silences = new Map<string, AbortController>();
+  #turn = Math.floor(Math.random() * 1024);
+
+  constructor(options: ClientOptions) {
+    this.#options = { ...options };
+    this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    this.ack = options.ack;
+    this.exactlyOnce = options.exactlyOnce ?? true;
+    if (typeof options.nodes !== "function") this.#next();
+  }
+
+  /**
+   * Sends the request to the next node. Without a whole reply in `waitMs + patienceMs`, it throws Unavailable if the
+   * request cannot have arrived, and otherwise UnknownOutcome.
+   */
+  async exchange(request: HttpRequest, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
+    const node = this.#next();
+    const url = node + request.path + queryString(request.query ?? {});
+    // A redirect would lose the token, and turn some requests into a GET.
+    const init: RequestInit = { method: request.method, headers: await this.#headers(request), body: (request.body ?? null) as BodyInit | null,
+      cache: "no-store", redirect: "manual" };
+    const silence = this.#silences.get(node) ?? new AbortController();
+    if (waitMs > 0) this.#silences.set(node, silence);
+    const late = new AbortController();
+    const timer = setTimeout(() => { late.abort(new Error("timed out")); }, waitMs + patienceMs);
+    const sent = new Stopwatch();
+    try {
+      return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any) => {
+        const response = await (this.#options.fetch ?? fetch)(url, { ...init, signal: any });
+        const body = request.isStream && response.ok ? new ArrayBuffer(0) : await response.arrayBuffer();
+        this.#failures.delete(node);
+        return new Reply(response, new Uint8Array(body), sent);
+      });
+    } catch (error) {
+      signal?.throwIfAborted();
+      this.#failures.set(node, new Stopwatch());
+      if (late.signal.aborted) {
+        this.#silences.get(node)?.abort(late.signal.reason);
+        this.#silences.delete(node);
+      }
+      throw noReply(node, error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #next(): string {
+    const { nodes } = this.#options;
+    const all = [typeof nodes === "function" ? nodes() : nodes].flat().map((url) => this.#checked(url));
+    for (const [node, failed] of this.#failures) if (failed.elapsedMs > AVOID_MS) this.#failures.delete(node);
+    const sound = all.filter((node) => !this.#failures.has(node));
+    const choice = sound.length > 0 ? sound : all;
+    const node = choice[this.#turn++ % choice.length];
+    if (node === undefined) throw new TypeError("nodes must have at least one URL");
+    return node;
+  }
+
+  #checked(url: string): string {
+    if (!/^https?:\/\/[^@?#,]+$/.test(url)) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${url}`);
+    const { protocol, hostname, href } = new URL(url);
+    if (this.#options.token !== undefined && protocol !== "https:" && hostname !== "localhost") {
+      throw new TypeError(`a token needs an https URL, not ${url}`);
+    }
+    return href.replace(/\/$/, "");
+  }
+
+  async #headers(request: HttpRequest): Promise<Headers> {
+    const { token } = this.#options;
+    const headers = new Headers();
+    for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers.set(name, value);
+    if (token !== undefined) headers.set("Authorization", `Bearer ${typeof token === "function" ? await token() : token}`);
+    return headers;
+  }
+}

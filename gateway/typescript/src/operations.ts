@@ -1,0 +1,165 @@
+// Operations and conditions: how each is written in a batch, and how its result is read.
+import { type Bytes, checkedBytes, jsonField } from "./bytes.js";
+import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
+import type { ErrorJson } from "./errors.js";
+import { checkedMs, durationText } from "./time.js";
+import { fromEtag, toEtag, type Version } from "./versions.js";
+
+/** Made by ifVersion(), ifValue(), ifExists() and ifMissing(). */
+export type Condition = { if_match: string } | { if_none_match: "*" } | { if_value: Bytes };
+
+export const ifVersion = (version: Version): Condition => ({ if_match: toEtag(version) });
+export const ifValue = (value: Bytes): Condition => ({ if_value: checkedBytes("value", value) });
+export const ifExists = (): Condition => ({ if_match: "*" });
+export const ifMissing = (): Condition => ({ if_none_match: "*" });
+
+export interface Conditional {
+  condition?: Condition | undefined;
+}
+
+export interface TouchOptions extends Conditional {
+  /** Infinity means no expiry. */
+  ttlMs?: number | undefined;
+  /** A lease or its id, in place of `ttlMs`. */
+  lease?: { readonly id: string } | string | undefined;
+}
+
+export interface PutOptions extends Omit<TouchOptions, "ttlMs"> {
+  /** "keep" preserves the key's expiry or lease. By default the key becomes permanent. */
+  ttlMs?: number | "keep" | undefined;
+  contentType?: string | undefined;
+}
+
+export interface IncrementOptions extends Conditional {
+  /** A sum outside these bounds fails with ConditionFailed. */
+  min?: number | bigint | undefined;
+  max?: number | bigint | undefined;
+  /** Applies only to a new counter. */
+  ttlMs?: number | undefined;
+}
+
+export interface PutResult {
+  version: Version;
+  created: boolean;
+}
+
+export interface IncrementResult {
+  value: bigint;
+  version: Version;
+}
+
+/** As the HTTP API names them. Bytes are not encoded yet. */
+export interface Fields {
+  op: "get" | "put" | "delete" | "increment" | "touch" | "check";
+  key?: Bytes;
+  prefix?: Bytes;
+  value?: Bytes;
+  by?: bigint;
+  min?: bigint | undefined;
+  max?: bigint | undefined;
+  ttl?: string | undefined;
+  lease?: string | undefined;
+  content_type?: string | undefined;
+  if_match?: string;
+  if_none_match?: string;
+  if_value?: Bytes;
+}
+
+export interface ResultJson extends EntryJson {
+  status: number;
+  error?: ErrorJson;
+  items?: EntryJson[];
+}
+
+/** Made by the functions of `op`. T is the type of its result. */
+export interface Operation<T = unknown> {
+  readonly fields: Readonly<Fields>;
+  /** Takes a success or a missing key. */
+  readonly read: (json: ResultJson) => T;
+}
+
+function checkedInteger(name: string, given: unknown): bigint {
+  if (typeof given === "bigint" || Number.isSafeInteger(given)) return BigInt(given as bigint | number);
+  throw new TypeError(`${name} must be a bigint or a safe integer, not ${String(given)}`);
+}
+
+const CONDITIONS = ["if_match", "if_none_match", "if_value"];
+
+function checkedCondition(given: unknown): Condition {
+  if (given && Object.keys(given).length === 1 && CONDITIONS.some((name) => Object.hasOwn(given, name))) return given as Condition;
+  throw new TypeError("a condition must come from ifVersion(), ifValue(), ifExists() or ifMissing()");
+}
+
+const OPTIONS = ["condition", "ttlMs", "lease", "contentType", "min", "max", "signal", "timeoutMs", "session", "idempotencyKey"];
+
+/** Refuses unknown options, because a misspelled one would make the write unconditional or permanent. */
+function write(name: Fields["op"], key: Bytes, options: PutOptions): Fields {
+  const unknown = Object.keys(options).find((option) => !OPTIONS.includes(option));
+  if (unknown !== undefined) throw new TypeError(`unknown option "${unknown}"; writes take ${OPTIONS.join(", ")}`);
+  const { condition, ttlMs, lease, contentType } = options;
+  return {
+    op: name,
+    key: checkedBytes("key", key),
+    ...(condition === undefined ? {} : checkedCondition(condition)),
+    ttl: ttlMs === undefined || ttlMs === "keep" ? ttlMs : ttlMs === Infinity ? "forever" : durationText(checkedMs("ttlMs", ttlMs, 1)),
+    lease: typeof lease === "object" ? lease.id : lease,
+    content_type: contentType,
+  };
+}
+
+const isFound = (json: ResultJson): boolean => json.error === undefined;
+
+/** The operations of a batch. Their results are those of the client's methods. */
+export const op = {
+  get(key: Bytes): Operation<Entry | undefined> {
+    const checked = checkedBytes("key", key);
+    return { fields: { op: "get", key: checked }, read: (json) => (isFound(json) ? new Entry(json, checked) : undefined) };
+  },
+
+  put(key: Bytes, value: Bytes, options: PutOptions = {}): Operation<PutResult> {
+    const fields = { ...write("put", key, options), value: checkedBytes("value", value) };
+    return { fields, read: (json) => ({ version: fromEtag(json.etag), created: json.status === 201 }) };
+  },
+
+  delete(key: Bytes, options: Conditional = {}): Operation<boolean> {
+    return { fields: write("delete", key, options), read: isFound };
+  },
+
+  increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions = {}): Operation<IncrementResult> {
+    const [min, max] = [options.min, options.max].map((bound) => (bound === undefined ? bound : checkedInteger("a bound", bound)));
+    const fields = { ...write("increment", key, options), by: checkedInteger("the amount", by), min, max };
+    return { fields, read: (json) => ({ value: BigInt(json.value ?? ""), version: fromEtag(json.etag) }) };
+  },
+
+  touch(key: Bytes, options: TouchOptions): Operation<Version | undefined> {
+    return { fields: write("touch", key, options), read: (json) => (isFound(json) ? fromEtag(json.etag) : undefined) };
+  },
+
+  /** Tests the condition and writes nothing. */
+  check(key: Bytes, condition: Condition): Operation<undefined> {
+    return { fields: { op: "check", key: checkedBytes("key", key), ...checkedCondition(condition) }, read: () => undefined };
+  },
+
+  /** For an atomic batch, before its writes. At most 1,000 keys. */
+  getPrefix(prefix: Bytes): Operation<Listing> {
+    return { fields: { op: "get", prefix: checkedBytes("prefix", prefix) }, read: (json) => listingOf(json.items ?? [], json.etag) };
+  },
+
+  /** For an atomic batch, before its writes. Fails if the prefix's ETag has changed. */
+  checkPrefix(prefix: Bytes, etag: Version): Operation<undefined> {
+    return { fields: { op: "check", prefix: checkedBytes("prefix", prefix), ...ifVersion(etag) }, read: () => undefined };
+  },
+};
+
+export function isWrite({ fields }: Operation): boolean {
+  return fields.op !== "get" && fields.op !== "check";
+}
+
+/** JSON.stringify() cannot write a bigint as a number. */
+export function operationJson({ fields }: Operation): string {
+  const members = Object.entries(fields).flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    return typeof value === "bigint" ? `"${name}":${String(value)}` : JSON.stringify(jsonField(name, value)).slice(1, -1);
+  });
+  return `{${members.join(",")}}`;
+}

@@ -1,0 +1,65 @@
+// Scans, counts and range deletes: requests to /v1/kv that continue with a cursor. The timeout applies to each page.
+import { type Bytes, checkedBytes, fromJsonField, type Query } from "./bytes.js";
+import { Call, type CallOptions, type ReadOptions } from "./call.js";
+import { Entry, type EntryJson, Group } from "./entry.js";
+import type { Nodes } from "./nodes.js";
+
+export interface Range {
+  /** Inclusive. */
+  start?: Bytes | undefined;
+  /** Exclusive. */
+  end?: Bytes | undefined;
+}
+
+export interface ScanOptions extends Range, ReadOptions {
+  reverse?: boolean | undefined;
+  keysOnly?: boolean | undefined;
+  /** Records in one request: 1 to 1,000. Default: 100. */
+  pageSize?: number | undefined;
+}
+
+export interface DeleteAllOptions extends Range, Omit<CallOptions, "session"> {
+  /** Required to delete every key. */
+  everything?: boolean | undefined;
+}
+
+interface Page {
+  items?: EntryJson[];
+  count?: number;
+  deleted?: number;
+  cursor?: string;
+}
+
+async function* pages(nodes: Nodes, field: keyof Page, prefix: Bytes, more: Query, options: Range & ReadOptions): AsyncGenerator<Page, void> {
+  const query = { prefix: checkedBytes("prefix", prefix).length > 0 ? prefix : undefined, start: options.start, end: options.end,
+    read: options.fromReplica ? "replica" : undefined, ...more };
+  const [method, effect] = field === "deleted" ? (["DELETE", "idempotent"] as const) : (["GET", "harmless"] as const);
+  let cursor: string | undefined;
+  do {
+    const page = await new Call(nodes, effect, options).run({ method, path: "/v1/kv", query: { ...query, cursor } }, (reply) => {
+      const json = reply.json() as Page;
+      if (json[field] === undefined) throw reply.error();
+      return json;
+    });
+    yield page;
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+}
+
+export async function* scan(nodes: Nodes, prefix: Bytes, options: ScanOptions & { delimiter?: Bytes }): AsyncGenerator<Entry | Group, void> {
+  const query = { reverse: options.reverse, keys_only: options.keysOnly, limit: options.pageSize, delimiter: options.delimiter };
+  for await (const { items = [] } of pages(nodes, "items", prefix, query, options)) {
+    for (const item of items) {
+      options.signal?.throwIfAborted();
+      const group = fromJsonField(item.prefix, item.prefix_b64);
+      yield group === undefined ? new Entry(item) : new Group(group);
+    }
+  }
+}
+
+/** Adds up a field of all pages. */
+export async function total(nodes: Nodes, field: "count" | "deleted", prefix: Bytes, query: Query, options: Range & ReadOptions): Promise<number> {
+  let sum = 0;
+  for await (const page of pages(nodes, field, prefix, query, options)) sum += page[field] ?? 0;
+  return sum;
+}

@@ -1,0 +1,75 @@
+// Measuring time, pausing, and reacting to AbortSignals.
+
+export class Stopwatch {
+  readonly #monotonic = performance.now();
+  readonly #wall = Date.now();
+
+  /** Errs on the long side: the monotonic clock may stop while the machine sleeps, and the wall clock may be set back. */
+  get elapsedMs(): number {
+    return Math.max(performance.now() - this.#monotonic, Date.now() - this.#wall);
+  }
+}
+
+export function checkedMs(name: string, given: unknown, least: number, most = Infinity): number {
+  if (typeof given === "number" && given >= least && given <= most) return given;
+  const range = most === Infinity ? `at least ${String(least)}` : `from ${String(least)} to ${String(most)}`;
+  throw new RangeError(`${name} must be a number of milliseconds, ${range}, not ${String(given)}`);
+}
+
+/** As the HTTP API takes it. */
+export function durationText(ms: number): string {
+  return `${String(Math.ceil(ms))}ms`;
+}
+
+/** One listener for each signal, because Node warns of a leak beyond ten. */
+const reactions = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Calls `react` once the signal is aborted, which may be now. Returns a function that cancels this. */
+export function onAbort(signal: AbortSignal | undefined, react: () => void): () => void {
+  if (signal?.aborted) react();
+  if (!signal || signal.aborted) return () => undefined;
+  const all = reactions.get(signal) ?? new Set();
+  if (!reactions.has(signal)) {
+    reactions.set(signal, all);
+    signal.addEventListener("abort", () => { for (const one of all) one(); });
+  }
+  all.add(react);
+  return () => all.delete(react);
+}
+
+/** Runs `work` with a signal that any of `signals` aborts. AbortSignal.any() is missing before Node 20.3. */
+export async function withAnySignal<T>(signals: (AbortSignal | undefined)[], work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const any = new AbortController();
+  const cancels = signals.map((signal) => onAbort(signal, () => { any.abort(signal?.reason); }));
+  try {
+    return await work(any.signal);
+  } finally {
+    for (const cancel of cancels) cancel();
+  }
+}
+
+/** Returns early if the signal is aborted. */
+export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  let wake = (): void => undefined;
+  const woken = new Promise<void>((resolve) => (wake = resolve));
+  const timer = setTimeout(wake, Math.max(0, ms));
+  const cancel = onAbort(signal, wake);
+  await woken;
+  clearTimeout(timer);
+  cancel();
+}
+
+const FIRST_PAUSE_MS = 4;
+const LONGEST_PAUSE_MS = 128;
+
+/** Random pauses between attempts, whose limit doubles. */
+export class Backoff {
+  #limitMs = FIRST_PAUSE_MS;
+
+  /** Throws the signal's reason if it is aborted. */
+  async pause(signal: AbortSignal | undefined): Promise<void> {
+    await sleep(Math.random() * this.#limitMs, signal);
+    signal?.throwIfAborted();
+    this.#limitMs = Math.min(2 * this.#limitMs, LONGEST_PAUSE_MS);
+  }
+}

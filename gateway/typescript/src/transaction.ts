@@ -1,0 +1,189 @@
+// transact(): optimistic transactions, built on atomic batches.
+//
+// Each read is a batch that also checks all earlier reads, so the function never sees a torn state. The commit is one
+// idempotent batch of those checks and the buffered operations. The nodes keep nothing between these batches.
+import { executeAtomically } from "./batch.js";
+import { type Bytes, checkedBytes, toBinary } from "./bytes.js";
+import { type CallOptions, randomKey } from "./call.js";
+import { Entry, type Listing } from "./entry.js";
+import { ConditionFailed, Conflict, DistriKVError, NotACounter } from "./errors.js";
+import type { Nodes } from "./nodes.js";
+import { type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
+import { Backoff, checkedMs, Stopwatch } from "./time.js";
+
+/** A record as a transaction sees it. It has no version, because its writes have none yet. */
+export type Pair = Pick<Entry, "key" | "keyBytes" | "value" | "valueBytes">;
+
+/** The argument of a function that transact() runs. Its reads see its writes. */
+export interface Transaction {
+  /** The value as text, or undefined for a missing key. */
+  get(key: Bytes): Promise<string | undefined>;
+  /** One request for all keys. */
+  getMany(keys: readonly Bytes[]): Promise<(Pair | undefined)[]>;
+  /** All records with the prefix, in key order. At most 1,000 may be stored. */
+  scan(prefix: Bytes): Promise<Pair[]>;
+  put(key: Bytes, value: Bytes, options?: PutOptions): void;
+  delete(key: Bytes): void;
+  /** Buffers any write or check. If its condition fails at the commit, transact() throws ConditionFailed. */
+  add(operation: Operation): void;
+}
+
+const replaces = (write: Fields | undefined): boolean => write?.op === "put" || write?.op === "delete";
+
+/** The record after a buffered write. */
+function applied(stored: Pair | undefined, { op: name, key, value, by = 0n }: Fields): Pair | undefined {
+  const pair = (bytes: Bytes | undefined): Pair => new Entry({ etag: "0-0" }, key, bytes);
+  if (name === "put") return pair(value);
+  if (name === "delete") return undefined;
+  const count = name === "increment" ? toBinary(stored?.valueBytes ?? "0") : "";
+  return /^-?\d+$/.test(count) ? pair(String(BigInt(count) + by)) : stored; // otherwise a touch, or the commit will fail
+}
+
+/** One run of the function. Maps are indexed by toBinary() of a key or prefix. */
+class Attempt implements Transaction {
+  /** Of a read or the commit. */
+  failure: { error: unknown } | undefined;
+  readonly #checks: Operation[] = [];
+  readonly #entries = new Map<string, Entry | undefined>();
+  readonly #listings = new Map<string, Entry[]>();
+  readonly #buffered: Operation[] = [];
+  /** From the key's last put or delete on. */
+  readonly #writes = new Map<string, Fields[]>();
+  #lastRead: Promise<unknown> = Promise.resolve();
+  #isOver = false;
+
+  constructor(private readonly nodes: Nodes, private readonly options: CallOptions) {}
+
+  /** A failed read fails the attempt, even if the function catches its error. */
+  async run<T>(body: (txn: Transaction) => T | Promise<T>): Promise<T> {
+    let result: T;
+    try {
+      result = await body(this);
+    } catch (error) {
+      throw this.failure?.error instanceof Conflict ? this.failure.error : error;
+    } finally {
+      this.#isOver = true;
+    }
+    if (this.failure) throw this.failure.error;
+    if (this.#buffered.length > 0) await this.#commit();
+    return result;
+  }
+
+  async get(key: Bytes): Promise<string | undefined> {
+    const [pair] = await this.getMany([key]);
+    return pair?.value;
+  }
+
+  async getMany(keys: readonly Bytes[]): Promise<(Pair | undefined)[]> {
+    const named = keys.map((key) => [toBinary(checkedBytes("key", key)), key] as const);
+    const writes = named.map(([id]) => this.#writes.get(id) ?? []);
+    await this.#inTurn(async () => {
+      const unread = [...new Map(named.filter(([id], index) => !this.#entries.has(id) && !replaces(writes[index]?.[0])))];
+      if (unread.length === 0) return;
+      const entries = (await this.#execute(unread.map(([, key]) => op.get(key)))) as (Entry | undefined)[];
+      for (const [index, [id, key]] of unread.entries()) {
+        const entry = entries[index];
+        this.#entries.set(id, entry);
+        this.#checks.push(op.check(key, entry ? ifVersion(entry.version) : ifMissing()));
+      }
+    });
+    return named.map(([id], index) => (writes[index] ?? []).reduce(applied, this.#entries.get(id)));
+  }
+
+  async scan(prefix: Bytes): Promise<Pair[]> {
+    const start = toBinary(checkedBytes("prefix", prefix));
+    const writes = [...this.#writes].filter(([id]) => id.startsWith(start));
+    await this.#inTurn(async () => {
+      if (this.#listings.has(start)) return;
+      const [{ entries, etag }] = (await this.#execute([op.getPrefix(prefix)])) as [Listing];
+      this.#listings.set(start, entries);
+      this.#checks.push(op.checkPrefix(prefix, etag));
+    });
+    const pairs = new Map<string, Pair | undefined>(this.#listings.get(start)?.map((entry) => [toBinary(entry.keyBytes), entry]));
+    for (const [id, all] of writes) pairs.set(id, all.reduce(applied, pairs.get(id)));
+    return [...pairs.keys()].sort().flatMap((id) => pairs.get(id) ?? []);
+  }
+
+  put(key: Bytes, value: Bytes, options?: PutOptions): void {
+    this.add(op.put(key, value, options));
+  }
+
+  delete(key: Bytes): void {
+    this.add(op.delete(key));
+  }
+
+  add(operation: Operation): void {
+    this.#requireRunning();
+    const { fields } = operation;
+    if (fields.op === "get") throw new TypeError("add() takes writes and checks; read with get() or scan()");
+    this.#buffered.push(operation);
+    if (!isWrite(operation)) return;
+    const id = toBinary(fields.key ?? "");
+    // A new array, because a read in flight sees only the writes that came before it.
+    this.#writes.set(id, replaces(fields) ? [fields] : [...(this.#writes.get(id) ?? []), fields]);
+  }
+
+  #requireRunning(): void {
+    if (this.#isOver) throw new TypeError("the transaction has ended; use it only inside its function");
+  }
+
+  /** Concurrent reads take turns, or they would not check each other. */
+  #inTurn(read: () => Promise<void>): Promise<void> {
+    const turn = this.#lastRead.then(() => {
+      this.#requireRunning();
+      if (this.failure) throw this.failure.error;
+      return read();
+    });
+    this.#lastRead = turn.catch(() => undefined);
+    return turn;
+  }
+
+  async #commit(): Promise<void> {
+    try {
+      await this.#execute(this.#buffered, randomKey());
+    } catch (error) {
+      // A batch reports only one failure. This one may follow from a read that has changed as well.
+      if (error instanceof ConditionFailed || error instanceof NotACounter) await this.#execute([]);
+      throw error;
+    }
+  }
+
+  /** Runs the operations if no earlier read has changed. */
+  async #execute(operations: Operation[], idempotencyKey?: string): Promise<unknown[]> {
+    const checks = [...this.#checks];
+    const { signal, session } = this.options;
+    try {
+      return (await executeAtomically(this.nodes, [...checks, ...operations], { signal, session, idempotencyKey })).slice(checks.length);
+    } catch (error) {
+      this.failure = { error };
+      if (error instanceof DistriKVError && error.operation !== undefined) {
+        const changed = error instanceof ConditionFailed ? checks[error.operation]?.fields : undefined;
+        if (changed) this.failure.error = new Conflict(`${nameOf(changed)} changed during the transaction; nothing was written`);
+        error.operation = error.operation < checks.length ? undefined : error.operation - checks.length;
+      }
+      throw this.failure.error;
+    }
+  }
+}
+
+function nameOf({ key, prefix }: Fields): string {
+  const name = key ?? prefix ?? "";
+  return JSON.stringify(typeof name === "string" ? name : toBinary(name));
+}
+
+/** Reruns `body` while its reads change, but not after `options.timeoutMs`. Each request has the client's timeout. */
+export async function transact<T>(nodes: Nodes, body: (txn: Transaction) => T | Promise<T>, options: CallOptions): Promise<T> {
+  const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? nodes.timeoutMs, 0);
+  const started = new Stopwatch();
+  const backoff = new Backoff();
+  options.signal?.throwIfAborted();
+  for (;;) {
+    const attempt = new Attempt(nodes, options);
+    try {
+      return await attempt.run(body);
+    } catch (error) {
+      if (!(error instanceof Conflict) || error !== attempt.failure?.error || started.elapsedMs >= timeoutMs) throw error;
+    }
+    await backoff.pause(options.signal);
+  }
+}

@@ -1,0 +1,69 @@
+// Waiting for a key or a prefix to change.
+import { executeAtomically, executeOne } from "./batch.js";
+import { type Bytes, checkedBytes, keyPath } from "./bytes.js";
+import { type Abortable, Call } from "./call.js";
+import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
+import type { Nodes, Reply } from "./nodes.js";
+import { op } from "./operations.js";
+import { checkedMs, Stopwatch } from "./time.js";
+import { toEtag, type Version } from "./versions.js";
+
+export interface WaitOptions extends Abortable {
+  /** How long to wait. Default: Infinity. */
+  timeoutMs?: number | undefined;
+}
+
+/** Of one request. Proxies often give up after a minute, and fetch does after five. */
+export const LONGEST_WAIT_MS = 30_000;
+
+/** Divides a wait among requests: yields how long each may wait, at least once. */
+export function* slices(options: WaitOptions): Generator<number, void> {
+  const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
+  const started = new Stopwatch();
+  do yield Math.max(0, Math.min(LONGEST_WAIT_MS, Math.ceil(timeoutMs - started.elapsedMs)));
+  while (started.elapsedMs < timeoutMs);
+}
+
+export function waitPath(key: Bytes): string {
+  const path = keyPath(checkedBytes("key", key));
+  if (path === undefined) throw new TypeError('the keys "." and ".." cannot be waited for, because fetch removes them from a URL');
+  return path;
+}
+
+function unless(version: Version | undefined): Record<string, string> {
+  return version === undefined ? {} : { "If-None-Match": toEtag(version) };
+}
+
+function isMissing(reply: Reply): boolean {
+  return reply.response.status === 404 && reply.json().error?.code === "not_found";
+}
+
+function entryOf(key: Bytes, reply: Reply): Entry {
+  const [etag, ttl, type, lease] = ["ETag", "X-TTL-Ms", "Content-Type", "X-Lease"].map((name) => reply.header(name));
+  const json = { etag, ttl_ms: ttl === undefined ? ttl : Number(ttl), content_type: type === "application/octet-stream" ? undefined : type, lease };
+  return new Entry(json, key, reply.body);
+}
+
+export async function wait(nodes: Nodes, key: Bytes, version: Version | undefined, options: WaitOptions): Promise<Entry | undefined> {
+  const { signal } = options;
+  const request = { method: "GET", path: waitPath(key), headers: unless(version) } as const;
+  for (const ms of slices(options)) {
+    const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
+    if (reply.response.status === 200) return entryOf(key, reply);
+    if (version !== undefined && isMissing(reply)) return undefined;
+  }
+  return version === undefined ? undefined : executeOne(nodes, op.get(key), { signal }); // a 304 has no value
+}
+
+export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {
+  const { signal } = options;
+  const read = op.getPrefix(prefix);
+  const request = { method: "GET", path: "/v1/kv", query: { prefix }, headers: unless(etag) } as const;
+  for (const ms of slices(options)) {
+    const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => one.expect(200, 304));
+    if (reply.response.status === 304) continue;
+    const listing = listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
+    if (etag !== undefined || listing.entries.length > 0) return listing;
+  }
+  return (await executeAtomically(nodes, [read], { signal }))[0] as Listing;
+}

@@ -1,0 +1,126 @@
+// Watches: server-sent events, read with fetch because EventSource can neither send a token nor change nodes.
+import { type Bytes, checkedBytes } from "./bytes.js";
+import { type Abortable, Call } from "./call.js";
+import { Entry, type EntryJson, Keyed, keyOf } from "./entry.js";
+import { DistriKVError, isTransient, Unavailable } from "./errors.js";
+import type { HttpRequest, Nodes } from "./nodes.js";
+import { Backoff, checkedMs, onAbort, Stopwatch } from "./time.js";
+import { fromEtag, type Version } from "./versions.js";
+
+export interface WatchOptions extends Abortable {
+  /** The `resumeToken` of an event. Default: now. */
+  after?: string | undefined;
+  /** Begin with the present records, between the events "reset" and "synced". There is then no "gap". */
+  initial?: boolean | undefined;
+  keysOnly?: boolean | undefined;
+  /** Throw Unavailable after this long without a node. Default: 30,000. Infinity never gives up. */
+  reconnectTimeoutMs?: number | undefined;
+}
+
+/** A key that is gone. */
+export class Deletion extends Keyed {
+  readonly version: Version;
+  /** Its TTL or its lease ended. */
+  readonly expired: boolean;
+
+  constructor(json: EntryJson & { expired?: boolean }) {
+    super(keyOf(json));
+    this.version = fromEtag(json.etag);
+    this.expired = json.expired ?? false;
+  }
+}
+
+type Change =
+  | (Entry & { kind: "put" })
+  | (Deletion & { kind: "delete" })
+  | { kind: "gap"; shard: string; reason: "too_old" | "diverged"; message: string }
+  | { kind: "open" | "reset" | "synced" };
+
+/** "open" repeats at each reconnection. `resumeToken` is undefined only before the first "open". */
+export type WatchEvent = Change & { resumeToken: string | undefined };
+
+/** A node sends something every ten seconds. */
+const SILENCE_MS = 25_000;
+const RECONNECT_TIMEOUT_MS = 30_000;
+/** Another node may already know a new user or grant, or be upgraded. */
+const REFUSAL_GRACE_MS = 1000;
+
+/** Yields the fields of each event. Ends when the stream ends, fails or is silent, or the signal is aborted. */
+async function* fieldsOf(stream: ReadableStream<Uint8Array>, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
+  const reader = stream.getReader();
+  const close = (): void => { reader.cancel().catch(() => undefined); };
+  const cancel = onAbort(signal, close);
+  const decoder = new TextDecoder();
+  let fields = new Map<string, string>();
+  let partial = "";
+  try {
+    for (;;) {
+      const timer = setTimeout(close, SILENCE_MS);
+      const chunk = await reader.read().catch(() => undefined);
+      clearTimeout(timer);
+      if (!chunk?.value) return;
+      const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
+      lines[0] = partial + (lines[0] ?? "");
+      partial = lines.pop() ?? "";
+      for (const line of lines) {
+        const colon = line.indexOf(": ");
+        if (colon > 0) fields.set(line.slice(0, colon), line.slice(colon + 2));
+        if (line !== "") continue;
+        yield fields;
+        fields = new Map();
+      }
+    }
+  } finally {
+    cancel();
+    close();
+  }
+}
+
+/** Undefined for comments and unknown events. After "error" the stream ends, and the next connection gets the refusal. */
+function changeOf(kind: string | undefined, data = "{}"): Change | undefined {
+  switch (kind) {
+    case "put": return Object.assign(new Entry(JSON.parse(data) as EntryJson), { kind });
+    case "delete": return Object.assign(new Deletion(JSON.parse(data) as EntryJson), { kind });
+    case "gap": return { ...(JSON.parse(data) as Extract<Change, { kind: "gap" }>), kind };
+    case "open": case "reset": case "synced": return { kind };
+    default: return undefined;
+  }
+}
+
+function connect(nodes: Nodes, request: HttpRequest, signal: AbortSignal | undefined): Promise<ReadableStream<Uint8Array>> {
+  return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
+    const { body } = reply.expect(200).response;
+    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return body;
+    body?.cancel().catch(() => undefined);
+    throw reply.error();
+  });
+}
+
+export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions): AsyncGenerator<WatchEvent, void> {
+  const { signal } = options;
+  const timeoutMs = checkedMs("reconnectTimeoutMs", options.reconnectTimeoutMs ?? RECONNECT_TIMEOUT_MS, 0);
+  const prefix = [prefixes].flat().map((one) => checkedBytes("prefix", one));
+  if (prefix.length === 0) throw new TypeError('a watch needs at least one prefix; "" means all keys');
+  const query = { prefix, initial: options.initial, keys_only: options.keysOnly };
+  let resumeToken = options.after;
+  let lost: Stopwatch | undefined;
+  let backoff = new Backoff();
+  for (;;) {
+    try {
+      const stream = await connect(nodes, { method: "GET", path: "/v1/watch", query: { ...query, after: resumeToken }, isStream: true }, signal);
+      for await (const fields of fieldsOf(stream, signal)) {
+        signal?.throwIfAborted();
+        resumeToken = fields.get("id") ?? resumeToken;
+        const change = changeOf(fields.get("event"), fields.get("data"));
+        if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
+        if (change) yield Object.assign(change, { resumeToken });
+      }
+      throw new Unavailable("the nodes keep ending the watch");
+    } catch (error) {
+      signal?.throwIfAborted();
+      lost ??= new Stopwatch();
+      if (!(error instanceof DistriKVError) || lost.elapsedMs > (isTransient(error) ? timeoutMs : REFUSAL_GRACE_MS)) throw error;
+    }
+    await backoff.pause(signal);
+  }
+}
