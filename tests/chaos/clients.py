@@ -11,6 +11,7 @@ from typing import Any
 import cpp_transaction
 import distrikv
 import doors
+import typescript_door
 import zmq
 from doors import Answer
 from nodes import NO_ANSWER, connect, log_in
@@ -88,11 +89,21 @@ class Rpc(doors.Rpc):
 class Cpp(doors.Cpp):
     def _ask(self, line: str) -> str:
         answer = super()._ask(line)
-        assert answer, f"the C++ client exited with {self.process.wait()}"
+        assert answer, f"the {self.name} client exited with {self.process.wait()}"
         return answer
 
     def _ask_range(self, what: str, options: dict[str, Any]) -> dict[str, Any]:
         return unless_error(super()._ask_range(what, options))
+
+
+class TypeScript(Cpp, typescript_door.TypeScript):
+    def __init__(self, hosts: Hosts) -> None:
+        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S)  # an attempt gets only a quarter
+
+
+def typescript(hosts: Hosts) -> list[TypeScript]:
+    """A new client, or none where Node is absent."""
+    return [] if typescript_door.ABSENCE else [TypeScript(hosts)]
 
 
 class CommandLine(doors.CommandLine):

@@ -37,11 +37,13 @@ class Load:
             ("python", watchers.python_events(hosts, distrikv.Client)), ("asyncio", watchers.python_events(hosts, AsyncBridge)),
             ("cli", watchers.cli_events(hosts, PROGRAMS)),
             ("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop)))]
+        self.watchers += [watchers.Watcher("ts", watchers.typescript_events(client), journal) for client in clients.typescript(hosts)]
         eventually(lambda: all(watcher.is_open for watcher in self.watchers), "all watches are open")
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
-                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True)]
+                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
+                 *clients.typescript(hosts)]
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:

@@ -35,7 +35,8 @@ class TransactionLoad:
         self.final: isolation.State = {}
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), doors.Asyncio(first, clients.TIMEOUT_S),
-                 clients.Cpp(first, str(tools / "conformance_driver")), clients.Http(hosts, random.Random(f"{seed} http transactions"))]
+                 clients.Cpp(first, str(tools / "conformance_driver")), clients.Http(hosts, random.Random(f"{seed} http transactions")),
+                 *clients.typescript(hosts)]
         self.tellers = [Teller(Transactor(door), random.Random(f"{seed} {door.name} teller"), self.history, journal) for door in kinds]
         self._threads: list[threading.Thread] = []
         for teller in self.tellers:

@@ -10,6 +10,7 @@ import threading
 import time
 
 import recovery
+import typescript_door
 from backups import Backups
 from commands import Commands
 from faults import Faults
@@ -114,7 +115,7 @@ def main() -> None:
     release = pathlib.Path(sys.argv[6]) if sys.argv[6:] else None
     run = cities if length == "cities" else functools.partial(chaos, seconds=float(length), release=release)
     journal.guard(lambda: run(folder, tools, seed, journal, sys.argv[5] == "secure"))
-    print(journal.summary(), flush=True)
+    print(journal.summary() + (f"\n  note: {typescript_door.ABSENCE}" if typescript_door.ABSENCE else ""), flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
 
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from clients import Hosts
+from clients import Hosts, TypeScript
 from doors import Version, version_of
 from history import History
 from journal import Journal
@@ -46,6 +46,13 @@ def cli_events(hosts: Hosts, programs: pathlib.Path) -> Iterator[Event]:
         data = json.loads(line)
         yield event_of(data["event"], data)
     raise AssertionError(f"distrikv watch exited with {process.wait()}")
+
+
+def typescript_events(client: TypeScript) -> Iterator[Event]:
+    while True:
+        if data := client.next_event(PREFIX):
+            assert "event" in data, f"the TypeScript watch failed: {data}"
+            yield event_of(data["event"], data)
 
 
 def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event) -> Iterator[Event]:

@@ -18,6 +18,7 @@ import distrikv
 from coordination_cases import COORDINATION_CASES
 from doors import Answer, Asyncio, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
 from keys import SPREAD, Keys, expect, raises
+from typescript_door import ABSENCE, TypeScript
 
 BINARY = bytes(range(256))
 
@@ -511,6 +512,10 @@ def main() -> int:
              Cpp(arguments.rpc, os.path.join(arguments.programs, "conformance_driver")), Python(arguments.rpc),
              Asyncio(arguments.rpc), CommandLine(arguments.rpc, os.path.join(arguments.programs, "distrikv"))]
     other = distrikv.Client(arguments.rpc, 20)
+    if ABSENCE:
+        print(f"Note: {ABSENCE}")
+    else:
+        doors.append(TypeScript(lambda: [arguments.http]))
     failed = 0
     print(f"{'case':46}" + "".join(f"{door.name:>8}" for door in doors))
     for case in CASES:

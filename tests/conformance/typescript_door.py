@@ -1,0 +1,48 @@
+"""The TypeScript client as a door. It needs Node and tsc, but no npm."""
+
+import fcntl
+import functools
+import json
+import pathlib
+import shutil
+import subprocess
+from collections.abc import Callable
+
+from doors import Cpp
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SOURCES, PACKAGE = ROOT / "gateway/typescript", ROOT / "build/typescript"
+# A note for the report if the door cannot run here, else None.
+ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "tsc") if not shutil.which(tool)), None)
+
+
+@functools.cache
+def compiled() -> pathlib.Path:
+    """The package's folder. Tests that run at the same time compile it once."""
+    PACKAGE.mkdir(parents=True, exist_ok=True)
+    manifest = PACKAGE / "package.json"
+    with open(PACKAGE / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not manifest.exists() or any(path.stat().st_mtime >= manifest.stat().st_mtime for path in SOURCES.rglob("*")):
+            done = subprocess.run(["tsc", "--project", SOURCES], stdout=subprocess.PIPE, text=True, check=False)
+            assert done.returncode in (0, 2), done.stdout  # 2: it has findings, which are the linter's business
+            shutil.copy(SOURCES / "package.json", manifest)
+    return PACKAGE
+
+
+class TypeScript(Cpp):
+    """driver.mjs speaks the protocol of driver.cpp. `endpoints` returns the HTTP endpoints, which may change."""
+
+    name = "ts"
+
+    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0) -> None:
+        self._endpoints = endpoints
+        command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), compiled(), str(timeout * 1000)]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def _ask(self, line: str) -> str:
+        return super()._ask(f'{{"nodes": {json.dumps(self._endpoints())}, {line[1:]}')
+
+    def next_event(self, prefix: str) -> dict[str, str]:
+        """Of a watch that the first call opens. Empty if none arrives for a moment."""
+        return json.loads(self._ask(json.dumps({"next_event": prefix})))
