@@ -23,13 +23,14 @@ from typing import Any, Callable, Iterator, NamedTuple, Optional
 from urllib.parse import quote
 
 HERE = Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench")]
+sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench"), str(HERE.parent / "conformance"), str(HERE.parents[1] / "gateway/python")]
 
 import nodes  # noqa: E402
 from browser import COOKIE, EVENTS, FETCH, IMAGE, NEW_LINES, Browser  # noqa: E402
 from cluster import NAMES, RING, Cluster  # noqa: E402
 from dashboard import Dashboard  # noqa: E402
 from proxy import Proxy  # noqa: E402
+from typescript_page import TypeScriptPage  # noqa: E402
 
 LAN = "10.117.0"  # browsers trust it less than 127.0.0.1
 PAGE = "127.0.0.1:8000"  # which may write
@@ -392,7 +393,7 @@ class Secure(unittest.TestCase):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard)))
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard, TypeScriptPage)))
 
 
 def enter_own_network() -> None:

@@ -1,0 +1,344 @@
+// What tests/conformance does not cover. Faults come from a `fetch` between the client and a real cluster.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import * as kv from "distrikv";
+import { connect, eventually, take, urls } from "./cluster.js";
+
+const { op } = kv;
+const client = connect();
+const deadUrl = urls[0].replace(/\d+:8080/, "99:8080");
+
+const refusal = (status, code) => async () => new Response(JSON.stringify({ error: { code, message: code } }), { status });
+const silence = (_, { signal }) => new Promise((__, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+
+async function loseReply(url, init) {
+  await (await fetch(url, init)).arrayBuffer();
+  throw new TypeError("fetch failed");
+}
+
+/** A fetch that uses each of `steps` once, and then the real one. */
+const inTurn = (...steps) => (url, init) => (steps.shift() ?? fetch)(url, init);
+
+/** Sets the wall clock forward, as after a suspended machine wakes. */
+function skipTime(t, ms) {
+  const { now } = Date;
+  t.mock.method(Date, "now", () => now() + ms);
+}
+
+// ---- data
+
+test("counters and versions are exact beyond 2^53", async () => {
+  const big = 2n ** 53n + 1n;
+  assert.equal((await client.increment("big", big, { max: big })).value, big);
+  await assert.rejects(client.increment("big", 1, { max: big }), kv.ConditionFailed);
+  await assert.rejects(client.increment("big", 2 ** 53), TypeError);
+  assert.equal(kv.compareVersions(`1-${big}`, `1-${big - 1n}`), 1);
+  assert.equal(kv.compareVersions("9-18446744073709551615", "10-0"), -1);
+  const session = new kv.Session(`${big};1:1-${big},2:1-5`);
+  session.merge(`${big - 1n};1:1-${big - 1n},2:1-6,10:1-1`);
+  assert.equal(String(session), `${big};1:1-${big},2:1-6,10:1-1`);
+});
+
+test("keys that a URL would change, and values that text would change, come back whole", async () => {
+  for (const key of [".", "..", "a/../b", "%2e", "\ufeffü +?#"]) {
+    await client.put(key, `\ufeff${key}`, { contentType: "text/x" });
+    const entry = await client.getEntry(key);
+    assert.deepEqual([entry.key, entry.value, entry.contentType], [key, `\ufeff${key}`, "text/x"]);
+  }
+  const buffer = Buffer.from([255, 0]);
+  const put = op.put("binary", buffer);
+  buffer.fill(1);
+  await client.execute([put]);
+  assert.deepEqual((await client.getEntry("binary")).valueBytes, new Uint8Array([255, 0]));
+  await assert.rejects(client.get("binary"), /not UTF-8; use the entry's valueBytes/);
+});
+
+test("the largest value is written once, and getMany reads more than fits a reply", async () => {
+  const value = Buffer.alloc(16 << 20, 255);
+  assert.equal((await connect({ fetch: inTurn(loseReply) }).put("large", value, { condition: kv.ifMissing() })).created, true);
+  const entries = await client.getMany(["large", "none", "large"]);
+  assert.deepEqual(entries.map((entry) => entry && value.equals(entry.valueBytes)), [true, undefined, true]);
+  await assert.rejects(client.put("large", Buffer.alloc(value.length + 1)), kv.TooLarge);
+  await client.delete("large");
+});
+
+test("bad input is refused with its cause, before anything is sent", async () => {
+  const offline = connect({ fetch: () => assert.fail("sent") });
+  await assert.rejects(offline.put("k", 5), /value must be a string or a Uint8Array/);
+  await assert.rejects(offline.put("\ud800", "v"), /unpaired surrogate/);
+  await assert.rejects(offline.put("k", "v", { ttl: 5 }), /unknown option "ttl"/);
+  await assert.rejects(offline.put("k", "v", { ttlMs: NaN }), RangeError);
+  await assert.rejects(offline.put("k", "v", { condition: "7-1" }), /a condition must come from/);
+  await assert.rejects(offline.get("k", { timeoutMs: Infinity }), RangeError);
+  await assert.rejects(offline.deleteAll(undefined), /prefix must be a string/);
+  await assert.rejects(offline.lock(".."), /cannot be waited for/);
+  await assert.rejects(offline.watch([]).next(), /at least one prefix/);
+  assert.throws(() => kv.ifVersion(undefined), /a version must look like/);
+  assert.throws(() => connect({ nodes: "127.0.0.2:8080" }), /must be a URL/);
+  assert.throws(() => connect({ nodes: [] }), /at least one URL/);
+  assert.throws(() => connect({ token: "secret" }), /needs an https URL/);
+});
+
+// ---- retries
+
+test("calls rotate over the nodes, and avoid a dead one", async () => {
+  const asked = [];
+  const rotating = connect({ nodes: [deadUrl, ...urls], fetch: (url, init) => (asked.push(new URL(url).origin), fetch(url, init)) });
+  for (let count = 1n; count <= 12n; count++) assert.equal((await rotating.increment("rotated")).value, count);
+  assert.deepEqual(new Set(asked), new Set([deadUrl, ...urls]));
+  assert.ok(asked.filter((url) => url === deadUrl).length < 3);
+});
+
+test("a write whose reply is lost happens once", async () => {
+  const lossy = () => connect({ fetch: inTurn(loseReply, refusal(503, "unavailable"), refusal(502), loseReply) });
+  assert.equal((await lossy().increment("once")).value, 1n);
+  assert.deepEqual((await lossy().execute([op.increment("once"), op.get("none")])).map(({ value }) => value?.value), [2n, undefined]);
+  assert.equal((await lossy().executeAtomically([op.increment("once"), op.increment("twice", 2)]))[0].value, 3n);
+  assert.equal(await lossy().delete("once", { condition: kv.ifValue("3") }), true);
+});
+
+test("a write that cannot be idempotent is resent only if it has not arrived", async () => {
+  const faults = () => inTurn((_, init) => fetch(deadUrl, init), refusal(503, "unavailable"), loseReply);
+  await assert.rejects(connect({ fetch: faults(), exactlyOnce: false }).increment("unsafe"), kv.UnknownOutcome);
+  await assert.rejects(connect({ fetch: faults() }).executeAtomically([op.get("unsafe"), op.increment("unsafe")]), kv.UnknownOutcome);
+  assert.equal(await client.get("unsafe"), "2");
+});
+
+test("an error says whether the write may have happened", async () => {
+  await assert.rejects(connect({ fetch: refusal(503, "unavailable"), timeoutMs: 50 }).put("k", "v"), kv.Unavailable);
+  await assert.rejects(connect({ fetch: refusal(429, "overloaded"), timeoutMs: 50 }).put("k", "v"), kv.Overloaded);
+  await assert.rejects(connect({ fetch: silence, timeoutMs: 50 }).get("k"), kv.Unavailable);
+  await assert.rejects(connect({ fetch: silence, timeoutMs: 50 }).put("k", "v"), kv.UnknownOutcome);
+  await assert.rejects(connect({ fetch: refusal(403, "cross_site") }).put("k", "v"), kv.Forbidden);
+  await assert.rejects(connect({ fetch: inTurn(loseReply, refusal(403, "forbidden")) }).put("k", "v"), kv.UnknownOutcome);
+  await assert.rejects(connect({ fetch: inTurn(loseReply, refusal(507, "disk_full")) }).executeAtomically([op.put("k", "v")]), kv.UnknownOutcome);
+  await assert.rejects(connect({ fetch: async () => new Response("<html>") }).get("k"), /unexpected reply/);
+});
+
+test("each operation of a batch keeps its own outcome through retries", async () => {
+  const failed = (status, code) => ({ status, error: { code, message: code } });
+  const reply = (...results) => async () => new Response(JSON.stringify({ results }));
+  const [full, done] = [failed(507, "disk_full"), { status: 200, etag: '"1-1"' }];
+  const fetch = inTurn(reply(done, failed(504, "unknown_outcome"), failed(503, "unavailable"), failed(429, "overloaded")), reply(full, full, full, done));
+  const outcomes = await connect({ fetch }).execute([..."abcd"].map((key) => op.put(key, "v")));
+  assert.deepEqual(outcomes.map(({ error }) => error?.code), [undefined, "unknown_outcome", "disk_full", undefined]);
+});
+
+test("a signal ends every kind of call with its reason", async () => {
+  const controller = new AbortController();
+  const options = { signal: controller.signal };
+  const stuck = connect({ fetch: silence });
+  const watch = client.watch("aborted/", options);
+  await watch.next();
+  const calls = Promise.allSettled([stuck.get("k", options), stuck.put("k", "v", options), stuck.execute([op.get("k")], options),
+    stuck.scan("", options).next(), stuck.transact((txn) => txn.get("k"), options), stuck.lease(2000, options), stuck.lock("k", options),
+    client.wait("aborted/k", undefined, options), client.waitPrefix("aborted/", undefined, options), watch.next()]);
+  await client.get("k");
+  controller.abort("enough");
+  assert.deepEqual(new Set((await calls).map(({ reason }) => reason)), new Set(["enough"]));
+  await assert.rejects(client.put("aborted/k", "v", options), (reason) => reason === "enough");
+  assert.equal(await client.count("aborted/"), 0);
+});
+
+// ---- transactions
+
+test("a commit whose reply is lost neither reruns the function nor commits twice", async () => {
+  let runs = 0;
+  await connect({ fetch: inTurn(fetch, loseReply, loseReply), exactlyOnce: false }).transact(async (txn) => {
+    runs++;
+    txn.put("commits", `${(await txn.get("commits")) ?? ""}x`);
+  });
+  assert.deepEqual([runs, await client.get("commits")], [1, "x"]);
+});
+
+test("concurrent reads of a transaction see one state", async () => {
+  const write = (value) => client.executeAtomically([op.put("pair/a", value), op.put("pair/b", value)]);
+  await write("old");
+  const thenWrite = (url, init) => fetch(url, init).finally(() => write("new"));
+  const afterWrite = (url, init) => write("new").then(() => fetch(url, init));
+  const seen = [];
+  await connect({ fetch: inTurn(thenWrite, afterWrite) }).transact(async (txn) => seen.push(await Promise.all([txn.get("pair/a"), txn.get("pair/b")])));
+  assert.deepEqual(seen, [["new", "new"]]);
+});
+
+test("a transaction cannot be used after its function", async () => {
+  const txn = await client.transact((given) => given);
+  assert.throws(() => txn.put("k", "v"), /has ended/);
+  await assert.rejects(txn.get("k"), /has ended/);
+});
+
+// ---- watches and waits
+
+test("a watch resumes without loss or repeats, wherever its stream is cut", async () => {
+  let limit = 0;
+  const cut = async (url, init) => {
+    const response = await fetch(url, init);
+    let left = (limit += 61);
+    const transform = (chunk, output) => {
+      for (const byte of chunk) if (left-- > 0) output.enqueue(Uint8Array.of(byte));
+      if (left <= 0) output.terminate();
+    };
+    return new Response(response.body.pipeThrough(new TransformStream({ transform })), response);
+  };
+  const watch = connect({ fetch: cut }).watch("cut/");
+  await watch.next();
+  const values = Array.from({ length: 12 }, (_, number) => `Köln: ${number}\n\n`);
+  for (const value of values) await client.put("cut/k", value);
+  const events = await take(watch, values.length);
+  assert.deepEqual(events.map(({ value }) => value), values);
+  assert.ok(limit > 3 * 61);
+  const resumed = client.watch("cut/", { after: events[9].resumeToken });
+  assert.deepEqual((await take(resumed, 2)).map(({ value }) => value), values.slice(10));
+  await Promise.all([watch.return(), resumed.return()]);
+});
+
+test("a watch begins with the present records, follows several prefixes, and tells an expiry from a delete", async () => {
+  await client.put("left/k", "v", { ttlMs: 600_000 });
+  const watch = client.watch(["left/", "right/"], { initial: true });
+  const [reset, put, synced] = await take(watch, 3);
+  assert.deepEqual([reset.kind, put.key, put.ttlMs > 0, synced.kind], ["reset", "left/k", true, "synced"]);
+  await client.delete("left/k");
+  assert.deepEqual((await take(watch, 1)).map(({ kind, key, expired }) => [kind, key, expired]), [["delete", "left/k", false]]);
+  await client.put("right/k", "v", { ttlMs: 1 });
+  assert.deepEqual((await take(watch, 2)).map(({ kind, expired }) => [kind, expired]), [["put", undefined], ["delete", true]]);
+  await watch.return();
+});
+
+test("a watch gives up on a lasting refusal, or without a node", async () => {
+  await assert.rejects(connect({ fetch: refusal(401, "unauthenticated") }).watch("").next(), kv.Unauthenticated);
+  await assert.rejects(connect({ nodes: deadUrl, timeoutMs: 50 }).watch("", { reconnectTimeoutMs: 0 }).next(), kv.Unavailable);
+});
+
+test("a wait returns the state after a change, or at its timeout", async () => {
+  assert.equal(await client.wait("w/k", undefined, { timeoutMs: 20 }), undefined);
+  assert.deepEqual((await client.waitPrefix("w/", undefined, { timeoutMs: 0 })).entries, []);
+  const [entry, listing] = await Promise.all([client.wait("w/k"), client.waitPrefix("w/"), client.put("w/k", "1")]);
+  assert.deepEqual([entry.value, entry.contentType, listing.entries.map(({ key }) => key)], ["1", undefined, ["w/k"]]);
+  assert.deepEqual(await client.wait("w/k", entry.version, { timeoutMs: 20 }), await client.getEntry("w/k"));
+  assert.deepEqual(await client.waitPrefix("w/", listing.etag, { timeoutMs: 20 }), listing);
+  const [gone, empty] = await Promise.all([client.wait("w/k", entry.version), client.waitPrefix("w/", listing.etag), client.delete("w/k")]);
+  assert.deepEqual([gone, empty.entries], [undefined, []]);
+});
+
+test("a wait leaves a node that another call finds silent", async () => {
+  await client.put("silent", "v");
+  let waits = 0;
+  const frozen = connect({ nodes: urls[0], fetch: (url, init) => (url.includes("wait=") && waits++ > 0 ? fetch : silence)(url, init) });
+  const waiting = frozen.wait("silent");
+  await assert.rejects(frozen.get("k", { timeoutMs: 20 }), kv.Unavailable);
+  await eventually(() => waits === 2);
+  assert.equal((await waiting).value, "v");
+});
+
+// ---- leases and locks
+
+test("a lease holds its keys until it is revoked", async () => {
+  const lease = await client.lease(60_000);
+  await client.execute([op.put("leased/a", "v", { lease }), op.put("leased/b", "v")]);
+  await client.touch("leased/b", { lease: lease.id });
+  const entry = await client.getEntry("leased/b");
+  assert.deepEqual([entry.lease, entry.ttlMs, lease.alive()], [lease.id, 60_000, true]);
+  await lease.revoke();
+  await lease.revoke();
+  assert.deepEqual([lease.alive(), lease.signal.reason.code], [false, "lease_ended"]);
+  await eventually(async () => (await client.count("leased/")) === 0);
+  await assert.rejects(client.put("leased/a", "v", { lease }), kv.LeaseEnded);
+});
+
+test("L3: a holder counts from sending a confirmed renewal, and trusts 60% of the TTL", async (t) => {
+  const granted = async () => new Response("id", { status: 201 });
+  const revoked = async () => new Response(null, { status: 204 });
+  const slowGrant = () => (skipTime(t, 500_000), granted());
+  const lease = await connect({ fetch: inTurn(slowGrant, revoked) }).lease(1_000_000);
+  assert.equal(lease.alive(), true);
+  skipTime(t, 100_000);
+  assert.equal(lease.alive(), false);
+  await lease.revoke();
+
+  const renewals = [];
+  const short = await connect({ fetch: inTurn(granted, ...Array(99).fill(() => new Promise((reply) => renewals.push(reply)))) }).lease(2000);
+  await eventually(() => renewals.length === 1);
+  skipTime(t, 1200);
+  renewals[0](await revoked());
+  await eventually(() => renewals.length === 2);
+  assert.equal(short.alive(), false, "the renewal was confirmed, but sent too long ago");
+  renewals[1](await refusal(410, "lease_ended")());
+  await once(short.signal, "abort");
+});
+
+test("a lease renews itself", async () => {
+  let renewals = 0;
+  const count = async (url, init) => {
+    const response = await fetch(url, init);
+    renewals += response.status === 204;
+    return response;
+  };
+  const lease = await connect({ fetch: count }).lease(5000);
+  await eventually(() => renewals > 0 && lease.alive());
+  await lease.revoke();
+});
+
+test("holders of a lock take turns, with growing tokens", async () => {
+  const tokens = [];
+  await Promise.all(Array.from({ length: 6 }, () => client.withLock("turns", async (lock) => {
+    tokens.push(lock.token);
+    await client.put("guarded", `${(await client.get("guarded")) ?? ""}x`);
+  }, { ttlMs: 60_000 })));
+  assert.deepEqual([await client.get("guarded"), await client.get("turns")], ["xxxxxx", undefined]);
+  assert.deepEqual([...new Set(tokens)].sort(kv.compareVersions), tokens);
+});
+
+test("K1: a holder that has lost its lock learns it, and can neither write nor release", async () => {
+  const first = await client.lock("fenced", { ttlMs: 60_000 });
+  await client.executeAtomically([first.check(), op.put("report", "first")]);
+  await client.delete("fenced");
+  const second = await client.lock("fenced", { value: "second", ttlMs: 60_000 });
+  await eventually(() => first.signal.aborted);
+  assert.deepEqual([first.held(), second.held()], [false, true]);
+  await assert.rejects(client.executeAtomically([first.check(), op.put("report", "late")]), { code: "condition_failed", operation: 0 });
+  assert.deepEqual([await first.release(), await client.get("fenced"), await second.release()], [false, "second", true]);
+});
+
+test("L3: a lock's signal is aborted when its renewals fail", async () => {
+  let isCut = false;
+  const cutOff = connect({ fetch: (url, init) => (isCut && init.method === "POST" && url.includes("/leases/") ? silence : fetch)(url, init) });
+  let lock;
+  await eventually(async () => (lock = await cutOff.lock("cut-off", { ttlMs: 2000 }).catch(() => undefined)));
+  isCut = true;
+  await eventually(() => lock.signal.aborted);
+  assert.equal(lock.held(), false);
+  await lock.release();
+});
+
+test("K2: a waiter whose reply is lost gets its lock, and one that gives up leaves none", async () => {
+  const lock = await connect({ fetch: inTurn(fetch, loseReply) }).lock("k2", { ttlMs: 60_000 });
+  await assert.rejects(client.lock("k2", { timeoutMs: 20 }), { name: "LockTimeout", version: lock.token });
+  await lock.release();
+
+  const controller = new AbortController();
+  const giveUp = (url, init) => loseReply(url, init).finally(() => controller.abort());
+  await assert.rejects(connect({ fetch: inTurn(fetch, giveUp) }).lock("k2", { ttlMs: 3_600_000, signal: controller.signal }), { name: "AbortError" });
+  await eventually(async () => (await client.get("k2")) === undefined);
+});
+
+test("K3: a waiter keeps its position when it sends a new request", async (t) => {
+  const holder = await client.lock("queue", { ttlMs: 600_000 });
+  const order = [];
+  const join = (name, fetch) => connect({ fetch }).withLock("queue", () => order.push(name), { ttlMs: 600_000 });
+  const parked = async (count) => eventually(async () => {
+    const pages = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
+    return [...pages.join("").matchAll(/^distrikv_waiting_requests\S* (\d+)/gm)].reduce((sum, [, number]) => sum + Number(number), 0) >= count;
+  });
+  let timeOut;
+  const early = join("early", inTurn(fetch, () => new Promise((reply) => (timeOut = reply))));
+  await eventually(() => timeOut);
+  const late = join("late", fetch);
+  await parked(2); // the holder follows its key
+  skipTime(t, 30_000);
+  timeOut(await refusal(412, "condition_failed")());
+  await parked(3);
+  await holder.release();
+  await Promise.all([early, late]);
+  assert.deepEqual(order, ["early", "late"]);
+});

@@ -1,0 +1,24 @@
+// The cluster that run.py has started, and what the tests share.
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "distrikv";
+
+export const nodes = JSON.parse(process.env.NODES);
+export const urls = nodes.map(({ url }) => url);
+export const connect = (options) => new Client({ nodes: urls, timeoutMs: 60_000, ...options });
+
+export async function eventually(condition) {
+  for (let tries = 0; !(await condition()); tries++) {
+    if (tries > 3000) throw new Error(`timed out waiting for ${condition}`);
+    await sleep(20);
+  }
+}
+
+/** The watch's next events, without "open". */
+export async function take(watch, count) {
+  const events = [];
+  while (events.length < count) {
+    const { value } = await watch.next();
+    if (value.kind !== "open") events.push(value);
+  }
+  return events;
+}

@@ -1,0 +1,76 @@
+#!/usr/bin/python3
+"""The TypeScript client's npm tarball, installed outside the checkout: run.py [OPTION of unittest]...
+
+DKV_PROGRAMS names the folder of distrikvd. The tools in package.json come from the npm registry."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1] / "system"))
+
+from manual import Page  # noqa: E402
+from nodes import PATIENCE_S, ROOT, Cluster  # noqa: E402
+from system_test import SystemTest  # noqa: E402
+
+MANUAL = Page(ROOT / "gateway/docs/typescript.md")
+
+
+class Package(SystemTest):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(HERE, cls.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node_modules"))
+        cls.output(ROOT / "scripts/package", "--npm", "--out", cls.folder)
+        # One command: it follows the lock file, and adds the tarball. Keyv's test suite needs none of its native code.
+        cls.output("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *cls.folder.glob("*.tgz"))
+
+    @classmethod
+    def output(cls, *command: str | pathlib.Path, cluster: Cluster | None = None) -> str:
+        nodes = [{"url": f"http://{cluster.hosts[name]}:8080", "pid": process.pid} for name, process in cluster.processes.items()] if cluster else []
+        environment = {**os.environ, "NODES": json.dumps(nodes), "NO_COLOR": "1", "PATH": f"{cls.folder}/node_modules/.bin:{os.environ['PATH']}"}
+        done = subprocess.run(command, cwd=cls.folder, env=environment, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False)
+        assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
+        return done.stdout
+
+    def test_the_lock_file_names_no_registry(self) -> None:
+        self.assertNotIn('"resolved"', (HERE / "package-lock.json").read_text())
+
+    def test_lint(self) -> None:
+        shutil.copytree(ROOT / "gateway/typescript", self.folder / "sources")
+        self.output("eslint", "--max-warnings=0", "sources/src")
+
+    def test_the_examples_of_the_manual_print_what_it_says(self) -> None:
+        """The later examples continue the first one. A comment after console.log() is its output."""
+        cluster = self.cluster()
+        [hello], program = MANUAL.examples(), "".join(MANUAL.blocks("js"))
+        (self.folder / "hello.mjs").write_text(program.replace("127.0.0.", cluster.network))
+        self.assertEqual(self.output(*hello.command.split()).splitlines(),
+                         hello.output.splitlines() + re.findall(r"(?m)^console\.log.*; // (.*)", program))
+
+    def test_the_examples_of_the_manual_have_strict_types(self) -> None:
+        (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")))
+        self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "nodenext", "manual.ts")
+
+    def test_the_client(self) -> None:
+        self.output("node", "client.test.js", cluster=self.cluster())
+
+    def test_a_failover(self) -> None:
+        cluster = self.cluster()
+        cluster.wait_healthy()
+        self.output("node", "failover.test.js", cluster=cluster)
+
+    def test_keyv(self) -> None:
+        # Retries, because the suite expects a read within 1 s of a write.
+        self.output("vitest", "run", "--retry=3", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.cluster())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
