@@ -112,6 +112,7 @@ TEST(Login, RetriesWhileANodeDoesNotKnowTheUser) {
 TEST(Login, UsesOtherNodesWhenOneRefuses) {
   SecureFake good;
   SecureFake refusing;
+  refusing.listen_with(good.key);  // it knows another token
   good.node.set_topology(topology_of({&good.node, &refusing.node}, 1, true));
   ClientOptions options = good.options();
   options.seeds.insert(options.seeds.begin(), refusing.node.endpoint());
