@@ -115,7 +115,7 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
         if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
         if (change) yield Object.assign(change, { resumeToken });
       }
-      throw new Unavailable("the nodes keep ending the watch");
+      throw new Unavailable("the watch has lost its connection");
     } catch (error) {
       signal?.throwIfAborted();
       lost ??= new Stopwatch();

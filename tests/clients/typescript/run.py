@@ -29,7 +29,7 @@ class Package(SystemTest):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         shutil.copytree(HERE, cls.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node_modules"))
         cls.output(ROOT / "scripts/package", "--npm", "--out", cls.folder)
-        # One command: it follows the lock file, and adds the tarball. Keyv's test suite needs none of its native code.
+        # One command: it follows the lock file, and adds the tarball.
         cls.output("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *cls.folder.glob("*.tgz"))
 
     @classmethod
@@ -68,6 +68,11 @@ class Package(SystemTest):
         self.output("node", "failover.test.js", cluster=cluster)
 
     def test_keyv(self) -> None:
+        # Unpacked by hand: it declares SQLite and 140 other packages that it never loads, and npm 9 cannot override them.
+        suite = self.folder / "node_modules/@keyv/test-suite"
+        suite.mkdir()
+        tarball = self.output("npm", "pack", "--silent", "--prefer-offline", "@keyv/test-suite@2.1.2").strip()
+        self.output("tar", "--extract", "--strip-components=1", "--file", tarball, "--directory", suite)
         # Retries, because the suite expects a read within 1 s of a write.
         self.output("vitest", "run", "--retry=3", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.cluster())
 
