@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "system"))
@@ -31,6 +32,9 @@ class Package(SystemTest):
         cls.output(ROOT / "scripts/package", "--npm", "--out", cls.folder)
         # One command: it follows the lock file, and adds the tarball.
         cls.output("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *cls.folder.glob("*.tgz"))
+        # The linter takes as long as the other tests together, so it runs beside them.
+        shutil.copytree(ROOT / "gateway/typescript", cls.folder / "sources")
+        cls.lint = cls.enterClassContext(ThreadPoolExecutor()).submit(cls.output, "eslint", "--max-warnings=0", "sources/src")
 
     @classmethod
     def output(cls, *command: str | pathlib.Path, cluster: Cluster | None = None) -> str:
@@ -43,9 +47,8 @@ class Package(SystemTest):
     def test_the_lock_file_names_no_registry(self) -> None:
         self.assertNotIn('"resolved"', (HERE / "package-lock.json").read_text())
 
-    def test_lint(self) -> None:
-        shutil.copytree(ROOT / "gateway/typescript", self.folder / "sources")
-        self.output("eslint", "--max-warnings=0", "sources/src")
+    def test_the_sources_pass_eslint(self) -> None:
+        self.lint.result()
 
     def test_the_examples_of_the_manual_print_what_it_says(self) -> None:
         """The later examples continue the first one. A comment after console.log() is its output."""
