@@ -11,16 +11,18 @@ import tempfile
 import threading
 import types
 import unittest
-import unittest.mock
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Dict, List
+from typing import Any, Callable, List
 
 import distrikv
-from distrikv import protocol
 
 NODES = os.environ.get("DISTRIKV_NODES", "")
 PAGE = (pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "recipes.md").read_text(encoding="utf-8")
+
+
+class Stop(Exception):
+    """Ends a recipe's endless loop."""
 
 
 def recipe(title: str) -> Any:
@@ -39,7 +41,7 @@ class Recipes(unittest.TestCase):
         self.addCleanup(self.delete_all)
 
     def delete_all(self) -> None:
-        for start in ("", "{", "rate/", "job/{", "taken/job/{", "done/{"):
+        for start in ("", "rate/", "job/{", "taken/job/{", "done/{"):
             keys = self.client.scan(start + self.name, keys_only=True)
             self.client.execute([distrikv.delete(item.key) for item in keys])
 
@@ -72,50 +74,68 @@ class Recipes(unittest.TestCase):
     def test_the_lock_has_one_holder_at_a_time(self) -> None:
         lock = recipe("A lock")
         self.new_report()
-        tokens = []
-
-        class Noted(lock.Lock):
-            def acquire(self) -> distrikv.Version:
-                tokens.append(super().acquire())
-                return tokens[-1]
 
         def write(client: distrikv.Client) -> List[bool]:
             with contextlib.closing(sqlite3.connect(self.file, timeout=20.0)) as database:
-                return [lock.add_line(Noted(client, self.name), database, "x") for _ in range(3)]
+                return [lock.add_line(client, self.name, database, "x") for _ in range(3)]
         self.assertEqual(self.together(4, write), [[True] * 3] * 4)
         self.assertEqual(self.report().execute("SELECT body FROM report").fetchone(), ("x" * 12,))
-        self.assertEqual(tokens, sorted(set(tokens)))
 
     def test_who_has_lost_the_lock_writes_nothing(self) -> None:
         lock = recipe("A lock")
         self.new_report()
-        other = lock.Lock(self.new_client(), self.name)
-        others = self.report()
+        other, others, name = self.new_client(), self.report(), self.name
 
         class Slow(sqlite3.Connection):
             """Of one who has read, and writes only after another has had the lock."""
 
             def execute(self, sql: str, *values: Any) -> sqlite3.Cursor:
                 if "SET body" in sql:
-                    lock.add_line(other, others, "other")
+                    other.delete(name)
+                    lock.add_line(other, name, others, "other")
                 return super().execute(sql, *values)
-        slow = lock.Lock(self.client, self.name, seconds=0.1)
-        self.assertFalse(lock.add_line(slow, self.report(Slow), "slow"))
+        self.assertFalse(lock.add_line(self.client, name, self.report(Slow), "slow"))
         self.assertEqual(others.execute("SELECT body FROM report").fetchone(), ("other",))
 
-        key = f"{{{self.name}}}body"
-        slow.seconds = 30
-        slow.acquire()
-        slow.seconds = 0.1
-        slow.renew(distrikv.put(key, "slow"))
-        other.acquire()
-        other.renew(distrikv.put(key, "other"))
-        with self.assertRaises(distrikv.ConditionFailed):
-            slow.renew(distrikv.put(key, "slow again"))
-        with self.assertRaises(distrikv.ConditionFailed):
-            slow.release()
-        self.assertEqual(self.client.get(key), b"other")
-        other.release()
+    # ---- an election ----
+
+    def test_a_leader_that_resigns_is_replaced_and_a_deposed_one_runs_again(self) -> None:
+        election = recipe("An election")
+        resigns = {name: threading.Event() for name in (b"ada", b"bob")}
+
+        def run(client: distrikv.Client, name: bytes) -> None:
+            def step(_: distrikv.Lock) -> None:
+                if resigns[name].wait(0.01):
+                    raise Stop
+            with contextlib.suppress(Stop):
+                election.campaign(client, self.name, name.decode(), step)
+        leaders = election.leaders(self.client, self.name)
+        with ThreadPoolExecutor(2) as threads, contextlib.ExitStack() as at_the_end:
+            for name, resign in resigns.items():
+                at_the_end.callback(resign.set)
+                threads.submit(run, self.new_client(), name)
+            first = next(leaders)
+            resigns[first].set()
+            second = next(filter(None, leaders))
+            self.assertEqual({first, second}, set(resigns))
+            self.client.delete(self.name)
+            self.assertEqual(next(filter(None, leaders)), second)
+        self.assertIsNone(next(leaders))
+
+    # ---- service discovery ----
+
+    def test_servers_are_listed_while_they_are_registered(self) -> None:
+        discovery = recipe("Service discovery")
+        lists = discovery.addresses(self.new_client(), self.name)
+
+        def expect(*addresses: bytes) -> None:
+            self.assertEqual(next(lists), list(addresses))
+        with discovery.register(self.client, self.name, "a"):
+            expect(b"a")
+            with discovery.register(self.client, self.name, "b"):
+                expect(b"a", b"b")
+            expect(b"a")
+        expect()
 
     # ---- a rate limiter ----
 
@@ -156,144 +176,70 @@ class Recipes(unittest.TestCase):
             queue.add(self.client, self.name, name, name)
         died, slow = threading.Event(), threading.Event()
 
-        class Died(Exception):
-            pass
-
         def do(job: bytes) -> List[distrikv.Operation]:
-            if job == b"000" and not died.is_set():
+            if job == b"stop" or (job == b"000" and not died.is_set()):
                 died.set()
-                raise Died
+                raise Stop
             if job == b"001" and not slow.is_set():
                 slow.set()
-                while any(self.client.scan(f"job/{{{self.name}}}/001")):  # until another has done it
-                    queue.work(self.client, self.name, do, 0.1)
+                self.wait_until_empty(f"job/{{{self.name}}}/001")  # another has done it
             return [distrikv.increment(f"done/{{{self.name}}}/{job.decode()}")]
-        with self.assertRaises(Died):
-            queue.work(self.client, self.name, do, 0.1)
 
-        def work(client: distrikv.Client) -> int:
-            done = 0
-            while any(client.scan(f"job/{{{self.name}}}/", limit=1)):
-                done += queue.work(client, self.name, do, 0.1)
-            return done
-        self.together(4, work)
-        queue.add(self.client, self.name, "000", "000")
-        self.assertEqual(queue.work(self.client, self.name, do), 0)
+        def work(client: distrikv.Client) -> List[bytes]:
+            finished = []
+            with contextlib.suppress(Stop):
+                for job in queue.work(client, self.name, do, 0.1):
+                    finished.append(job)
+            return finished
+        self.assertEqual(work(self.client), [])
+        with ThreadPoolExecutor(1) as thread:
+            workers = thread.submit(self.together, 4, work)
+            self.wait_until_empty(f"job/{{{self.name}}}/")
+            queue.add(self.client, self.name, "000", "000")
+            queue.add(self.client, self.name, "stop", "stop")  # wakes a worker, and the next whenever a claim expires
+            self.assertEqual(sorted(job.decode() for jobs in workers.result() for job in jobs), names)
         done = [(item.key.decode().rpartition("/")[2], item.value) for item in self.client.scan(f"done/{{{self.name}}}/")]
         self.assertEqual(done, [(name, b"1") for name in names])
 
+    def wait_until_empty(self, prefix: str) -> None:
+        client = self.new_client()
+        items, etag = client.wait_prefix(prefix, timeout=0)
+        while items:
+            items, etag = client.wait_prefix(prefix, etag)
+
     def test_a_job_that_is_taken_is_left_alone(self) -> None:
         queue = recipe("A job queue")
-        other = self.new_client()
-        queue.add(self.client, self.name, "one", "")
+        other = queue.work(self.new_client(), self.name, lambda job: [])
+        for name in ("one", "two"):
+            queue.add(self.client, self.name, name, name)
         others = []
 
-        def do(job: bytes) -> List[distrikv.Operation]:
-            others.append(queue.work(other, self.name, lambda job: []))
+        def do(_: bytes) -> List[distrikv.Operation]:
+            others.append(next(other))
             return []
-        self.assertEqual(queue.work(self.client, self.name, do), 1)
-        self.assertEqual(others, [0])
+        self.assertEqual(next(queue.work(self.client, self.name, do)), b"one")
+        self.assertEqual(others, [b"two"])
 
     # ---- a local copy ----
 
-    def expect_equal(self, copy: Any) -> None:
-        self.assertEqual({key: (one.value, one.version) for key, one in copy.records.items()},
-                         {one.key: (one.value, one.version) for one in self.client.scan(self.name)})
-
-    def test_the_copy_follows_through_restarts_and_gaps(self) -> None:
-        copy = recipe("A local copy").Copy(self.name)
-        topology = self.client.topology()
-        last: Dict[int, bytes] = {}  # a key of each shard
-        for i in range(1000):
-            key = f"{self.name}!{i}".encode()
-            last.setdefault(topology.owners[distrikv.slot_of(key)], key)
-        self.assertEqual(set(last), set(topology.shards))
-
-        def write(client: distrikv.Client) -> None:
-            for step in range(40):
-                keys = [f"{self.name}/{i}" for i in range(step % 7, 200, 7)]
-                client.execute([distrikv.put(key, str(step)) if (step + i) % 3 else distrikv.delete(key)
-                                for i, key in enumerate(keys)])
-
-        def follow(round_: bytes) -> List[Any]:
-            """While three write, and until it has what is written last in every shard. Returns the changes that it told."""
-            def write_all() -> None:
-                self.together(3, write)
-                self.client.execute([distrikv.put(key, round_) for key in last.values()])
-            told = []
-            with ThreadPoolExecutor(1) as thread:
-                written = thread.submit(write_all)
-                for event in copy.follow(reader):
-                    told += [(event.key, event.version)] if event.key else []
-                    ends = [copy.records.get(key) for key in last.values()]
-                    if all(record and record.value == round_ for record in ends):
-                        break
-                written.result()
-            return told
-        reader = self.new_client()
-        with unittest.mock.patch.object(reader, "scan", wraps=reader.scan) as scan:
-            told = follow(b"1")
-            self.expect_equal(copy)
-            write(self.client)  # while nobody follows
-            told += follow(b"2")
-            self.expect_equal(copy)
-            self.assertEqual(scan.call_count, 1)
-            self.assertEqual(len(told), len(set(told)))
-            copy.place = ",".join(f"{shard}:0-999999" for shard in topology.shards)  # of no history: a gap
-            copy.records.clear()
-            follow(b"3")
-            self.expect_equal(copy)
-            self.assertEqual(scan.call_count, 2)
-
-    @unittest.mock.patch.object(protocol, "MAX_SCAN_ITEMS", 10)
-    def test_the_copy_has_what_happens_during_its_scan(self) -> None:
-        copy = recipe("A local copy").Copy(self.name)
-        keys = [f"{self.name}/{i:03}".encode() for i in range(100)]
-        gone, kept = keys[:10], keys[10:]
+    def test_the_copy_begins_complete_and_follows_the_store(self) -> None:
+        keys = [f"{self.name}/{i}".encode() for i in range(100)]
         self.client.execute([distrikv.put(key, "0") for key in keys])
-
-        class Records(List[distrikv.Item]):
-            place = ""
-
-        def scan(prefix: str) -> Records:
-            """Others write when it has begun."""
-            found = self.client.scan(prefix)
-            records = Records([next(found)])
-            self.client.execute([distrikv.delete(key) for key in gone])
-            for value in "12":
-                self.client.execute([distrikv.put(key, value) for key in kept])
-            records += found
-            records.place = found.place
-            return records
-        reader = self.new_client()
-        with unittest.mock.patch.object(reader, "scan", scan):
-            shown: Dict[bytes, Any] = {}
-            for event in copy.follow(reader):
-                if not shown:
-                    shown = dict(copy.records)
-                    self.client.execute([distrikv.put(key, "3") for key in kept])
-                if event.key in kept:
-                    self.assertGreaterEqual(copy.records[event.key].version, shown[event.key].version)
-                if all(copy.records[key].value == b"3" for key in kept):
-                    break
-        self.assertEqual({shown[key].value for key in kept}, {b"0", b"2"})
-        self.expect_equal(copy)
+        copies = recipe("A local copy").follow(self.new_client(), self.name)
+        self.assertEqual(next(copies), dict.fromkeys(keys, b"0"))
+        self.client.execute([*map(distrikv.delete, keys[:50]), *(distrikv.put(key, "1") for key in keys[50:])])
+        self.assertEqual([next(copies) for _ in keys][-1], dict.fromkeys(keys[50:], b"1"))
 
     # ---- over HTTP ----
 
     def test_the_curl_lines_are_answered_as_the_page_says(self) -> None:
         node = next(iter(self.client.topology().nodes.values())).http
-        real = {"HOST": f"http://{node}", "report": self.name, "ada": self.name}  # and each ETag, by that of the page
-        lines = re.findall(r"^(curl .*?) +# (\d+)(?: ETag: (\S+))?", PAGE, re.MULTILINE)
-        self.assertEqual(len(lines), 6)
-        for line, status, etag in lines:
-            for said in real:
-                line = line.replace(said, real[said])
-            answer = subprocess.run([*shlex.split(line), "-s", "-w", "\n%{http_code}"],
+        lines = re.findall(r"^(curl .*?) +# (\d+)", PAGE.replace("HOST", f"http://{node}"), re.MULTILINE)
+        self.assertEqual(len(lines), 2)
+        for line, status in lines:
+            answer = subprocess.run([*shlex.split(line.replace("ada", self.name)), "-s", "-w", "\n%{http_code}"],
                                     capture_output=True, text=True, timeout=20, check=True).stdout
             self.assertEqual(answer.rpartition("\n")[2], status, f"{line}\n{answer}")
-            if etag:
-                real[etag] = re.findall(r"^ETag: (\S+)", answer, re.MULTILINE)[-1]
 
 
 if __name__ == "__main__":
