@@ -36,6 +36,8 @@ class Command {
   virtual Help help() const = 0;
   /// Binds the command's own arguments and options to its fields.
   virtual void declare(Usage& /*usage*/) {}
+  /// If not null, receives all words after `--` unchanged. Otherwise they are arguments.
+  virtual std::vector<std::string>* trailing_words() { return nullptr; }
   /// Called at most once, after parsing. Prints the results, and returns the exit code. The caller passes an
   /// error to report().
   virtual Result<int> run(const GlobalOptions& options) = 0;

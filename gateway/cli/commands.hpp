@@ -12,6 +12,10 @@ void add_import_command(Commands& commands);
 void add_watch_command(Commands& commands);
 void add_batch_command(Commands& commands);
 
+// lock/
+void add_lease_commands(Commands& commands);
+void add_lock_command(Commands& commands);
+
 // backup/
 void add_backup_commands(Commands& commands);
 

@@ -12,6 +12,8 @@ int main(int argc, char** argv) {
   add_import_command(commands);
   add_watch_command(commands);
   add_batch_command(commands);
+  add_lease_commands(commands);
+  add_lock_command(commands);
   add_backup_commands(commands);
   add_status_command(commands);
   add_primary_commands(commands);

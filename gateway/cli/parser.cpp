@@ -64,6 +64,23 @@ void declare_commands(CLI::App& app, const Commands& commands, GlobalOptions& op
   }
 }
 
+/// Parses the command line. A command's trailing words bypass CLI11, which would split "[a,b]".
+void parse_words(CLI::App& app, const Commands& commands, int argc, char** argv) {
+  // CLI11 takes them from the back.
+  std::vector<std::string> words(std::reverse_iterator(argv + argc), std::reverse_iterator(argv + 1));
+  for (const auto& command : commands) {
+    std::vector<std::string>* trailing = command->trailing_words();
+    if (trailing == nullptr) continue;
+    find_command(app, command->help().name)->preparse_callback([&words, trailing](std::size_t) {
+      const auto mark = std::find(words.rbegin(), words.rend(), "--");
+      if (mark == words.rend()) return;
+      trailing->assign(mark + 1, words.rend());
+      words.erase(words.begin(), mark.base());
+    });
+  }
+  app.parse(words);
+}
+
 /// Refuses `--option=`, as an unset shell variable leaves it. CLI11 would switch a flag on, and give any
 /// other option the next word as its value.
 void refuse_empty_options(int argc, char** argv) {
@@ -174,7 +191,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   declare_commands(app, commands, options, chosen);
   try {
     refuse_empty_options(argc, argv);
-    app.parse(argc, argv);
+    parse_words(app, commands, argc, argv);
     refuse_options_as_values(app, argc, argv);
     if (!options.nodes.empty() && !options.topology_file.empty())
       throw CLI::ExcludesError("--topology", "--node");

@@ -43,8 +43,8 @@ class BatchCommand final : public Command {
             "batch is a transaction on any keys (gateway/docs/transactions.md).",
         .examples = "echo '{\"operations\": [{\"op\": \"get\", \"key\": \"city\"}]}' | distrikv batch\n",
         .exit_codes =
-            "0 success, 1 condition failed, 2 usage error or invalid JSON, 3 cluster unavailable or "
-            "outcome unknown"};
+            "0 success, 1 condition failed or lease ended, 2 usage error or invalid JSON, 3 cluster "
+            "unavailable or outcome unknown"};
   }
 
   void declare(Usage& usage) override {

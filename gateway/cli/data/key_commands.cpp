@@ -5,7 +5,9 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/wait_duration.hpp"
 #include "gateway/json_bytes.hpp"
+#include "gateway/lease_text.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -91,19 +93,29 @@ class GetCommand final : public KeyCommand {
             .examples =
                 "distrikv get city\n"
                 "distrikv get photo.jpg >photo.jpg\n"
+                "distrikv get leader --wait 1m --changed-from 7-1042\n"
                 "distrikv get city --json --node 127.0.0.2:7001\n"};
   }
 
-  void declare_options(Usage& usage) override { settings_.declare_read(usage); }
+  void declare_options(Usage& usage) override {
+    usage.parsed("--wait", "DURATION", wait_, parse_wait_duration, "Wait this long for a missing key");
+    usage.parsed("--changed-from", "VERSION", condition_, parse_version_condition,
+                 "With --wait: wait instead until the key no longer has this version");
+    settings_.declare_read(usage);
+  }
 
   Result<int> send(Client& client, const CallOptions& call) override {
-    const auto got = client.get_record(key_, call);
+    if (!wait_ && condition_ != Condition{}) return Error{Errc::bad_request, "--changed-from needs --wait"};
+    if (wait_ && (call.read == ReadMode::replica || call.session))
+      return Error{Errc::bad_request, "--wait cannot be combined with --replica or --session"};
+    const auto got = wait_ ? client.wait(key_, condition_.version, *wait_) : client.get_record(key_, call);
     if (!got) return report_if_missing(got.error(), "found");
     if (json_) {
       Json record = answer({{"found", true}});
       set_bytes(record, "value", got->value);
       record["version"] = to_string(got->version);
       if (got->ttl_ms != 0) record["ttl_ms"] = got->ttl_ms;
+      if (got->lease) record["lease"] = to_string(got->lease);
       if (!got->content_type.empty()) record["content_type"] = got->content_type;
       print(record);
     } else if (isatty(STDOUT_FILENO) != 0) {
@@ -113,6 +125,8 @@ class GetCommand final : public KeyCommand {
     }
     return kOk;
   }
+
+  std::optional<std::chrono::milliseconds> wait_;
 };
 
 class SetCommand final : public KeyCommand {
@@ -129,8 +143,10 @@ class SetCommand final : public KeyCommand {
 
   void declare_options(Usage& usage) override {
     usage.argument("VALUE", value_, "Up to 16 MiB; - reads the value from stdin");
-    usage.parsed("--ttl", "DURATION", ttl_, parse_ttl,
-                 "Time to live, such as 30s or 7d; keep retains the current one");
+    Option::exclusive(
+        {usage.parsed("--ttl", "DURATION", ttl_, parse_ttl,
+                      "Time to live, such as 30s or 7d; keep retains the current one"),
+         usage.parsed("--lease", "LEASE", lease_, read_lease_id, "Delete the key when this lease ends")});
     usage.option("--content-type", "TYPE", content_type_, "Media type of the value, such as text/css");
     declare_write(usage, OpCode::put);
   }
@@ -146,7 +162,8 @@ class SetCommand final : public KeyCommand {
   }
 
   Result<int> send(Client& client, const CallOptions& call) override {
-    const auto put = client.put(key_, value_, condition_, ttl_, call, content_type_);
+    const auto put = lease_ ? client.put_with_lease(key_, value_, lease_, condition_, call, content_type_)
+                            : client.put(key_, value_, condition_, ttl_, call, content_type_);
     if (!put) return put.error();
     if (json_) print(answer({{"created", put->created}, {"version", to_string(put->version)}}));
     return kOk;
@@ -155,6 +172,7 @@ class SetCommand final : public KeyCommand {
   std::string value_;
   std::string content_type_;
   Ttl ttl_;
+  LeaseId lease_;
 };
 
 class DelCommand final : public KeyCommand {

@@ -1,0 +1,19 @@
+// Finds the processes below this one in /proc. A process group would miss those that start their own, as
+// `timeout` and daemons do. The caller must be a child subreaper (prctl(2)), so that orphans stay below it.
+#pragma once
+
+#include <sys/types.h>
+#include <vector>
+
+namespace dkv::cli {
+
+/// False if /proc is not mounted, or belongs to another PID namespace.
+bool can_find_descendants();
+
+/// Parents come before their children. Leaves out `spared` and everything below them.
+std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
+
+/// Kills and reaps them until none is left. A process that this user may not signal is waited for.
+void kill_descendants(const std::vector<pid_t>& spared = {});
+
+}  // namespace dkv::cli

@@ -1,0 +1,211 @@
+#include "gateway/cli/lock/guard.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/lock/descendants.hpp"
+#include "gateway/client/renewer.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+using client::boot_time;
+using std::chrono::nanoseconds;
+using GuardCause = GuardOutcome::Cause;
+
+/// Exit codes, as in the shell.
+constexpr int kCannotExecute = 126;
+constexpr int kNoSuchCommand = 127;
+/// Lets a process such as the `tee` of `exec > >(tee log)` finish after the command.
+constexpr std::chrono::milliseconds kLeftoverGrace{200};
+
+/// A message to the guard. The end of the stream means stop.
+struct GuardOrder {
+  nanoseconds renewed_at{};
+  int signal = 0;
+  Position token{};  // in the first one
+};
+
+template <class Message>
+void send_over(const Descriptor& socket, const Message& message) {
+  ::send(socket.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/// False at the end of the stream.
+template <class Message>
+bool receive_from(const Descriptor& socket, Message& message) {
+  ssize_t size = ::recv(socket.get(), &message, sizeof message, 0);
+  // The peer has closed with input unread. What it sent before follows the error.
+  if (size < 0 && errno == ECONNRESET) size = ::recv(socket.get(), &message, sizeof message, 0);
+  return size == sizeof message;
+}
+
+Error guard_error() {
+  return {Errc::io_error, std::string("cannot start the command's guard process: ") + std::strerror(errno)};
+}
+
+/// The state of the guard process.
+class GuardProcess {
+ public:
+  GuardProcess(const CommandGuard::Options& options, Descriptor socket)
+      : options_(options), socket_(std::move(socket)) {}
+
+  [[noreturn]] void run() {
+    ::prctl(PR_SET_NAME, "dkv-lock-guard");  // so that `killall distrikv` spares it
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    sigset_t all;
+    sigfillset(&all);
+    ::sigprocmask(SIG_SETMASK, &all, nullptr);
+    signals_ = Descriptor(::signalfd(-1, &all, SFD_CLOEXEC));
+    GuardOrder first;
+    if (signals_.get() < 0 || timer_.get() < 0 || !receive_from(socket_, first)) ::_exit(1);
+    obey(first);
+    if (boot_time() < terminate_at_) {
+      spawn(first.token);
+      supervise();
+    } else {
+      outcome_.cause = GuardCause::not_renewed;
+    }
+    send_over(socket_, outcome_);
+    ::_exit(0);
+  }
+
+ private:
+  void spawn(Position token) {
+    const pid_t guard = ::getpid();
+    command_ = ::fork();
+    if (command_ < 0) ::_exit(report(guard_error(), false));
+    if (command_ > 0) {
+      ::setsid();
+      return;
+    }
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (::getppid() != guard) ::_exit(kCannotExecute);
+    ::setenv("DISTRIKV_LOCK_TOKEN", to_string(token).c_str(), 1);
+    ::sigprocmask(SIG_SETMASK, &options_.signal_mask, nullptr);
+    std::vector<std::string> words = options_.command;
+    std::vector<char*> arguments(words.size() + 1);
+    std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
+    ::execvp(arguments.front(), arguments.data());
+    const int failure = errno;
+    print_escaped("distrikv: cannot run \"" + words.front() + "\": " + std::strerror(failure), stderr);
+    ::_exit(failure == ENOENT ? kNoSuchCommand : kCannotExecute);
+  }
+
+  /// Returns when no descendant is left. SIGKILL comes at 60% of the TTL at the latest (rule L3).
+  void supervise() {
+    for (; boot_time() < terminate_at_; wait_until(terminate_at_)) {
+      if (!reap()) return;
+    }
+    end_by(GuardCause::not_renewed, terminate_at_);
+    outcome_.left_processes = reap();
+    const nanoseconds kill_at = terminate_at_ + options_.ttl / 10;
+    if (boot_time() < kill_at) {  // not so after the machine was suspended
+      for (const pid_t pid : descendants()) {
+        ::kill(pid, SIGTERM);
+        ::kill(pid, SIGCONT);
+      }
+    }
+    while (reap() && boot_time() < kill_at) wait_until(kill_at);
+    kill_descendants();
+  }
+
+  /// Returns whether any descendant is left.
+  bool reap() {
+    int status = 0;
+    pid_t pid = 0;
+    while ((pid = ::waitpid(-1, &status, WNOHANG)) > 0) {
+      if (pid != command_) continue;
+      command_ = 0;
+      outcome_.wait_status = status;
+      end_by(GuardCause::exited, boot_time() + kLeftoverGrace);
+    }
+    return pid == 0;
+  }
+
+  /// The first cause counts. Renewals no longer do.
+  void end_by(GuardCause cause, nanoseconds time) {
+    if (!std::exchange(is_ending_, true)) outcome_.cause = cause;
+    terminate_at_ = std::min(terminate_at_, time);
+  }
+
+  /// Or until a child ends, or an order comes. Unlike poll's timeout, the timer counts a suspend.
+  void wait_until(nanoseconds time) {
+    const itimerspec when{{}, {time.count() / 1'000'000'000, time.count() % 1'000'000'000}};
+    ::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &when, nullptr);
+    std::array<pollfd, 3> sources{{{is_listening_ ? socket_.get() : -1, POLLIN, 0},
+                                   {signals_.get(), POLLIN, 0},
+                                   {timer_.get(), POLLIN, 0}}};
+    ::poll(sources.data(), sources.size(), -1);
+    signalfd_siginfo ignored{};
+    if (sources[1].revents != 0) std::ignore = ::read(signals_.get(), &ignored, sizeof ignored);
+    if (sources[0].revents == 0) return;
+    GuardOrder order;
+    is_listening_ = receive_from(socket_, order);
+    is_listening_ ? obey(order) : end_by(GuardCause::stopped, boot_time());
+  }
+
+  void obey(const GuardOrder& order) {
+    if (order.signal != 0 && command_ > 0) ::kill(command_, order.signal);
+    if (order.signal == 0 && !is_ending_) terminate_at_ = order.renewed_at + options_.ttl / 2;
+  }
+
+  const CommandGuard::Options& options_;
+  Descriptor socket_;
+  Descriptor signals_;
+  Descriptor timer_{::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
+  pid_t command_ = 0;  // 0 once it is reaped
+  nanoseconds terminate_at_{};
+  bool is_listening_ = true;
+  bool is_ending_ = false;
+  GuardOutcome outcome_;
+};
+
+}  // namespace
+
+Result<CommandGuard> CommandGuard::create(const Options& options) {
+  if (!can_find_descendants())
+    return Error{Errc::io_error, "/proc is not mounted, so the command's processes could not be stopped"};
+  std::signal(SIGCHLD, SIG_DFL);  // if it were ignored, no exit status would be kept
+  std::array<int, 2> ends{};
+  if (::prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
+      ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0)
+    return guard_error();
+  CommandGuard guard(Descriptor{ends[0]}, descendants());
+  Descriptor guards_end(ends[1]);
+  const pid_t pid = ::fork();
+  if (pid < 0) return guard_error();
+  if (pid > 0) return guard;
+  guard.socket_.close();
+  GuardProcess(options, std::move(guards_end)).run();
+}
+
+void CommandGuard::start(Position token, nanoseconds renewed_at) {
+  send_over(socket_, GuardOrder{renewed_at, 0, token});
+}
+
+void CommandGuard::extend(nanoseconds renewed_at) { send_over(socket_, GuardOrder{renewed_at}); }
+
+void CommandGuard::forward(int signal) { send_over(socket_, GuardOrder{{}, signal}); }
+
+void CommandGuard::stop() { ::shutdown(socket_.get(), SHUT_WR); }
+
+std::optional<GuardOutcome> CommandGuard::wait(std::chrono::milliseconds timeout) {
+  pollfd source{socket_.get(), POLLIN, 0};
+  if (::poll(&source, 1, static_cast<int>(timeout.count())) <= 0) return std::nullopt;
+  GuardOutcome outcome;
+  if (!receive_from(socket_, outcome)) kill_descendants(inherited_);
+  return outcome;
+}
+
+}  // namespace dkv::cli

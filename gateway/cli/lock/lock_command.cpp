@@ -1,0 +1,174 @@
+// `distrikv lock`: takes a lock with the client, and reports its renewals to the command's guard.
+#include <array>
+#include <climits>
+#include <sys/wait.h>
+
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/data/wait_duration.hpp"
+#include "gateway/cli/lock/guard.hpp"
+#include "gateway/client/client.hpp"
+#include "gateway/lease_text.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr int kLockTimedOut = 124;
+constexpr int kLockLost = 125;
+/// How often the lock and the signals are looked at.
+constexpr std::chrono::milliseconds kLockPollInterval{25};
+constexpr const char* kKeyChanged = "its key was changed or deleted, or its lease has ended";
+
+/// The signals that belong to the command. Blocks them, except those that are ignored, as under `nohup`.
+class CommandSignals {
+ public:
+  CommandSignals() {
+    sigemptyset(&blocked_);
+    for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2}) {
+      struct sigaction action {};
+      ::sigaction(signal, nullptr, &action);
+      if (action.sa_handler != SIG_IGN) sigaddset(&blocked_, signal);
+    }
+    ::sigprocmask(SIG_BLOCK, &blocked_, &original_mask_);
+  }
+
+  const sigset_t& original_mask() const { return original_mask_; }
+
+  /// Takes a pending signal. Its number is 0 if there is none.
+  siginfo_t take() const {
+    constexpr timespec kNoWait{};
+    siginfo_t info{};
+    return ::sigtimedwait(&blocked_, &info, &kNoWait) > 0 ? info : siginfo_t{};
+  }
+
+  /// The exit code for a signal. A shell script stops at Ctrl-C only if its child dies of SIGINT too.
+  int exit_by(int signal) const {
+    if (signal == SIGINT) {
+      ::sigprocmask(SIG_SETMASK, &original_mask_, nullptr);
+      ::raise(SIGINT);
+    }
+    return 128 + signal;
+  }
+
+ private:
+  sigset_t blocked_{};
+  sigset_t original_mask_{};
+};
+
+std::string host_and_pid() {
+  std::array<char, HOST_NAME_MAX + 1> host{};
+  ::gethostname(host.data(), host.size() - 1);
+  return host.data() + (':' + std::to_string(::getpid()));
+}
+
+GuardOutcome run_under(const Lock& lock, CommandGuard& guard, const CommandSignals& signals) {
+  auto renewed_at = lock.lease().renewed_at();
+  guard.start(lock.token(), renewed_at);
+  while (true) {
+    if (const auto outcome = guard.wait(kLockPollInterval)) return *outcome;
+    if (lock.has_changed() || lock.lease().has_ended()) guard.stop();
+    if (const auto latest = lock.lease().renewed_at(); latest != renewed_at)
+      guard.extend(renewed_at = latest);
+    // The terminal has sent its Ctrl-C or Ctrl-\ to the command too.
+    const siginfo_t signal = signals.take();
+    const bool is_typed = signal.si_code == SI_KERNEL && signal.si_signo != SIGHUP;
+    if (signal.si_signo != 0 && !is_typed) guard.forward(signal.si_signo);
+  }
+}
+
+class LockCommand final : public Command {
+ public:
+  Help help() const override {
+    return {
+        .name = "lock",
+        .summary = "Run a command while holding a lock",
+        .details =
+            "Waits for the lock, runs COMMAND with the fencing token in DISTRIKV_LOCK_TOKEN, and releases "
+            "the "
+            "lock. The command and all processes below it get SIGTERM if no renewal succeeds for half the "
+            "TTL, if the key changes, or if distrikv is killed. SIGKILL follows a tenth of the TTL later. "
+            "Processes that outlive the command are ended in the same way.",
+        .examples =
+            "distrikv lock nightly -- ./report.sh\n"
+            "distrikv lock nightly --wait 0 -- ./report.sh\n"
+            "distrikv lock leader --value 10.0.0.7 -- ./server\n",
+        .exit_codes =
+            "the command's own, or 2 usage error or access denied, 3 cluster unavailable, 124 --wait ran "
+            "out, "
+            "125 the lock was lost, 126 the command cannot be executed, 127 it does not exist"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("NAME", key_, "The lock's key");
+    usage.argument("COMMAND", misplaced_, "After --: the command and its arguments").optional();
+    usage.parsed("--ttl", "DURATION", lock_.ttl, read_lease_ttl,
+                 "How long the lock outlives a crash: 2s to 24h (default: 15s)");
+    usage.parsed("--wait", "DURATION", lock_.timeout, parse_wait_duration,
+                 "Give up after this time; 0 tries once (default: no limit)");
+    usage.option("--value", "TEXT", lock_.value, "The key's value (default: HOST:PID)");
+  }
+
+  std::vector<std::string>* trailing_words() override { return &command_; }
+
+  Result<int> run(const GlobalOptions& options) override {
+    if (command_.empty() || !misplaced_.empty())
+      return Error{Errc::bad_request, "put the command after --, as in: distrikv lock NAME -- COMMAND"};
+    const CommandSignals signals;
+    auto guard = CommandGuard::create({command_, lock_.ttl, signals.original_mask()});
+    if (!guard) return guard.error();
+
+    const auto settings = client_options(options);  // may start threads
+    if (!settings) return settings.error();
+    Client client(*settings);
+    int interruption = 0;
+    lock_.is_cancelled = [&] { return interruption != 0 || (interruption = signals.take().si_signo) != 0; };
+    auto lock = client.lock(key_, lock_);
+    if (lock_.is_cancelled()) {
+      if (lock) std::ignore = lock->release();
+      return signals.exit_by(interruption);
+    }
+    if (!lock && lock.error().code == Errc::condition_failed) {
+      report({Errc::condition_failed, "another client holds the lock; the command was not run"},
+             options.json);
+      return kLockTimedOut;
+    }
+    if (!lock) return lock.error();
+    return finish(run_under(*lock, *guard, signals), *lock, signals);
+  }
+
+ private:
+  static int finish(const GuardOutcome& outcome, Lock& lock, const CommandSignals& signals) {
+    const auto released = lock.release();
+    const auto lost = [](const std::string& why) {
+      print_escaped("distrikv: the lock was lost: " + why, stderr);
+      return kLockLost;
+    };
+    switch (outcome.cause) {
+      case GuardOutcome::Cause::not_renewed:
+        return lost("it was not renewed for half its TTL");
+      case GuardOutcome::Cause::stopped:
+        return lost(kKeyChanged);
+      case GuardOutcome::Cause::guard_died:
+        return lost("the guard process has died");
+      case GuardOutcome::Cause::exited:
+        break;
+    }
+    if (outcome.left_processes) warn("ended the processes that the command left running");
+    if (!released && released.error().code == Errc::condition_failed) return lost(kKeyChanged);
+    if (!released) warn("the lock may stay until it expires: " + released.error().message);
+    const int status = outcome.wait_status;
+    return WIFSIGNALED(status) ? signals.exit_by(WTERMSIG(status)) : WEXITSTATUS(status);
+  }
+
+  std::string key_;
+  std::vector<std::string> misplaced_;  // words between NAME and --
+  std::vector<std::string> command_;
+  LockOptions lock_{.value = host_and_pid()};
+};
+
+}  // namespace
+
+void add_lock_command(Commands& commands) { add<LockCommand>(commands); }
+
+}  // namespace dkv::cli
