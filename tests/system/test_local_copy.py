@@ -98,7 +98,7 @@ class Convergence(CopyTest):
 
     def expect_converges(self, client: distrikv.Client, seen: list[distrikv.WatchEvent], events: Iterator[distrikv.WatchEvent]) -> None:
         """One last write for each shard shows that nothing more is to come."""
-        ends = {f"k/end/{number}".encode() for number in range(40)}
+        ends = {f"k/end/{id(seen)}/{number}".encode() for number in range(40)}
         client.put_many(dict.fromkeys(ends, ""))
         missing, is_synced = set(ends), any(event.kind == "synced" for event in seen)
         while missing or not is_synced:
@@ -108,7 +108,6 @@ class Convergence(CopyTest):
             missing.discard(event.key)
             is_synced |= event.kind == "synced"
         self.assertEqual(self.apply({}, seen), {item.key: item.version for item in client.scan("k/", keys_only=True)})
-        client.delete_all("k/end/")
 
     def test_through_writes_a_migration_a_failover_and_a_lost_node_amid_the_initial_records(self) -> None:
         cluster = self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]})
@@ -177,7 +176,7 @@ class MixedCluster(CopyTest):
         cluster.programs = PROGRAMS
         cluster.start("b")
         cluster.wait_healthy()
-        if not any(member["primary"] for member in cluster.http("b", "GET", "/v1/status").json()["members"]):
+        if not any(member["role"] == "primary" for member in cluster.http("b", "GET", "/v1/status").json()["members"]):
             self.succeeds(cluster.cli("failover", "s2"))
 
         self.assertEqual(self.succeeds(cluster.cli("watch", "--initial", "--limit", "1")), "reset\nput\tk/old\tv\n")

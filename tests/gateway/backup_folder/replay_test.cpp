@@ -160,7 +160,7 @@ class CutLease : public CutTransaction {
 };
 
 TEST_F(CutLease, IsDroppedAndItsKeysGetItsFullTtl) {
-  log(kWrittenShard, {.key = lease_key(lease_), .expires_ms = kCutClockMs + 1});
+  log(kWrittenShard, {.key = lease_key(lease_), .value = "owner", .expires_ms = kCutClockMs + 1});
   attach("{a}1");
   EXPECT_EQ(*restore(), (Texts{{"{a}1", "leased 15000"}, {"{a}2", "old"}}));
   EXPECT_EQ(*restore("{a}1"), (Texts{{"{a}1", "leased 15000"}}));
@@ -185,7 +185,7 @@ TEST_F(CutLease, IsAttachedAndDetachedByADecidedIntent) {
 }
 
 TEST_F(CutLease, FailsTheRestoreIfAMarkerIsMalformed) {
-  log(kWrittenShard, {.key = "{a}1"});
+  log(kWrittenShard, {.key = "{a}1", .value = "leased"});
   log(kWrittenShard, {.key = marker_key(slot_.value, "{a}1"), .value = "nonsense"});
   EXPECT_EQ(restore().error().code, Errc::corrupt);
 }
