@@ -256,6 +256,7 @@ TEST_F(OpenApi, NamesThisVersion) { EXPECT_EQ(doc.at("info").at("version"), DKV_
 
 TEST_F(OpenApi, ListsEveryErrorCode) {
   for (int number = 1; name_of(static_cast<Errc>(number)) != "unknown_error"; ++number) {
+    if (static_cast<Errc>(number) == Errc::repeat) continue;  // the gateway repeats a wait itself
     const Json error = {{"code", name_of(static_cast<Errc>(number))}, {"message", ""}};
     EXPECT_EQ(mismatch(error, doc.at("components").at("schemas").at("ErrorDetail")), "");
   }
