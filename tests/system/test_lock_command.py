@@ -134,7 +134,7 @@ class LockCommand(unittest.TestCase):
         patient.send_signal(signal.SIGHUP)
         interrupted.terminate()
         self.assertEqual((interrupted.communicate(timeout=PATIENCE_S)[0], interrupted.returncode), ("", 128 + signal.SIGTERM))
-        self.assertEqual(self.nodes.metric("a", "distrikv_leases"), 1)
+        eventually(lambda: self.nodes.metric("a", "distrikv_leases") == 1, "its lease is revoked")
         self.nodes.cli("del", self.key)
         self.assertEqual((patient.communicate(timeout=PATIENCE_S)[0], patient.returncode), ("ran\n", 0))
 
