@@ -54,6 +54,9 @@ class EnableTransactions(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a", "b")
         self.assertFalse(self.has_transactions(cluster))
+        self.assertIn(b"distrikv enable transactions", cluster.http("a", "POST", "/v1/leases?ttl=15s").body)
+        for command in ["lock", "k", "--", "true"], ["lease", "create", "15s"], ["get", "k", "--wait", "1s"]:
+            self.assertIn("distrikv enable transactions", cluster.cli(*command).stderr, command)
 
     def test_status_names_a_released_node_that_joins_later(self) -> None:
         cluster = self.cluster(PAIR, ["a"])
