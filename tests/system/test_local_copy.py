@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import importlib
 import json
 import random
 import threading
@@ -168,7 +169,8 @@ class MixedCluster(CopyTest):
         cluster.programs = self.release(RELEASES[-1])
         cluster.start(*"abc")
         cluster.wait_healthy()
-        client, released = self.client(cluster), self.released_package(RELEASES[-1])
+        client = self.client(cluster)
+        released_watch = importlib.import_module(".watch", self.released_package(RELEASES[-1]).__name__).watch
         client.put("k/old", "v")
         with self.assertRaisesRegex(distrikv.BadRequest, "unknown parameter 'initial'"):
             next(client.watch(initial=True))
@@ -182,7 +184,7 @@ class MixedCluster(CopyTest):
         self.assertEqual(self.succeeds(cluster.cli("watch", "--initial", "--limit", "1")), "reset\nput\tk/old\tv\n")
         copying = client.watch(["k/", "other/"], initial=True)
         self.assertEqual([event.key for event in self.until(copying, "synced") if event.key], [b"k/old"])
-        old_streams = [released.watch.watch([f"{cluster.hosts[node]}:8080"], b"", "", False) for node in "ab"]
+        old_streams = [released_watch([f"{cluster.hosts[node]}:8080"], b"", "", False) for node in "ab"]
         self.assertEqual([next(events).kind for events in old_streams], ["open"] * 2)
         keys = [f"k/{number}" for number in range(20)]
         client.execute([distrikv.put(key, "v", ttl=0.001) for key in keys])

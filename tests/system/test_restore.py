@@ -1,7 +1,6 @@
 """`distrikv restore`, and that a rebuilt cluster uses no version twice."""
 
 import concurrent.futures
-import contextlib
 import datetime
 import json
 import os
@@ -217,9 +216,7 @@ class Restore(RebuildTest):
             source.wait_healthy()
             source.freeze("b")
             source.http("a", "POST", "/v1/batch", batch.encode())
-            with contextlib.suppress(distrikv.Unavailable):
-                return client.get(home) == records[home].encode()
-            return False
+            return client.get(home) == records[home].encode()
 
         source.wait_healthy()
         self.succeeds(source.cli("min-in-sync", "2"))
