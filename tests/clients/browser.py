@@ -38,6 +38,10 @@ const image = new Image(), done = arguments[arguments.length - 1];
 image.onload = image.onerror = event => done(event.type);
 image.src = arguments[0];
 """
+FORM = """
+document.body.innerHTML = `<form method="post" enctype="text/plain" action="${arguments[0]}"><button name="a">Win</button></form>`;
+arguments[1]();
+"""
 TEXT = "arguments[0](document.body.innerText);"
 
 

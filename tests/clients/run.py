@@ -26,13 +26,13 @@ HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench"), str(HERE.parent / "conformance"), str(HERE.parents[1] / "gateway/python")]
 
 import nodes  # noqa: E402
-from browser import COOKIE, EVENTS, FETCH, IMAGE, NEW_LINES, Browser  # noqa: E402
+from browser import COOKIE, EVENTS, FETCH, FORM, IMAGE, NEW_LINES, TEXT, Browser  # noqa: E402
 from cluster import NAMES, RING, Cluster  # noqa: E402
 from dashboard import Dashboard  # noqa: E402
+from own_network import LAN, enter_own_network  # noqa: E402
 from proxy import Proxy  # noqa: E402
 from typescript_page import TypeScriptPage  # noqa: E402
 
-LAN = "10.117.0"  # browsers trust it less than 127.0.0.1
 PAGE = "127.0.0.1:8000"  # which may write
 HAPROXY, NGINX = "127.0.0.1:8002", "127.0.0.1:8003"
 SILENCE_SECONDS = 60  # of a client; then it has failed
@@ -379,6 +379,20 @@ class Secure(unittest.TestCase):
         self.assertEqual(client.ask("GET", f"{url}/readyz"), (200, "ready\n"))
         self.assertEqual(client.ask("GET", f"{url.replace('https', 'http')}/readyz")[0], 400)
 
+    def test_a_remembered_password_serves_no_other_site_and_no_stored_page(self) -> None:
+        path, token = "/v1/files/site/page", self.add_user("site").removeprefix("Bearer ")
+        page = b"<p>stored</p><script>document.body.innerText = 'ran'</script>"
+        self.cluster.http(NAMES[0], "PUT", path, page, {"Content-Type": "text/html"})
+        with Browser() as browser:
+            for url in (self.urls[0].replace("://", f"://ada:{token}@"), self.urls[0]):
+                browser.open(url + path)
+                browser.wait_for_text("stored")
+            browser.open(f"http://{PAGE}/")
+            browser.run(FORM, self.urls[0] + path)
+            browser.click("button")
+            nodes.eventually(lambda: "a browser cannot write" in browser.run(TEXT), "the form is refused")
+        self.assertEqual(self.cluster.http(NAMES[0], "GET", path).body, page)
+
     def test_only_the_page_that_asked_can_use_the_watch_cookie(self) -> None:
         """The other page is on the same site, so the browser sends the cookie for it too."""
         url, other = f"{self.urls[0]}/v1/watch?prefix=page/&open=ready", "127.0.0.1:8001"
@@ -396,23 +410,13 @@ def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard, TypeScriptPage)))
 
 
-def enter_own_network() -> None:
-    """Goes on as this program again, in a network that has loopback addresses and nothing else. Whatever was started there
-    ends with it."""
-    make = "ip link set lo up && ip address add \"$0.1/24\" dev lo && exec \"$@\""
-    user = () if os.geteuid() == 0 else ("--map-root-user",)
-    os.execvp("unshare", ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", *user,
-                          "sh", "-c", make, LAN, PYTHON, __file__, "--inside", *sys.argv[1:]])
-
-
 if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    if sys.argv[1] != "--inside":
-        enter_own_network()
-    PROGRAMS = nodes.PROGRAMS = Path(sys.argv[2]).resolve()
+    enter_own_network()
+    PROGRAMS = nodes.PROGRAMS = Path(sys.argv[1]).resolve()
     with tempfile.TemporaryDirectory() as folder:
         FOLDER = Path(folder)
         subprocess.run(["go", "build", "-o", FOLDER / "client", "client.go"], cwd=HERE, check=True,
                        env={**os.environ, "CGO_ENABLED": "0"})
-        unittest.main(argv=[sys.argv[0], *sys.argv[3:]], verbosity=2)
+        unittest.main(argv=[sys.argv[0], *sys.argv[2:]], verbosity=2)

@@ -53,7 +53,7 @@ class Files(SystemTest):
         self.assertEqual((part.body, part.headers["Content-Range"]), (b"ss", "bytes 16777214-16777215/16777216"))
 
     def test_locks_work_during_an_upgrade_without_transactions(self):
-        cluster = self.cluster({"s": ["old"]}, ["old", "new"], start=False)
+        cluster = self.cluster({"s": ["old", "new"]}, ["new"], start=False)
         cluster.start("new")
         cluster.programs = self.release("1bbb26c")
         cluster.start("old")

@@ -1,0 +1,288 @@
+#!/usr/bin/python3
+"""scripts/test --clients: real programs on /v1/files, set up by the lines of gateway/docs/tools.md.
+
+    tools.py FOLDER [OPTION of unittest]...          FOLDER: with distrikvd and distrikv
+
+All of it runs in a network of its own, from which nothing else can be reached."""
+
+import contextlib
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "system"))
+
+import nodes  # noqa: E402
+from manual import FENCE  # noqa: E402
+from own_network import enter_own_network  # noqa: E402
+
+MANUAL = (nodes.ROOT / "gateway/docs/tools.md").read_text(encoding="utf-8")
+CONDA = nodes.ROOT / "build/tools"  # see scripts/install-dependencies
+PATH = f"{CONDA}/bin:{os.environ['PATH']}"
+QUIET = {"CHECKPOINT_DISABLE": "1", "TF_CLI_ARGS": "-no-color", "TF_INPUT": "0", "TURBO_TELEMETRY_DISABLED": "1",
+         "TURBO_NO_UPDATE_NOTIFIER": "1", "GIT_TERMINAL_PROMPT": "0", "LANG": "C.UTF-8"}
+SCRIPT_SECONDS = 200
+TOO_LARGE = "head -c 17M /dev/urandom"
+STATE = "/v1/files/terraform/prod"
+# The resource is built in, so no provider is downloaded.
+RESOURCE = """
+variable "command" { default = "true" }
+resource "terraform_data" "step" {
+  triggers_replace = var.command
+  provisioner "local-exec" { command = var.command }
+}
+"""
+GRADLE_TASKS = """
+[small: 10, large: 17 << 20].each { name, size ->
+    def file = layout.buildDirectory.file(name).get().asFile
+    tasks.register(name) {
+        inputs.property('size', size)
+        outputs.file(file)
+        outputs.cacheIf { true }
+        doLast { file.bytes = new byte[size].tap { new Random(1).nextBytes(it) } }
+    }
+}
+"""
+BAZEL_RULE = """
+def make(ctx):
+    out = ctx.actions.declare_file(ctx.label.name + ".out")
+    ctx.actions.run_shell(outputs = [out], command = ctx.attr.command + " >" + out.path)
+    return DefaultInfo(files = depset([out]))
+made = rule(make, attrs = {"command": attr.string()})
+"""
+
+
+class Tools(unittest.TestCase):
+    """The manual's address is node a, which has no copy and so forwards every request."""
+
+    secure = False
+
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.cluster = nodes.Cluster(folder, {"s": ["b", "c"]}, ["a", "b", "c"], network="127.0.0.", secure=cls.secure)
+        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster.start(*"abc")
+        cls.cluster.wait_ready(*"abc")
+
+    def setUp(self):
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))  # daemons still write
+        self.work = self.home / "work"
+        self.work.mkdir()
+        (self.home / ".run").symlink_to(self.cluster.folder)
+
+    def require(self, *programs):
+        for program in programs:
+            if not shutil.which(program, path=PATH):
+                self.skipTest(f"{program.removeprefix(f'{nodes.ROOT}/')} is not installed")
+
+    def lines(self, heading, language="sh"):
+        section = MANUAL.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        return "".join(body for kind, body in FENCE.findall(section)
+                       if kind == language and (self.secure or not body.startswith("# Secure cluster only")))
+
+    def shell(self, *parts):
+        """Returns the output of a script that must succeed. Ends what it leaves running."""
+        script = "\n".join([self.lines("Set up"), "cd work", *parts])
+        with tempfile.TemporaryFile() as output:
+            with subprocess.Popen(["bash", "-ec", script], cwd=self.home, env={**QUIET, "PATH": PATH, "HOME": str(self.home)},
+                                  stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True) as shell:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    shell.wait(SCRIPT_SECONDS)
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(shell.pid, signal.SIGKILL)
+            output.seek(0)
+            text = output.read().decode(errors="replace")
+        self.assertEqual(shell.returncode, 0, f"{script}\n{text}")
+        return text
+
+    def text_of(self, name):
+        return (self.work / name).read_text(encoding="utf-8")
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.work / name).write_text(text, encoding="utf-8")
+
+    def records(self, prefix):
+        return self.cluster.http("a", "GET", f"/v1/kv?prefix={prefix}&keys_only=true").json()["items"]
+
+    def assert_expiring(self, prefix):
+        self.assertEqual({round(record["ttl_ms"] / 86_400_000) for record in self.records(prefix)}, {7})
+
+    def terraform(self, program, *parts):
+        self.require(program)
+        self.addCleanup(self.cluster.http, "a", "DELETE", "/v1/kv?prefix=terraform/")
+        self.write({"main.tf": RESOURCE})
+        return self.shell(self.lines("Terraform and OpenTofu"), f"tf() {{ {program} \"$@\"; }}", "tf init", *parts)
+
+    def stored_command(self):
+        [resource] = self.cluster.http("a", "GET", STATE).json()["resources"]
+        return resource["instances"][0]["attributes"]["triggers_replace"]["value"]
+
+    def check_locking(self, program):
+        """One apply stalls. A second is refused, breaks the lock and succeeds. The first must not overwrite its state."""
+        self.terraform(program, r"""
+            cp -r . ../other
+            mkfifo started resume
+            tf apply -auto-approve -var 'command=echo >started; cat resume' >first 2>&1 &
+            first=$!
+            cat started
+            curl -fsS --netrc-optional -o lock "$FILES/terraform/prod.lock%7Bterraform/prod%7D"
+            (cd ../other
+             if tf apply -auto-approve >../work/second 2>&1; then exit 1; fi
+             tf force-unlock -force "$(grep -oP '"ID":"\K[^"]+' ../work/lock)"
+             tf apply -auto-approve -var 'command=echo second')
+            echo >resume
+            if wait $first; then exit 1; fi""")
+        holder = json.loads(self.text_of("lock"))
+        self.assertIn(holder["ID"], self.text_of("second"))
+        self.assertIn(holder["Who"], self.text_of("second"))
+        self.assertIn("HTTP error: 412", self.text_of("first"))
+        self.assertTrue((self.work / "errored.tfstate").exists())
+        self.assertEqual(self.stored_command(), "echo second")
+        self.assertEqual([record["key"] for record in self.records("terraform/")], ["terraform/prod"])
+
+    def test_terraform(self):
+        self.check_locking("terraform")
+
+    def test_opentofu(self):
+        self.check_locking("tofu")
+
+    def ccache(self, *parts):
+        self.require("ccache", "cc", "socat")
+        self.addCleanup(self.cluster.http, "a", "DELETE", "/v1/kv?prefix=ccache/")
+        self.write({f"{n}.c": f"int f{n}(void) {{ return {n}; }}\n" for n in range(6)})
+        return self.shell(self.lines("ccache"), """
+            until curl -so /dev/null "${CCACHE_REMOTE_STORAGE%|*}"; do sleep 0.1; done
+            export CCACHE_REMOTE_STORAGE="$CCACHE_REMOTE_STORAGE|connect-timeout=60000|operation-timeout=60000"
+            export CCACHE_SLOPPINESS=include_file_mtime,include_file_ctime
+            build() { for n; do ccache cc -c $n.c; done; }
+            forget() { rm *.o; ccache --clear --zero-stats; }""", *parts, "ccache --print-stats")
+
+    def test_ccache(self):
+        self.assertIn("direct_cache_hit\t2\n", self.ccache("build 0 1; forget; build 0 1"))
+        self.assert_expiring("ccache/")
+
+    def test_bazel(self):
+        self.require("bazel", "keytool")
+        self.write({"WORKSPACE": "", "rule.bzl": BAZEL_RULE, "BUILD": "load(':rule.bzl', 'made')\n"
+                    f"made(name = 'small', command = 'echo 1')\nmade(name = 'large', command = '{TOO_LARGE}')\n"})
+        output = self.shell(self.lines("Bazel"), """
+            bazel() { command bazel --output_user_root="$HOME/bazel" "$@"; }
+            bazel build :all; bazel clean; bazel build :all""")
+        self.assertIn("1 remote cache hit", output)
+        self.assert_expiring("bazel/")
+
+    def test_turborepo(self):
+        self.require("turbo", "npm")
+        scripts = {"small": "echo 1 >small.out", "large": f"{TOO_LARGE} >large.out"}
+        self.write({"package.json": json.dumps({"name": "app", "packageManager": "npm@10.0.0", "scripts": scripts}),
+                    "package-lock.json": '{"lockfileVersion": 3, "packages": {}}', ".npmrc": "update-notifier=false\n",
+                    "turbo.json": json.dumps({"tasks": {name: {"inputs": ["package.json"], "outputs": [f"{name}.out"]}
+                                                        for name in scripts}})})
+        output = self.shell(self.lines("Turborepo"), "for run in 1 2; do turbo run small large --cache=remote:rw; done")
+        self.assertIn("1 cached, 2 total", output)
+        self.assert_expiring("turbo/")
+
+    def test_nix(self):
+        self.require("nix")
+        output = self.shell("""
+            export NIX_STORE_DIR=~/store NIX_STATE_DIR=~/state NIX_LOG_DIR=~/log NIX_CONF_DIR=~/conf
+            export NIX_CONFIG=$'substituters =\\nbuild-users-group ='
+            echo built by Nix >file
+            ln -s "$(nix-store --add file)" result""", self.lines("Nix"), """
+            nix-store --delete "$(readlink result)"
+            test ! -e result
+            nix-store --realise "$(readlink result)" --option substituters "$FILES/nix"
+            cat result""")
+        self.assertIn("built by Nix", output)
+
+    def test_git(self):
+        self.require("git")
+        output = self.shell("""
+            git init -q source
+            echo kept in git >source/file
+            git -C source add file
+            git -C source -c user.name=Ada -c user.email=ada@example.org commit -qm first
+            git clone -q --bare source bare
+            cd bare""", self.lines("git"), "cat ../app/file")
+        self.assertIn("kept in git", output)
+
+    def test_fsspec_and_zarr(self):
+        self.require(f"{CONDA}/bin/python")
+        self.write({"example.py": self.lines("fsspec and zarr", "python")})
+        self.assertEqual(self.shell(self.lines("fsspec and zarr"), "python example.py").split(), ["b'234'", "7"])
+
+    def test_curl_resumes(self):
+        report = random.Random(1).randbytes(2 << 20)
+        (self.work / "report.pdf").write_bytes(report)
+        (self.work / "copy.pdf").write_bytes(b"begun")
+        self.shell(self.lines("curl"))
+        self.assertTrue((self.work / "copy.pdf").read_bytes() == b"begun" + report[5:])
+
+    def test_rclone(self):
+        self.require("rclone")
+        self.cluster.http("a", "PUT", "/v1/kv/docs/report.pdf", b"a report")
+        self.shell(self.lines("rclone"))
+        self.assertEqual(self.text_of("downloads/report.pdf"), "a report")
+
+
+class Secure(Tools):
+    secure = True
+
+    def test_gradle(self):
+        # Not on an open cluster too, because it takes as long as all other tools together.
+        self.require("gradle", "keytool")
+        self.write({"build.gradle": GRADLE_TASKS, "settings.gradle": "buildCache.local.enabled = false\n",
+                    "gradle.properties": "org.gradle.jvmargs=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC\n"})
+        output = self.shell(self.lines("Gradle"), """
+            export GRADLE_USER_HOME=~/.gradle
+            for run in 1 2; do gradle --console=plain small large; rm -r build; done
+            gradle --stop""")
+        self.assertEqual((output.count(":small FROM-CACHE"), output.count(":large FROM-CACHE")), (1, 0), output)
+        self.assertIn("status 413", output)
+        self.assert_expiring("gradle/")
+
+
+class Open(Tools):
+    def kill_primary(self):
+        """Returns a command that kills the shard's primary. The node restarts after the test."""
+        self.cluster.wait_healthy()
+        [shard] = self.cluster.http("a", "GET", "/v1/topology").json()["shards"]
+        self.addCleanup(self.cluster.start, shard["primary"])
+        self.addCleanup(self.cluster.kill, shard["primary"])
+        return f"kill -KILL {self.cluster.processes[shard['primary']].pid}"
+
+    def test_an_apply_keeps_its_lock_through_a_failover(self):
+        kill = self.kill_primary()
+        self.terraform("tofu" if shutil.which("tofu", path=PATH) else "terraform", f"tf apply -auto-approve -var 'command={kill}'")
+        self.assertEqual(self.stored_command(), kill)
+        self.assertEqual(len(self.records("terraform/")), 1)
+
+    def test_a_build_keeps_its_cache_through_a_failover(self):
+        """Objects 2 and 3 are not cached if the failover outlasts a request's timeout."""
+        output = self.ccache("build 0 1", self.kill_primary(), """
+            build 2 3
+            until curl -fsS -T 0.c "$FILES/ready"; do sleep 0.1; done
+            build 4 5; forget; build 0 1 4 5""")
+        self.assertIn("direct_cache_hit\t4\n", output)
+
+
+def load_tests(loader, *_):
+    """Not Tools itself."""
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Open, Secure)))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    enter_own_network()
+    nodes.PROGRAMS = Path(sys.argv[1]).resolve()
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]], verbosity=2)
