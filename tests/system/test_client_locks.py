@@ -1,7 +1,7 @@
 """The leases, locks and waits of the Python, asyncio and C++ clients, side by side on real nodes."""
 
-import concurrent.futures
 import contextlib
+import multiprocessing.pool
 import sys
 import time
 
@@ -18,10 +18,12 @@ TTL = 8
 
 class ClientLocksTest(SystemTest):
     def setUp(self):
-        self.pool = concurrent.futures.ThreadPoolExecutor(4 * len(KINDS))
-        self.addCleanup(self.pool.shutdown, wait=False)
+        self.pool = self.enterContext(multiprocessing.pool.ThreadPool(4 * len(KINDS)))  # a failed test does not join it
         self.nodes = self.cluster()
         self.client = self.enterContext(distrikv.Client(self.nodes.rpc("b"), PATIENCE_S, exactly_once=True))
+
+    def begin(self, call, *arguments):
+        return self.pool.apply_async(call, arguments)
 
     def doors(self):
         return [self.enterContext(contextlib.closing(kind(self.nodes.rpc("b")))) for kind in KINDS]
@@ -45,20 +47,20 @@ class ClientLocksTest(SystemTest):
         self.client.put(key, "first")
         turns = []
         for door in self.doors() + self.doors():
-            turns.append(self.pool.submit(take_turn, door))
+            turns.append(self.begin(take_turn, door))
             self.await_waiters(len(turns))
         time.sleep(2)  # each has been told to repeat
         self.client.delete(key)
-        tokens = [turn.result() for turn in turns]
+        tokens = [turn.get(PATIENCE_S) for turn in turns]
         self.assertEqual(tokens, sorted(set(tokens)))
 
     def test_holders_and_waiters_survive_a_failover_and_a_migration(self):
         awaited, *keys = self.keys_of_first_shard(1 + len(KINDS))
         locks = [door.lock(key, b"", TTL) for door, key in zip(self.doors(), keys)]
         expiry_without_renewals = time.monotonic() + TTL
-        successors = [self.pool.submit(door.lock, key, b"", 600, 4 * PATIENCE_S) for door, key in zip(self.doors(), keys)]
-        reads = [self.pool.submit(door.wait, awaited, None, 4 * PATIENCE_S) for door in self.doors()]
-        listings = [self.pool.submit(door.wait_prefix, b"late/", None, 4 * PATIENCE_S) for door in self.doors()]
+        successors = [self.begin(door.lock, key, b"", 600, 4 * PATIENCE_S) for door, key in zip(self.doors(), keys)]
+        reads = [self.begin(door.wait, awaited, None, 4 * PATIENCE_S) for door in self.doors()]
+        listings = [self.begin(door.wait_prefix, b"late/", None, 4 * PATIENCE_S) for door in self.doors()]
         self.await_waiters(3 * len(KINDS))  # each holder observes its key
         self.nodes.kill("a")
         self.client.put(awaited + b"/probe", "v")
@@ -67,11 +69,11 @@ class ClientLocksTest(SystemTest):
         self.succeeds(self.nodes.cli("shard", "remove", "s1", "--timeout", str(PATIENCE_S)))
         time.sleep(max(0, expiry_without_renewals - time.monotonic()))
         eventually(lambda: all(lock.held() for lock in locks), "renewals")
-        self.assertEqual([one.result() for one in successors + reads + listings if one.done()], [])
+        self.assertEqual([one.get(PATIENCE_S) for one in successors + reads + listings if one.ready()], [])
 
         self.client.put_many({awaited: "changed", "late/k": "new"})
-        self.assertEqual({read.result().value for read in reads}, {b"changed"})
-        self.assertEqual({listing.result().items[0].value for listing in listings}, {b"new"})
+        self.assertEqual({read.get(PATIENCE_S).value for read in reads}, {b"changed"})
+        self.assertEqual({listing.get(PATIENCE_S).items[0].value for listing in listings}, {b"new"})
         for lock, successor in zip(locks, successors):
             self.assertTrue(lock.release())
-            self.assertGreater(successor.result().token, lock.token)
+            self.assertGreater(successor.get(PATIENCE_S).token, lock.token)
