@@ -79,36 +79,52 @@ zmq::message_t identify_request() {
   return to_zmq_message(rpc::encode(request));
 }
 
-/// By the port alone where the endpoint has a host's name.
-bool is_connected_to(int fd, const std::string& endpoint) {
+/// What has passed, both ways, on one TCP connection of this process.
+struct Traffic {
+  std::string host;  // numeric, as an endpoint has it
+  std::string port;
+  std::uint64_t bytes = 0;
+};
+
+std::optional<Traffic> traffic_on(int fd) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return false;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return std::nullopt;
   std::array<char, NI_MAXHOST> host{};
   std::array<char, NI_MAXSERV> port{};
-  if (::getnameinfo(reinterpret_cast<sockaddr*>(&address), size, host.data(), host.size(), port.data(),
+  tcp_info info{};
+  socklen_t info_size = sizeof info;
+  if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &info_size) != 0 ||
+      ::getnameinfo(reinterpret_cast<sockaddr*>(&address), size, host.data(), host.size(), port.data(),
                     port.size(), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-    return false;
-  const auto colon = endpoint.rfind(':');
-  if (endpoint.substr(colon + 1) != port.data()) return false;
-  const bool has_name = endpoint.front() != '[' && endpoint.find_first_not_of("0123456789.") < colon;
-  const std::string wanted =
-      address.ss_family == AF_INET6 ? "[" + std::string(host.data()) + "]" : host.data();
-  return has_name || endpoint.substr(0, colon) == wanted;
+    return std::nullopt;
+  return Traffic{address.ss_family == AF_INET6 ? "[" + std::string(host.data()) + "]" : host.data(),
+                 port.data(), info.tcpi_bytes_acked + info.tcpi_bytes_received};
 }
 
-/// What has passed, both ways, between this process and an endpoint. libzmq tells nothing of a message before
-/// it is whole; the kernel does.
-std::uint64_t bytes_moved(const std::string& endpoint) {
+/// What has passed, both ways, between this process and an endpoint; by the port alone where the endpoint has
+/// a host's name. libzmq tells nothing of a message before it is whole; the kernel does.
+///
+/// All clients share one sample. When replies are late they all ask, and a sample each would starve them.
+std::uint64_t bytes_moved(std::string_view endpoint) {
+  static std::mutex mutex;
+  static auto& sample = *new std::vector<Traffic>;  // never destroyed: other threads may outlive main()
+  static Time next_sample;
+  const std::lock_guard lock(mutex);
+  if (Clock::now() >= next_sample) {
+    sample.clear();
+    std::error_code failed;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
+      if (auto traffic = traffic_on(std::atoi(entry.path().filename().c_str()))) sample.push_back(*traffic);
+    }
+    next_sample = Clock::now() + kMovementCheckPause;
+  }
+  const auto colon = endpoint.rfind(':');
+  const bool has_name = !endpoint.starts_with('[') && endpoint.find_first_not_of("0123456789.") < colon;
   std::uint64_t bytes = 0;
-  std::error_code failed;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
-    const int fd = std::atoi(entry.path().filename().c_str());
-    if (!is_connected_to(fd, endpoint)) continue;
-    tcp_info info{};
-    socklen_t size = sizeof info;
-    if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0)
-      bytes += info.tcpi_bytes_acked + info.tcpi_bytes_received;
+  for (const Traffic& traffic : sample) {
+    if (traffic.port == endpoint.substr(colon + 1) && (has_name || traffic.host == endpoint.substr(0, colon)))
+      bytes += traffic.bytes;
   }
   return bytes;
 }
