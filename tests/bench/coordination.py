@@ -2,6 +2,8 @@
 members. Each turn starts a new cluster."""
 
 import argparse
+import math
+import re
 import select
 import socket
 import sys
@@ -12,7 +14,7 @@ from pathlib import Path
 
 from cluster import NAMES, Cluster
 from engine_servers import Etcd, version_of
-from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
+from rounds import RATE, Figures, in_turn, ratio, ratio_text, summarize, turns
 from servers import Failed, Load, Server, machine, measure_command, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells, verdict
@@ -25,6 +27,8 @@ WAITERS, LEASES, TTL_SECONDS = (5000, 50), (10_000, 20), (10, 2)
 KEYS, KEYS_PER_LEASE = 2000, 10
 # The failover, and the time for which neither store lets a lease expire after one.
 FAILOVER_SECONDS = 5
+# Waiting requests repeat in bursts, this often. A measurement covers whole periods.
+REPEAT_SECONDS = 2
 LOCKS_GOAL, WAITERS_GOAL = 1.5, 0.9
 NOTES = """\
 The servers are all three nodes. etcd is asked at its leader. The latency of a lock is the time spent waiting for it.
@@ -62,7 +66,19 @@ def http_waiters(cluster: Cluster, count: int) -> Iterator[None]:
             raise Failed(f"{len(ended)} waiting requests ended without a write")
 
 
-def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse.Namespace) -> Iterator[tuple[str, Figures]]:
+def await_parked(cluster: Cluster, count: int) -> None:
+    """Until the earlier waiters have gone, or nearly all new ones have arrived: some are always on their way to repeat."""
+    end = time.monotonic() + 60
+    while time.monotonic() < end:
+        pages = b"".join(node.ask("/metrics") for node in cluster.nodes.values())
+        parked = sum(map(float, re.findall(rb"^distrikv_waiting_requests\S* (\S+)$", pages, re.MULTILINE)))
+        if 0.9 * count <= parked <= count:
+            return
+        time.sleep(0.1)
+    raise Failed(f"{parked:.0f} requests are waiting, not {count}")
+
+
+def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse.Namespace, number: int) -> Iterator[tuple[str, Figures]]:
     def bench(*words: object) -> list[str]:
         return [str(options.programs / "distrikv-bench"), *map(str, words), "--endpoint", endpoint, "--keys", str(KEYS)]
 
@@ -73,10 +89,15 @@ def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse
     if isinstance(servers, Cluster):
         forms["HTTP"] = http_waiters(servers, count)
     run(bench("fill") if system == OURS else bench("etcd", "--fill"))
-    gets = bench("load" if system == OURS else "etcd", "--gets", "--seconds", options.seconds)
-    for form, waiters in forms.items():
+    seconds = options.seconds if options.quick else REPEAT_SECONDS * math.ceil(options.seconds / REPEAT_SECONDS)
+    gets = bench("load" if system == OURS else "etcd", "--gets", "--seconds", seconds)
+    for form, waiters in in_turn(forms.items(), number):
         with waiters:
+            if isinstance(servers, Cluster) and form != "none":
+                await_parked(servers, count)
             figures = measure_command(servers, gets)
+        if isinstance(servers, Cluster):
+            await_parked(servers, 0)
         yield f"{system}, {form}", figures
 
 
@@ -108,7 +129,8 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for label, system in turns(systems, options.rounds if rounds else 0):
         with started(system, run_dir / system, options) as (servers, endpoint):
             for row, forms in rounds.items():
-                found = measure_gets(system, servers, endpoint, options) if row == "waiters" else [
+                number = len(forms.get(f"{system}, none", ())) + 1
+                found = measure_gets(system, servers, endpoint, options, number) if row == "waiters" else [
                     (system, measure_command(servers, command_of(servers, options, row, "--seconds", options.seconds)))]
                 for form, figures in found:
                     forms.setdefault(form, []).append(figures)

@@ -54,8 +54,8 @@ class ClusterParticipant final : public Participant {
     for (const std::string& key : keys)
       puts.emplace_back(Operation{OpCode::put, key, "value"}).attach(lease->id());
     leases_.push_back(std::move(*lease));
-    for (const OperationResult& result : client_.execute(puts)) {
-      if (result.code != Errc::ok) return Error{result.code, result.message};
+    for (const OperationResult& result : client_.execute_atomically(puts)) {
+      if (result.code != Errc::ok && result.code != Errc::aborted) return Error{result.code, result.message};
     }
     return {};
   }
