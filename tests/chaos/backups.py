@@ -129,6 +129,7 @@ class Backups:
         if not only_transactions:
             problems += cut_problems(self.load.history.linear(), values, earliest, taken_at + CLOCK_TOLERANCE_S)
             problems += self._record_problems(records, earliest, taken_at + aged_s)
+            problems += self.load.coordination.restore_problems(records, earliest, aged_s) if self.load.coordination else []
         for problem in problems:
             self.journal.violation("backup", f"{folder.name} at {point['time']}: {problem}")
         self.journal.count("restores")

@@ -14,7 +14,7 @@ import doors
 import typescript_door
 import zmq
 from doors import Answer
-from nodes import NO_ANSWER, connect, log_in
+from nodes import NO_ANSWER, Response, connect, log_in, request
 
 TIMEOUT_S = 2.0
 CODES = {**doors.NAMES, 2: "moved", 5: "wrong_version", 6: "overloaded", 7: "unavailable", 8: "unknown_outcome",
@@ -37,6 +37,20 @@ def unless_error(answer: dict[str, Any]) -> dict[str, Any]:
     if "error" in answer:
         raise Failed(answer["error"]["code"], answer["error"]["message"])
     return answer
+
+
+def curl(host: str, method: str, target: str, body: bytes | None = None, headers: dict[str, str] | None = None,
+         wait_s: float = 0) -> Response:
+    """One request on a connection of its own. Raises Failed for all errors."""
+    try:
+        response = request(f"{host}:8080", method, target, body, headers, TIMEOUT_S + wait_s)
+    except NO_ANSWER as error:
+        raise Failed("unknown_outcome", error) from error
+    if response.status == 307:  # two nodes may redirect to each other for a moment
+        raise Failed("unavailable")
+    if response.status >= 400:
+        unless_error(response.json())
+    return response
 
 
 class Http(doors.Http):

@@ -8,11 +8,13 @@ import traceback
 from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
-TOTALS = ("operations", "transactions", "scans", "events", "gaps", "commands", "faults", "damaged files", "takeovers", "restores")
+TOTALS = ("operations", "transactions", "leases", "locked updates", "fenced out", "waits", "scans", "events", "gaps", "commands", "faults",
+          "damaged files", "takeovers", "restores")
 
 
 class Journal:
     def __init__(self, folder: pathlib.Path) -> None:
+        self.folder = folder
         self._file = open(folder / "journal.log", "w", encoding="utf-8", buffering=1)
         self._lock = threading.Lock()
         self.counts: collections.Counter[str] = collections.Counter()

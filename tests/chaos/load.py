@@ -12,6 +12,7 @@ import distrikv
 import doors
 import watchers
 from async_bridge import AsyncBridge
+from coordination_load import CoordinationLoad
 from history import History
 from journal import Journal
 from nodes import PROGRAMS, eventually, request
@@ -29,7 +30,8 @@ def has_command(name: str) -> bool:
 
 class Load:
     def __init__(self, hosts: clients.Hosts, tools: pathlib.Path, seed: int, journal: Journal) -> None:
-        self.hosts, self.tools, self.journal = hosts, tools, journal
+        self.hosts, self.tools, self.seed, self.journal = hosts, tools, seed, journal
+        self.coordination: CoordinationLoad | None = None
         self.history = History()
         self._stop = threading.Event()
         self.fixed_at = self._store_fixed()
@@ -61,8 +63,11 @@ class Load:
         return began, time.monotonic()
 
     def start_transactions(self) -> None:
+        """And leases, which the same command enables."""
         if self.transactions:
             self.transactions.start()
+        if has_command("lock"):
+            self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal)
 
     def await_progress(self) -> None:
         if self.transactions:
@@ -70,6 +75,7 @@ class Load:
 
     def finish(self, folder: pathlib.Path, allows_gaps: bool, allows_refused_deletes: bool) -> None:
         self._stop.set()
+        coordination = self.journal.spawn(lambda: self.coordination and self.coordination.finish())
         for thread in self._threads:
             thread.join()
         for worker in self.workers:
@@ -84,6 +90,7 @@ class Load:
             self.transactions.finish(folder)
             self.history.extend(self.transactions.acknowledged_puts())
             keys += map(str.encode, self.transactions.final)
+        coordination.join()
         self._check_watches(allows_gaps)
         self._check_replicas([*keys, *FIXED])
         refused = [call for call in self.history if call.operation["op"] == "delete" and call.answer.code == "disk_full"]

@@ -27,8 +27,8 @@ class Event(NamedTuple):
     message: str
 
 
-def python_events(hosts: Hosts, client_type: type) -> Iterator[Event]:
-    for event in client_type([f"{hosts()[-1]}:7001"]).watch(PREFIX):
+def python_events(hosts: Hosts, client_type: type, prefix: str | list[str] = PREFIX, **options: bool) -> Iterator[Event]:
+    for event in client_type([f"{hosts()[-1]}:7001"]).watch(prefix, **options):
         yield Event(event.kind, event.key, event.value, event.version, event.message)
 
 
@@ -55,14 +55,14 @@ def typescript_events(client: TypeScript) -> Iterator[Event]:
             yield event_of(data["event"], data)
 
 
-def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event) -> Iterator[Event]:
+def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event, query: str = f"prefix={PREFIX}") -> Iterator[Event]:
     """Disconnects every few seconds, pauses, and resumes at another node."""
     headers: dict[str, str] = {}
     while True:
         connection = connect(f"{choice.choice(hosts())}:8080", 3)
         leave_at, fields = time.monotonic() + choice.uniform(1, 5), {}
         try:
-            connection.request("GET", f"/v1/watch?prefix={PREFIX}", headers=headers)
+            connection.request("GET", f"/v1/watch?{query}", headers=headers)
             with connection.getresponse() as response:
                 assert response.status in (200, 503), f"a watch was refused: {response.read()!r}"
                 for line in response:

@@ -1,0 +1,186 @@
+"""The clients that use leases, locks, waiting reads and a local copy: starts them, and makes their final checks."""
+
+import contextlib
+import itertools
+import pathlib
+import random
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import distrikv
+import watchers
+from async_bridge import AsyncBridge
+from clients import TIMEOUT_S, TRANSIENT, Failed, Hosts, call, curl
+from fencing import LOCK, Holders
+from journal import Journal
+from nodes import eventually
+from workload import FIXED
+
+LEASED, SIGNAL = "live/coordination/leased/", "live/coordination/signal"
+STEADY = [f"{LEASED}steady/{number}" for number in range(8)]
+STEADY_TTL_S, SHORT_TTL_S, WAIT_S = 20, 2, 3
+COPIED = ["live/coordination/", LEASED, "live/account/", "fixed/1/"]  # two overlap, and the last never changes
+Wait = Callable[[Any], tuple[int, Any]]  # from the version or ETag that it knows, to the signal's value and the new one
+
+
+class LocalCopy:
+    """The records under COPIED, from nothing but a watch."""
+
+    def __init__(self, name: str, events: Iterator[watchers.Event], journal: Journal) -> None:
+        self.name, self._journal = name, journal
+        self.records: dict[bytes, tuple[bytes, Any]] = {}
+        journal.spawn(lambda: self._follow(events))
+
+    def _follow(self, events: Iterator[watchers.Event]) -> None:
+        for event in events:
+            if event.kind == "reset":
+                self.records = {}
+            elif event.kind == "put":
+                self.records[event.key] = (event.value, event.version)
+            elif event.kind == "delete":
+                self.records.pop(event.key, None)
+            elif event.kind == "gap":
+                self._journal.violation("local copy", f"{self.name}: a gap instead of a reset")
+            elif event.kind == "synced" and (lacks := [key for key in FIXED if key.startswith(b"fixed/1/") and key not in self.records]):
+                self._journal.violation("local copy", f"{self.name}: synced without {lacks[:3]}")
+
+
+class CoordinationLoad:
+    """The clients work from construction until finish(). Transactions must be enabled."""
+
+    def __init__(self, hosts: Hosts, tools: pathlib.Path, seed: int, journal: Journal) -> None:
+        self._hosts, self._journal, self._stop = hosts, journal, threading.Event()
+        self._choice, self._numbers = random.Random(f"{seed} coordination"), itertools.count()
+        nodes = [f"{host}:7001" for host in hosts()]
+        self._client, reader, bridge = distrikv.Client(nodes, TIMEOUT_S), distrikv.Client(nodes, TIMEOUT_S), AsyncBridge(nodes, TIMEOUT_S)
+        self._signals: list[tuple[float, int]] = []  # when each value was acknowledged
+        self._seen: dict[str, tuple[int, Any]] = {}
+        self._until_done(self._signal, "the signal is stored")
+        self._steady = self._until_done(lambda: self._client.lease(STEADY_TTL_S), "a lease is granted")
+        for key in STEADY:
+            self._until_done(lambda: self._client.put(key, "here", lease=self._steady), "a key is attached")
+        self.steady_since = time.monotonic()
+        self._waits: dict[str, Wait] = {
+            "python": lambda version: self._wait_for_key(reader, version),
+            "asyncio prefix": lambda etag: self._wait_for_prefix(bridge, etag),
+            "http": lambda etag: self._wait_over_http(f"/v1/kv/{SIGNAL}?", etag),
+            "http prefix": lambda etag: self._wait_over_http(f"/v1/kv?prefix={SIGNAL}&", etag)}
+        self._threads = [self._repeat(self._signal, 0.7), self._repeat(self._rent, 0.2),
+                         *(self._repeat(lambda name=name: self._read(name), 0.1) for name in self._waits)]
+        query = "initial=true&" + "&".join(f"prefix={prefix}" for prefix in COPIED)
+        self._copies = [LocalCopy("http", watchers.http_events(hosts, random.Random(f"{seed} copy"), self._stop, query), journal),
+                        LocalCopy("python", watchers.python_events(hosts, distrikv.Client, COPIED, initial=True), journal)]
+        self._holders = Holders(hosts, tools, seed, journal)
+
+    @staticmethod
+    def _attempt(step: Callable[[], Any]) -> list[Any]:
+        """Its result, or nothing after an error that a fault explains."""
+        try:
+            return [call(step)]
+        except Failed as failure:
+            if failure.code not in TRANSIENT:
+                raise
+            return []
+
+    def _until_done(self, step: Callable[[], Any], what: str) -> Any:
+        return eventually(lambda: self._attempt(step), what)[0]
+
+    def _repeat(self, step: Callable[[], Any], pause_s: float) -> threading.Thread:
+        return self._journal.repeat(lambda: self._attempt(step), pause_s, self._stop)
+
+    def _curl(self, *request: Any) -> Any:
+        return curl(self._choice.choice(self._hosts()), *request)
+
+    # ---- leases
+
+    def _succeeds(self, method: str, target: str, unless: str) -> bool:
+        try:
+            return bool(self._curl(method, target))
+        except Failed as failure:
+            if failure.code != unless:
+                raise
+            return False
+
+    def _rent(self) -> None:
+        """A short lease with keys on any shards. It is renewed for a while, and then revoked or left to expire."""
+        lease = self._curl("POST", f"/v1/leases?ttl={SHORT_TTL_S}s").body.decode()
+        keys = [f"{LEASED}{next(self._numbers)}" for _ in range(3)]
+        if not all(self._succeeds("PUT", f"/v1/kv/{key}?lease={lease}", "lease_ended") for key in keys):
+            return
+        proof = None  # that the lease has ended
+        for key in keys * self._choice.randint(1, 3):
+            self._stop.wait(SHORT_TTL_S / 5)
+            with contextlib.suppress(Failed):
+                if not self._succeeds("GET", f"/v1/kv/{key}", "not_found"):
+                    proof = f"{key} was missing"
+                if not self._succeeds("POST", f"/v1/leases/{lease}", "lease_ended"):
+                    proof = "it had ended"
+                elif proof:
+                    self._journal.violation("lease", f"{lease} was renewed, although {proof}")
+        self._journal.count("leases")
+        if self._choice.random() < 0.5:
+            self._succeeds("DELETE", f"/v1/leases/{lease}", "lease_ended")
+
+    # ---- waiting reads
+
+    def _signal(self) -> None:
+        value = self._client.increment(SIGNAL)
+        self._signals.append((time.monotonic(), value))
+
+    @staticmethod
+    def _wait_for_key(client: Any, version: Any) -> tuple[int, Any]:
+        record = client.wait(SIGNAL, version, WAIT_S)
+        return int(record.value), record.version
+
+    @staticmethod
+    def _wait_for_prefix(client: Any, etag: Any) -> tuple[int, Any]:
+        listing = client.wait_prefix(SIGNAL, etag, WAIT_S)
+        return int(listing.items[0].value), listing.etag
+
+    def _wait_over_http(self, target: str, etag: str | None) -> tuple[int, Any]:
+        response = self._curl("GET", f"{target}wait={WAIT_S}s", None, {"If-None-Match": etag} if etag else {}, WAIT_S)
+        if response.status == 304:
+            return 0, etag
+        return int(response.json()["items"][0]["value"] if "prefix" in target else response.body), response.headers["ETag"]
+
+    def _read(self, name: str) -> None:
+        """An answer has all that was acknowledged before the wait. One without a change has also what came early in it."""
+        began, (known, tag) = time.monotonic(), self._seen.get(name, (0, None))
+        value, new_tag = self._waits[name](tag)
+        value, as_of = (known, began + WAIT_S / 2) if new_tag == tag else (value, began)
+        least = max([known, *(signal for at, signal in self._signals if at < as_of)])
+        if value < least:
+            self._journal.violation("wait", f"{name}: a wait that began at {began:.3f} with {known} returned {value}, not {least}")
+        self._seen[name] = value, new_tag
+        self._journal.count("waits")
+
+    # ---- in the end
+
+    def finish(self) -> None:
+        """On a healed cluster. The other clients must stop soon, or the copies never equal the store."""
+        self._holders.finish()
+        last = self._signals[-1][1]
+        eventually(lambda: all(self._seen.get(name, (0,))[0] > last for name in self._waits), "each waiting reader sees a new value", 20)
+        self._stop.set()
+        for thread in self._threads:
+            thread.join()
+        if lost := [key for key in STEADY if self._until_done(lambda: self._client.get(key), "a key is read") is None]:
+            self._journal.violation("lease", f"a lease that was renewed all the time has lost {lost}")
+        self._until_done(self._steady.revoke, "the lease is revoked")
+        eventually(lambda: self._attempt(lambda: self._client.count(LEASED) + self._client.count(LOCK)) == [0],
+                   "the keys of all ended leases are gone", 30)
+        for copy in self._copies:
+            eventually(lambda: self._attempt(self._stored) == [copy.records], f"the {copy.name} copy equals the store")
+
+    def _stored(self) -> dict[bytes, tuple[bytes, Any]]:
+        return {item.key: (item.value, item.version) for prefix in COPIED for item in self._client.scan(prefix)}
+
+    def restore_problems(self, records: dict[bytes, dict[str, Any]], earliest: float, aged_s: float) -> list[str]:
+        """A restore drops leases, and gives their keys the full TTL. The cut was taken after `earliest`."""
+        problems = [f"{key!r} has outlived its lease for good" for key, record in records.items()
+                    if key.decode().startswith((LEASED, LOCK)) and not 0 < record.get("ttl_ms", 0) <= STEADY_TTL_S * 1000]
+        if earliest > self.steady_since and aged_s < STEADY_TTL_S / 2:
+            problems += [f"it lacks the leased key {key}" for key in STEADY if key.encode() not in records]
+        return problems
