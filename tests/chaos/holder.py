@@ -59,7 +59,7 @@ def curl_lock() -> Held:
 
 @contextlib.contextmanager
 def library_lock(door: doors.Door) -> Held:
-    lock = call(door.lock, LOCK.encode(), LOCK_TTL_S, LOCK_WAIT_S)
+    lock = call(door.lock, LOCK.encode(), ttl=LOCK_TTL_S, timeout=LOCK_WAIT_S)
     yield doors.etag(lock.token).strip('"'), lock.held
     call(lock.release)
 

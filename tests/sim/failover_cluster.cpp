@@ -550,7 +550,8 @@ std::vector<std::string> FailoverCluster::all_keys() const {
 /// A page is as many reads.
 void FailoverCluster::note_scanned(std::size_t client, const std::string& key, const OperationResult& result,
                                    TimePoint asked) {
-  if (key.starts_with(Repeaters::kKeys)) return;  // who write them know best
+  if (key.starts_with(Repeaters::kKeys) || key.starts_with(LeaseHistory::kKeys))
+    return;  // who write them know best
   if (key.starts_with(TransactionClient::kKeys)) return transactions_.note_read(key, result, asked);
   linear::Operation read =
       linear::asked(static_cast<std::uint32_t>(client), OpCode::get, key, "", asked.time_since_epoch());
@@ -719,6 +720,7 @@ void FailoverCluster::finish(Duration rest) {
   add_expiries();
   judge_history();
   transactions_.judge(heads());
+  leases_.judge(heads());
   result_.trace_hash = world_.trace_hash();
 }
 

@@ -14,6 +14,7 @@
 #include "gateway/backup/rules.hpp"
 #include "tests/linearizability/history.hpp"
 #include "tests/sim/kept_copies.hpp"
+#include "tests/sim/lease_history.hpp"
 #include "tests/sim/prefix_check.hpp"
 #include "tests/sim/repair_check.hpp"
 #include "tests/sim/repeaters.hpp"
@@ -70,6 +71,11 @@ struct FailoverResult {
   std::uint64_t damaged = 0;        // stores
   std::uint64_t rebuilds = 0;       // copies that were set aside
   std::uint64_t damage_undone = 0;  // by an operator, because no sound copy was in sync
+  std::uint64_t expired_leases = 0;
+  std::uint64_t locked_updates = 0;
+  std::uint64_t fenced_out = 0;         // writes with an old token
+  std::uint64_t queued_hand_overs = 0;  // waiters that had to let another one go first
+  std::uint64_t woken_reads = 0;
   std::vector<std::string> violations;
 };
 
@@ -123,6 +129,7 @@ class FailoverCluster {
   void start_scanners(std::size_t scanners, std::uint64_t seed, TimePoint until,
                       std::vector<std::string> transaction_keys = {});
   TransactionClient& transactions() { return transactions_; }
+  LeaseHistory& leases() { return leases_; }
   /// One operation at one node, whose outcome counts as any client's.
   void put(NodeId node, const std::string& key, const std::string& value);
   void get(NodeId node, const std::string& key);
@@ -206,6 +213,7 @@ class FailoverCluster {
   std::unique_ptr<Repeaters> repeaters_;
   std::unique_ptr<Scanners> scanners_;
   TransactionClient transactions_{*this};
+  LeaseHistory leases_{*this};
   FailoverResult result_;
   backup::Rules backup_rules_;
   std::map<std::string, Position> told_;  // the version of each key that any client was told last

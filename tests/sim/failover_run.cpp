@@ -132,9 +132,13 @@ FailoverResult run_failover(const FailoverOptions& options) {
   return FailoverRun(options, random_topology).go();
 }
 
+FailoverResult run_sharded(const FailoverOptions& options) {
+  return FailoverRun(options, sharded_topology).go();
+}
+
 FailoverResult run_transactions(FailoverOptions options) {
   options.transactions = true;
-  return FailoverRun(options, sharded_topology).go();
+  return run_sharded(options);
 }
 
 FailoverResult run_min_in_sync(const FailoverOptions& options) {

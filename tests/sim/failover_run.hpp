@@ -9,7 +9,9 @@ namespace dkv::sim {
 FailoverResult run_failover(const FailoverOptions& options);
 /// The same with min_in_sync 2, and without lost folders.
 FailoverResult run_min_in_sync(const FailoverOptions& options);
-/// With transactions, on two to four shards. Some clusters have min_in_sync 2.
+/// The same on two to four shards. Some clusters have min_in_sync 2.
+FailoverResult run_sharded(const FailoverOptions& options);
+/// That with transactions.
 FailoverResult run_transactions(FailoverOptions options);
 
 }  // namespace dkv::sim

@@ -554,9 +554,9 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all :
-       {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
-        &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(), &transaction_scenarios()}) {
+  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+                          &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
+                          &damage_scenarios(), &transaction_scenarios(), &lease_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -565,7 +565,7 @@ const Scenario* find_scenario(const std::string& name) {
 }
 
 FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks,
-                            const backup::Rules& backup_rules) {
+                            const backup::Rules& backup_rules, const HolderRules& holder_rules) {
   const std::size_t members = scenario.shards * scenario.members;
   const std::size_t first_keeper = scenario.first_keeper == 0 ? members + 1 : scenario.first_keeper;
   const std::size_t nodes = std::max(members, first_keeper + scenario.keepers - 1);
@@ -586,6 +586,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
   if (breaks) breaks(options);
   FailoverCluster cluster(1, topology, options);
   cluster.backup_rules() = backup_rules;
+  cluster.leases().rules = holder_rules;
   scenario.script(cluster);
   cluster.finish();
   return cluster.result();

@@ -34,10 +34,11 @@ const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
 const std::vector<Scenario>& damage_scenarios();
 const std::vector<Scenario>& transaction_scenarios();
+const std::vector<Scenario>& lease_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 
 FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks = {},
-                            const backup::Rules& backup_rules = {});
+                            const backup::Rules& backup_rules = {}, const HolderRules& holder_rules = {});
 
 }  // namespace dkv::sim

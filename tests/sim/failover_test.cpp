@@ -70,6 +70,9 @@ INSTANTIATE_TEST_SUITE_P(Damage, FailoverScenario, testing::ValuesIn(damage_scen
 INSTANTIATE_TEST_SUITE_P(Transactions, FailoverScenario, testing::ValuesIn(transaction_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 
+INSTANTIATE_TEST_SUITE_P(Leases, FailoverScenario, testing::ValuesIn(lease_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
+
 TEST(Failover, WithoutReadersASlowDiskStopsTheNode) {
   const FailoverResult result = run_scenario(*find_scenario("slow-disk-delays-only-cold-reads"),
                                              [](NodeOptions& options) { options.copy.has_readers = false; });

@@ -4,6 +4,7 @@
 
 #include "actors/keeper/keeper_actor.hpp"
 #include "tests/sim/backups.hpp"
+#include "tests/sim/lease_users.hpp"
 #include "tests/sim/small_limits.hpp"
 #include "tests/sim/transactors.hpp"
 #include "topology/codec.hpp"
@@ -16,6 +17,7 @@ namespace {
 constexpr Duration kCalmBefore = 3s;
 constexpr Duration kLastReadsTake = 4s;
 constexpr Duration kClientsRestBefore = 5s;
+constexpr Duration kLeaseUsersOutlastFaults = 4s;
 constexpr std::size_t kClients = 5;
 constexpr std::size_t kKeys = 10;
 constexpr std::size_t kWatchers = 5;
@@ -23,12 +25,15 @@ constexpr std::size_t kRepeaters = 3;
 constexpr std::size_t kScanners = 2;
 constexpr int kKeysPerMove = 8;
 
+/// A put with a lease of another shard is a transaction too.
+bool spans_shards(const FailoverOptions& options) { return options.transactions || options.leases; }
+
 NodeOptions node_options(const FailoverOptions& options) {
   NodeOptions node = small_limits(options.seed);
   // So that a watch can resume after a long pause.
   if (options.watches && options.seed % 3 == 1) node.log_retain_bytes = 16 << 20;
   node.copy.has_readers = options.slow_reads;
-  if (options.transactions) {
+  if (spans_shards(options)) {
     // Their outcomes take room, and move with their slots.
     node.copy.max_bytes = 1 << 20;
     node.primary.slots_chunk_bytes = 2'000;
@@ -43,7 +48,7 @@ NodeOptions node_options(const FailoverOptions& options) {
 /// Transactions need several shards.
 TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology make, Random& random) {
   TopologyPtr topology = make(random);
-  while (options.transactions && topology->shards.size() == 1) topology = make(random);
+  while (spans_shards(options) && topology->shards.size() == 1) topology = make(random);
   auto changed = std::make_shared<Topology>(*topology);
   changed->transactions = !options.upgraded;
   return changed;
@@ -72,10 +77,15 @@ FailoverResult Life::go() {
   world_.start_all();
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();
-  cluster_.start_clients(options_.transactions ? 1 : kClients, kKeys, until);
+  cluster_.start_clients(spans_shards(options_) ? 1 : kClients, kKeys, until);
   std::optional<Transactors> transactors;
   if (options_.transactions) transactors.emplace(cluster_, options_.seed, troubles_end_);
-  if (options_.transactions && options_.causes_faults) disturb_transactions();
+  std::optional<LeaseUsers> lease_users;
+  if (options_.leases)
+    lease_users.emplace(cluster_, options_.seed, troubles_end_ + kLeaseUsersOutlastFaults,
+                        !options_.causes_faults);
+  if (!options_.causes_faults) cluster_.leases().expect_calm(world_.now() + kCalmBefore);
+  if (spans_shards(options_) && options_.causes_faults) disturb_transactions();
   if (options_.repeats) cluster_.start_repeaters(kRepeaters, options_.seed, until);
   if (options_.scans)
     cluster_.start_scanners(kScanners, options_.seed, until,

@@ -28,6 +28,7 @@ struct FailoverOptions {
   bool slow_reads = false;    // the stores are mostly not cached
   bool transactions = false;  // with clients who run them, and faults that aim at their messages
   bool upgraded = false;      // from an older release, so transactions are not enabled
+  bool leases = false;        // with clients who use leases, locks and waits
 };
 
 class Life {

@@ -34,6 +34,8 @@ struct Options {
   bool min_in_sync = false;
   bool transactions = false;
   bool upgraded = false;
+  bool leases = false;
+  bool calm = false;
 };
 
 double seconds_since(std::chrono::steady_clock::time_point began) {
@@ -57,6 +59,8 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.backups = asked.backups;
   options.transactions = asked.transactions;
   options.upgraded = asked.upgraded;
+  options.leases = asked.leases;
+  options.causes_faults = !asked.calm;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
@@ -65,6 +69,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
                                 : layout             ? run_layout(options)
                                 : asked.min_in_sync  ? run_min_in_sync(options)
                                 : asked.transactions ? run_transactions(options)
+                                : asked.leases       ? run_sharded(options)
                                                      : run_failover(options);
   if (asked.only_failures && result.violations.empty()) return true;
   std::printf(
@@ -79,6 +84,11 @@ bool run_one(const Options& asked, std::uint64_t seed) {
       ull{result.moves}, ull{result.wiped}, ull{result.set_back}, ull{result.copies}, ull{result.commands},
       ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, ull{result.transactions},
       seconds_since(began), result.violations.empty() ? "" : "  FAILED");
+  if (asked.leases)
+    std::printf(
+        "  %llu expired leases, %llu locked updates, %llu fenced out, %llu queued, %llu woken reads\n",
+        ull{result.expired_leases}, ull{result.locked_updates}, ull{result.fenced_out},
+        ull{result.queued_hand_overs}, ull{result.woken_reads});
   return judge(result.violations);
 }
 
@@ -133,8 +143,10 @@ int main(int argc, char** argv) {
   app.add_flag("--watches", options.watches, "with clients who watch, too");
   app.add_flag("--repeats", options.repeats, "with clients who send writes again and read by sessions, too");
   app.add_flag("--transactions", options.transactions, "with transactions across shards");
+  app.add_flag("--leases", options.leases, "with leases, locks and waits");
+  app.add_flag("--calm", options.calm, "without faults; then leases must end and waiters wake on time");
   app.add_flag("--upgraded", options.upgraded, "a cluster in which transactions are not enabled")
-      ->excludes("--transactions");
+      ->excludes("--transactions", "--leases");
   app.add_flag("--slow-reads", options.slow_reads, "the stores are mostly not cached");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
   app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");
@@ -166,9 +178,9 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all :
-         {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(), &outcome_scenarios(),
-          &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(), &transaction_scenarios()}) {
+    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+                            &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
+                            &damage_scenarios(), &transaction_scenarios(), &lease_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

@@ -11,6 +11,14 @@ template <SafetyRule TransactionRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.transactions.*kRule = SafetyRule::disabled();
 }
+template <SafetyRule KeyLeaseRules::*kRule>
+void without(NodeOptions& options) {
+  options.primary.key_leases.*kRule = SafetyRule::disabled();
+}
+template <SafetyRule WaitRules::*kRule>
+void without(NodeOptions& options) {
+  options.primary.waits.*kRule = SafetyRule::disabled();
+}
 }  // namespace
 
 const std::vector<Mutation>& mutations() {
@@ -334,6 +342,74 @@ const std::vector<Mutation>& mutations() {
        "lost-lock-is-taken-again"},
       {"T14 same-slots", "a prefix is read in whatever slots a shard owns",
        without<&TransactionRules::same_slots>, 0, "slot-moves-during-a-prefix-read"},
+      {"L1 only-missing", "keys go when the lease's shard is silent",
+       without<&KeyLeaseRules::only_missing_deletes>, 0, "shard-of-a-lease-is-down"},
+      {"L1 only-missing", "\"missing\" leaves before commit", without<&KeyLeaseRules::missing_waits>, 0,
+       "revocation-is-lost"},
+      {"L1 only-missing", "a deposed primary says \"missing\"", without<&KeyLeaseRules::missing_needs_lease>,
+       0, "deposed-primary-is-asked-for-a-lease"},
+      {"L2 one-life", "lease ids repeat after a failover", without<&KeyLeaseRules::unique_ids>, 0,
+       "slot-grants-again-after-a-failover"},
+      {"L2 one-life", "a renewal revives a lease", without<&KeyLeaseRules::never_revives>, 0,
+       "holder-sleeps-through-its-lease"},
+      {.rule = "L3 trust",
+       .what = "a holder counts from the reply",
+       .scenario = "holder-sleeps-through-its-lease",
+       .holder_rule = &HolderRules::counts_from_sending},
+      {.rule = "L3 trust",
+       .what = "a holder trusts 98% of the TTL",
+       .scenario = "holder-has-a-slow-clock",
+       .holder_rule = &HolderRules::trusts_part},
+      {"L3 trust", "a renewal is answered before commit", without<&KeyLeaseRules::renewal_waits>, 0,
+       "renewal-is-lost"},
+      {"L4 markers", "a plain put leaves the marker", without<&KeyLeaseRules::writes_detach>, 0,
+       "plain-put-detaches-a-key"},
+      {"L4 markers", "key and marker are in separate frames", without<&KeyLeaseRules::marker_in_frame>, 0,
+       "primary-fails-after-a-key"},
+      {"L4 markers", "deletion uses the keys known when it asked", without<&KeyLeaseRules::deletion_rereads>,
+       0, "key-changes-before-missing-arrives"},
+      {"L4 markers", "a new primary ignores its markers", without<&KeyLeaseRules::failover_follows>, 0,
+       "marker-survives-a-failover"},
+      {"L4 markers", "a slot's new owner ignores its markers", without<&KeyLeaseRules::migration_follows>, 0,
+       "marker-moves-with-its-slot"},
+      {"L5 live-lease", "a waiting put does not check its lease when it runs",
+       without<&KeyLeaseRules::put_checks_lease>, 0, "leases-of-waiters-end"},
+      {"L6 grace", "a new epoch gives no grace", without<&KeyLeaseRules::epoch_grace>, 0,
+       "shard-of-a-lease-is-down"},
+      {"L6 grace", "a pause gives no grace", without<&KeyLeaseRules::outage_grace>, 0,
+       "shard-of-a-lease-freezes"},
+      {"L6 grace", "a full disk gives no grace", without<&KeyLeaseRules::outage_grace>, 0,
+       "disk-of-a-lease-is-full"},
+      {"L6 grace", "a new epoch restarts the TTL", without<&KeyLeaseRules::ttl_continues>, 0,
+       "holder-dies-before-a-failover"},
+      {.rule = "K1 fencing",
+       .what = "a write checks no token",
+       .scenario = "paused-holder-returns",
+       .holder_rule = &HolderRules::write_checks_token},
+      {.rule = "K1 fencing",
+       .what = "a release checks no token",
+       .scenario = "paused-holder-returns",
+       .holder_rule = &HolderRules::release_checks_token},
+      {"K2 no-orphan", "a waiting put is not idempotent", without<&WaitRules::idempotent>, 0,
+       "answer-to-a-waiter-is-lost"},
+      {.rule = "K2 no-orphan",
+       .what = "a waiter that gives up keeps its lease",
+       .scenario = "waiter-gives-up-too-late",
+       .holder_rule = &HolderRules::quitter_revokes},
+      {"K3 queue", "a waiter loses its position between two repeats", without<&WaitRules::keeps_position>, 0,
+       "lock-is-free-between-two-repeats"},
+      {"K3 queue", "the time already waited does not count", without<&WaitRules::counts_waited>, 0,
+       "older-waiter-returns-last"},
+      {"K3 queue", "a put that times out passes the queue", without<&WaitRules::timeout_queues>, 0,
+       "lock-is-free-between-two-repeats"},
+      {"W1 one-step", "a read parks although its key has changed", without<&WaitRules::one_step>, 0,
+       "key-changes-before-a-wait"},
+      {"W2 wake-up", "the end of a lease wakes nobody", without<&WaitRules::expiry_wakes>, 0,
+       "lease-ends-during-a-wait"},
+      {"W2 wake-up", "a hold leaves requests parked", without<&WaitRules::hold_wakes>, 0,
+       "key-moves-during-a-wait"},
+      {"W3 commit-first", "a woken read is answered before commit", without<&WaitRules::answer_waits>, 0,
+       "change-that-woke-a-wait-is-lost"},
   };
   return kAll;
 }
@@ -369,8 +445,10 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
 
 std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t most_seeds) {
   if (mutation.scenario != nullptr) {
-    const FailoverResult result =
-        run_scenario(*find_scenario(mutation.scenario), mutation.breaks, backup_rules_of(mutation));
+    HolderRules holder_rules;
+    if (mutation.holder_rule != nullptr) holder_rules.*mutation.holder_rule = SafetyRule::disabled();
+    const FailoverResult result = run_scenario(*find_scenario(mutation.scenario), mutation.breaks,
+                                               backup_rules_of(mutation), holder_rules);
     if (result.violations.empty()) return std::nullopt;
     return Noticed{mutation.scenario, result.violations[0]};
   }

@@ -22,6 +22,7 @@ struct Mutation {
   bool layout = false;             // the runs are those with layout commands
   SafetyRule backup::Rules::*backup_rule = nullptr;  // that is off; the runs have a backup
   bool transactions = false;                         // the runs are those with transactions
+  SafetyRule HolderRules::*holder_rule = nullptr;    // that is off, in a scenario
 };
 
 const std::vector<Mutation>& mutations();

@@ -21,6 +21,16 @@ OperationResult single_result(const rpc::Reply& reply) {
   return std::get<std::vector<OperationResult>>(reply.body).at(0);
 }
 
+OperationResult outcome_of(const rpc::Reply& reply) {
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  if (results == nullptr) return single_result(reply);
+  const auto failed = std::ranges::find_if(*results, [](const OperationResult& result) {
+    return !is_answer(result.code) && result.code != Errc::aborted;
+  });
+  if (failed != results->end()) return *failed;
+  return results->front().code == Errc::aborted ? results->front() : OperationResult{};
+}
+
 MemberStatus status_of(Actor& member, TimePoint now) {
   Effects said;
   member.on_message({{}, {}, StatusQuery{}}, now, said);
@@ -578,6 +588,7 @@ void SimWorld::publish(const Address& from, const FrameBytes& frame) {
                       deliver({from, to, EventFrame{std::move(bytes)}});
                     });
   }
+  for (const Published& callback : on_publish_) callback(*decode_frame(*frame));
 }
 
 // ---- clients

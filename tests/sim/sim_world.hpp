@@ -31,6 +31,8 @@ struct NetworkFaults {
 
 /// Of a reply to a single operation.
 OperationResult single_result(const rpc::Reply& reply);
+/// Of a reply to a batch: the error or the failed operation's result; ok if the batch has run.
+OperationResult outcome_of(const rpc::Reply& reply);
 /// In its own words.
 MemberStatus status_of(Actor& member, TimePoint now);
 
@@ -157,6 +159,10 @@ class SimWorld {
   /// Calls back with each write that a client is told has succeeded, just before the client.
   using Acknowledged = std::function<void(const std::string& key, Position version)>;
   void on_acknowledged(Acknowledged callback) { on_acknowledged_ = std::move(callback); }
+
+  /// Adds a callback for every frame that a primary has just published.
+  using Published = std::function<void(const FrameView&)>;
+  void on_publish(Published callback) { on_publish_.push_back(std::move(callback)); }
 
   /// Calls back with every message, before its actor gets it.
   using Observer = std::function<void(const Envelope&)>;
@@ -292,6 +298,7 @@ class SimWorld {
   std::deque<std::string> alarms_;
   Observer observer_;
   Interceptor interceptor_;
+  std::vector<Published> on_publish_;
   Watcher on_news_;
   Acknowledged on_acknowledged_;
   std::function<void(NodeId, ShardId)> on_rebuild_;

@@ -77,7 +77,8 @@ class SimStore : public MemoryStore {
 
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override {
-    if (from == kTransactionPrefix) return scan(from, choose, visit);  // only when a copy is opened
+    // Only when a copy is opened.
+    if (from == kTransactionPrefix || from == kLeasePrefix) return scan(from, choose, visit);
     const auto guarded = [&](std::string_view key) {
       return is_cached(key, missing) ? choose(key) : Step::stop;
     };

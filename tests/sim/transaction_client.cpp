@@ -22,17 +22,6 @@ NodeId home_primary(const Topology& topology, const Batch& batch) {
   return topology.find_shard(topology.owner_of(home_key(topology, batch.operations)))->primary;
 }
 
-/// The error or the failed operation's result; ok if the batch has run.
-OperationResult failure_of(const rpc::Reply& reply) {
-  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  if (results == nullptr) return single_result(reply);
-  const auto failed = std::ranges::find_if(*results, [](const OperationResult& result) {
-    return !is_answer(result.code) && result.code != Errc::aborted;
-  });
-  if (failed != results->end()) return *failed;
-  return results->front().code == Errc::aborted ? results->front() : OperationResult{};
-}
-
 }  // namespace
 
 TransactionClient::CallId TransactionClient::submit(Batch batch, std::function<void(CallId)> done) {
@@ -74,7 +63,7 @@ void TransactionClient::send(CallId id, const Topology& topology) {
 
 void TransactionClient::on_reply(CallId id, std::size_t send_number, const rpc::Reply& reply) {
   Call& call = calls_[id];
-  const OperationResult failure = failure_of(reply);
+  const OperationResult failure = outcome_of(reply);
   call.replies += failure.code != Errc::unknown_outcome;
   switch (failure.code) {
     case Errc::ok:
