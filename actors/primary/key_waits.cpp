@@ -25,6 +25,14 @@ TimePoint repeat_time(TimePoint arrival, const rpc::Wait& wait) {
   const TimePoint latest = arrival + parking;
   return latest - latest.time_since_epoch() % (parking / kRepeatsPerParking);
 }
+
+/// Only the shard of the lease can tell. Elsewhere the put learns it when its turn comes.
+bool has_ended_lease(const PrimaryState& state, const Operation& put) {
+  if (!put.attaches() || !state.lease_rules.put_checks_lease) return false;
+  const LeaseIndex& index = state.copy.leases();
+  return state.topology->slots[put.lease().slot.value] == state.self.shard && !index.error() &&
+         index.find(put.lease()) == nullptr;
+}
 }  // namespace
 
 /// A put's position in the queue of its key. Duplicates of the put share it. It is given up with the last of
@@ -91,7 +99,7 @@ bool KeyWaits::may_put(ClientCall& call, bool key_exists, bool is_over, bool is_
   const bool has_outcome = IdempotentWrite(state_, position.id, call.request.operations, now).has_outcome();
   const bool times_out =
       is_over && !position.has_left && ((key_exists && !is_locked) || !rules_.timeout_queues);
-  if (has_outcome || times_out) {
+  if (has_outcome || times_out || has_ended_lease(state_, call.request.operations.front())) {
     call.position.reset();
     return true;
   }

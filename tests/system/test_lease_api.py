@@ -68,6 +68,17 @@ class LeaseApi(unittest.TestCase):
         self.assertEqual([one["status"] for one in self.batch(200, plain, puts[0], atomic=False)], [201, 410])
         self.expect_gone("batch/")
 
+    def test_a_check_takes_a_version_as_the_command_line_prints_it(self):
+        version = json.loads(self.cli(0, "set", "fence", "1", "--json"))["version"]
+        self.batch(200, {"op": "check", "key": "fence", "if_match": version}, {"op": "delete", "key": "fence"})
+        self.batch(412, {"op": "check", "key": "fence", "if_match": version})
+
+    def test_a_put_does_not_wait_with_an_ended_lease(self):
+        self.expect(201, "PUT", "/v1/kv/taken", b"1")
+        lease = self.new_lease("1h&key=taken")
+        self.expect(204, "DELETE", f"/v1/leases/{lease}")
+        self.expect(410, "PUT", f"/v1/kv/taken?lease={lease}&wait=1h", b"2", headers={"If-None-Match": "*"})
+
     def test_only_its_user_can_use_a_lease(self):
         ada, bob = ({"Authorization": "Bearer " + self.expect(201, "POST", f"/v1/users/{name}?write=own/").json()["token"]}
                     for name in ("ada", "bob"))
@@ -90,7 +101,9 @@ class LeaseApi(unittest.TestCase):
         self.expect(204, "POST", f"/v1/leases/{lease}")
         self.cli(0, "set", "cli/a", "1", "--lease", lease)
         self.cli(0, "batch", text=json.dumps({"operations": [{"op": "put", "key": "cli/b", "value": "1", "lease": lease}]}))
-        for key in "cli/a", "cli/b":
+        self.cli(0, "set", "cli/c", "1")
+        self.cli(0, "touch", "cli/c", "--lease", lease)
+        for key in "cli/a", "cli/b", "cli/c":
             self.assertEqual(json.loads(self.cli(0, "get", key, "--json"))["lease"], lease)
         self.assertEqual(json.loads(self.cli(0, "lease", "renew", lease, "--json")), {"lease": lease, "ttl_ms": 3600000})
         self.assertEqual(self.cli(0, "lease", "revoke", lease), "")
@@ -98,7 +111,7 @@ class LeaseApi(unittest.TestCase):
         self.cli(1, "lease", "renew", lease)
         self.cli(1, "set", "cli/a", "1", "--lease", lease)
         for mistake in (["lease", "create", "1s"], ["lease", "renew", ""], ["set", "k", "1", "--lease", ""],
-                        ["set", "k", "1", "--lease", lease, "--ttl", "1h"]):
+                        ["set", "k", "1", "--lease", lease, "--ttl", "1h"], ["touch", "k"], ["touch", "k", "1h", "--lease", lease]):
             self.cli(2, *mistake)
 
     def test_get_waits_for_a_key_and_for_its_change(self):

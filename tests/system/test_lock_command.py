@@ -109,6 +109,7 @@ class LockCommand(unittest.TestCase):
         for words, cause in (([self.key], "COMMAND"), (["", "--", "echo", "ran"], "key"),
                              ([self.key, "echo", "ran", "--wait", "1s"], "--"),
                              *(([self.key, "--ttl", ttl, "--", "echo", "ran"], "TTL") for ttl in ("1s", "2d", "forever")),
+                             ([self.key, "--value", "", "--", "echo", "ran"], "--value"),
                              ([self.key, "--wait", "soon", "--", "echo", "ran"], "--wait")):
             done = self.nodes.cli("lock", *words)
             self.assertEqual((done.returncode, done.stdout), (2, ""), words)

@@ -214,16 +214,22 @@ class TouchCommand final : public KeyCommand {
   }
 
   void declare_options(Usage& usage) override {
-    usage.parsed("TTL", "", ttl_, parse_ttl, "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
-        .required();
+    Option::exclusive(
+        {usage.parsed("TTL", "", ttl_, parse_ttl, "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
+             .optional(),
+         usage.parsed("--lease", "LEASE", lease_, read_lease_id,
+                      "Instead of TTL: delete the key when this lease ends")});
     declare_write(usage, OpCode::touch);
   }
 
   Result<int> send(Client& client, const CallOptions& call) override {
-    return report_change(client.touch(key_, ttl_, call, condition_), "touched");
+    if (lease_) return report_change(client.touch_with_lease(key_, lease_, call, condition_), "touched");
+    if (!ttl_) return Error{Errc::bad_request, "TTL is required, or --lease"};
+    return report_change(client.touch(key_, *ttl_, call, condition_), "touched");
   }
 
-  Ttl ttl_;
+  std::optional<Ttl> ttl_;
+  LeaseId lease_;
 };
 
 class IncrCommand final : public KeyCommand {

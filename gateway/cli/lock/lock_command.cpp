@@ -106,7 +106,7 @@ class LockCommand final : public Command {
                  "How long the lock outlives a crash: 2s to 24h (default: 15s)");
     usage.parsed("--wait", "DURATION", lock_.timeout, parse_wait_duration,
                  "Give up after this time; 0 tries once (default: no limit)");
-    usage.option("--value", "TEXT", lock_.value, "The key's value (default: HOST:PID)");
+    usage.option("--value", "TEXT", lock_.value, "The key's value (default: HOST:PID)").not_empty();
   }
 
   std::vector<std::string>* trailing_words() override { return &command_; }
@@ -129,7 +129,8 @@ class LockCommand final : public Command {
       return signals.exit_by(interruption);
     }
     if (!lock && lock.error().code == Errc::condition_failed) {
-      report({Errc::condition_failed, "another client holds the lock; the command was not run"},
+      report({Errc::condition_failed,
+              "the lock's key exists, so the command was not run; see its holder with: distrikv get NAME"},
              options.json);
       return kLockTimedOut;
     }
@@ -146,7 +147,8 @@ class LockCommand final : public Command {
     };
     switch (outcome.cause) {
       case GuardOutcome::Cause::not_renewed:
-        return lost("it was not renewed for half its TTL");
+        return lost("it was not renewed for half its TTL" +
+                    (released ? "" : "; " + released.error().message));
       case GuardOutcome::Cause::stopped:
         return lost(kKeyChanged);
       case GuardOutcome::Cause::guard_died:

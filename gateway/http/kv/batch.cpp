@@ -165,11 +165,13 @@ class Reader {
     const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
     if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
     Fields fields;
-    if (*if_match) fields.if_match = **if_match;
+    // A JSON string needs no further quotes, and the command line prints versions without them.
+    const auto version = *if_match ? parse_position(**if_match) : std::nullopt;
+    if (*if_match && !version) fields.if_match = **if_match;
     if (*if_none_match) fields.if_none_match = **if_none_match;
     const auto condition = write_condition(fields);
     if (!condition) return condition.error();
-    operation.condition = *condition;
+    operation.condition = version ? Condition{Condition::Kind::version, *version} : *condition;
     if (*if_value) operation.condition = {Condition::Kind::value, {}, keep(std::move(**if_value))};
     if (operation.is_prefix && operation.condition.kind != Condition::Kind::version)
       return bad("a check of a prefix needs 'if_match', with the ETag that a get of the prefix returned");

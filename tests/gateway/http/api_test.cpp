@@ -460,7 +460,7 @@ TEST_F(Api, RefusesBatchesThatItDoesNotUnderstandAsAWhole) {
         operations(R"({"op": "put", "key": "k", "value": "v", "value_b64": "dg=="})"),
         operations(R"({"op": "put", "key": "k", "value_b64": "dg"})"),
         operations(R"({"op": "put", "key": "k", "value_b64": "dh=="})"),
-        operations(R"({"op": "put", "key": "k", "value": "v", "if_match": "7-1"})"),
+        operations(R"({"op": "put", "key": "k", "value": "v", "if_match": "7"})"),
         operations(R"({"op": "increment", "key": "k", "by": 1.5})"),
         operations(R"({"op": "increment", "key": "k", "by": 9223372036854775808})"),
         operations(R"({"op": "get", "key": "k", "if_match": "*"})"),
