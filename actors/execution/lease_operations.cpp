@@ -32,11 +32,20 @@ OperationResult extend_lease(const LeaseId& id, std::uint64_t owner, WorkingSet&
   return result;
 }
 
+/// Two clusters with the same history have the same versions. Their ids must differ, or a holder could renew
+/// a stranger's lease after its cluster was rebuilt. So the topology's random id fills the unused high bits.
+Position unique_lease_version(const WorkingSet& records) {
+  constexpr int kSeqBits = 40;
+  Position version = records.next_version();
+  version.seq.value ^= records.state().topology->change << kSeqBits;
+  return version;
+}
+
 OperationResult run_lease_grant(const Operation& grant, WorkingSet& records) {
   const PrimaryState& state = records.state();
   if (auto failure = require_lease_memory(state)) return std::move(*failure);
-  const Position version =
-      state.lease_rules.unique_ids ? records.next_version() : Position{{}, Seq{state.copy.leases().leases()}};
+  const Position version = state.lease_rules.unique_ids ? unique_lease_version(records)
+                                                        : Position{{}, Seq{state.copy.leases().leases()}};
   const LeaseId id{slot_of(grant.key), version, grant.ttl.ms};
   OperationResult result = extend_lease(id, grant.lease_owner(), records);
   result.value = to_string(id);

@@ -83,6 +83,11 @@ class Strangers(SystemTest):
         with distrikv.Client([first.rpc("a")], 2, credentials=first.credentials) as client:
             self.assertRaises(distrikv.Unavailable, client.get, "k")
 
+    def test_a_lease_is_unknown_to_a_cluster_with_the_same_history(self):
+        clusters = [self.cluster({"s1": ["a"]}, ["a"]) for _ in range(2)]
+        leases = [cluster.http("a", "POST", "/v1/leases?ttl=1h&key=lock").body.decode() for cluster in clusters]
+        self.assertEqual([clusters[0].http("a", "POST", f"/v1/leases/{lease}").status for lease in leases], [204, 410])
+
     def test_replicas_ignore_the_epochs_and_frames_of_another_cluster(self):
         first, second = self.filled("first"), self.filled("second")
         self.succeeds(first.cli("import", "--new-versions", text="key,value\nraises,the epochs\n"))

@@ -134,6 +134,8 @@ class LockCommand final : public Command {
              options.json);
       return kLockTimedOut;
     }
+    if (!lock && lock.error().code == Errc::unknown_outcome)  // a key that it has created ends with its lease
+      return Error{Errc::unavailable, "the lock's shard did not answer, so the command was not run"};
     if (!lock) return lock.error();
     return finish(run_under(*lock, *guard, signals), *lock, signals);
   }
