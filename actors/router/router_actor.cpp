@@ -1,6 +1,7 @@
 #include "actors/router/router_actor.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "actors/reply.hpp"
 #include "messages/authorizer.hpp"
@@ -13,16 +14,18 @@
 namespace dkv {
 
 namespace {
-/// Whether a key that is attached to a lease occurs again.
-bool repeats_attached_key(std::span<const Operation> operations) {
+/// The keys that are attached to a lease, and occur more than once.
+std::set<std::string_view> repeated_attached_keys(std::span<const Operation> operations) {
   std::map<std::string_view, int> uses;
   for (const Operation& operation : operations) {
     if (operation.attaches()) uses[operation.key] = 0;
   }
-  return std::ranges::any_of(operations, [&](const Operation& operation) {
+  std::set<std::string_view> repeated;
+  for (const Operation& operation : operations) {
     const auto found = uses.find(operation.key);
-    return found != uses.end() && ++found->second > 1;
-  });
+    if (found != uses.end() && ++found->second > 1) repeated.insert(operation.key);
+  }
+  return repeated;
 }
 }  // namespace
 
@@ -216,13 +219,17 @@ void RouterActor::route_to(ShardId shard, ClientRequest& message, Effects& out) 
 }
 
 /// A write with a lease may become a transaction, so it is a part of its own. A transaction keeps no order
-/// with other requests, so the parts take turns if its key is used twice.
+/// with other requests, so if its key is used twice, the operations on that key take turns. All others are
+/// sent at once, or the connection's next request could pass them.
 void RouterActor::split(ClientRequest message, Effects& out) {
   const rpc::Request& request = message.request;
   const std::vector<Operation> operations = std::exchange(message.request.operations, {});
   Gathering gathering{std::move(message.origin), request.request_id, {}, 0, kMaxReplyValueBytes, nullptr};
   gathering.results.resize(operations.size());
   if (request.session) gathering.session = std::make_shared<Session>();
+  const auto repeated = repeated_attached_keys(operations);
+  const auto takes_turns = [&](std::size_t index) { return repeated.contains(operations[index].key); };
+  const auto is_alone = [&](std::size_t index) { return operations[index].attaches() || takes_turns(index); };
   std::map<ShardId, std::vector<std::vector<std::size_t>>> indexes_of;  // of each part
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const Operation& operation = operations[i];
@@ -231,8 +238,7 @@ void RouterActor::split(ClientRequest message, Effects& out) {
       gathering.results[i] = OperationResult::failed(checked.error().code, checked.error().message);
     } else if (serves(place, operation, request.read)) {
       auto& parts = indexes_of[place.moved->shard];
-      if (parts.empty() || operation.attaches() || operations[parts.back().back()].attaches())
-        parts.emplace_back();
+      if (parts.empty() || is_alone(i) || is_alone(parts.back().back())) parts.emplace_back();
       parts.back().push_back(i);
     } else {
       gathering.results[i] = moved_result(place.moved);
@@ -246,18 +252,24 @@ void RouterActor::split(ClientRequest message, Effects& out) {
     for (std::vector<std::size_t>& indexes : parts) {
       PartRequest part{next_token_++, request, gathering.origin.connection};
       for (const std::size_t index : indexes) part.request.operations.push_back(operations[index]);
+      const bool must_wait = takes_turns(indexes.front());
       parts_.emplace(part.token, Part{token, std::move(indexes)});
-      gathering.unsent.emplace_back(shard, std::move(part));
+      ++gathering.open_parts;
+      if (must_wait) {
+        gathering.unsent.emplace_back(shard, std::move(part));
+      } else {
+        out.send(member(shard), std::move(part));
+      }
     }
   }
-  gathering.open_parts = gathering.unsent.size();
-  send_parts(gathering, repeats_attached_key(operations) ? 1 : SIZE_MAX, out);
+  if (!gathering.unsent.empty()) send_next_part(gathering, out);
   gatherings_.emplace(token, std::move(gathering));
 }
 
-void RouterActor::send_parts(Gathering& gathering, std::size_t most, Effects& out) {
-  for (auto& unsent = gathering.unsent; most > 0 && !unsent.empty(); --most, unsent.pop_front())
-    out.send(member(unsent.front().first), std::move(unsent.front().second));
+void RouterActor::send_next_part(Gathering& gathering, Effects& out) {
+  auto& [shard, part] = gathering.unsent.front();
+  out.send(member(shard), std::move(part));
+  gathering.unsent.pop_front();
 }
 
 void RouterActor::handle(PartReply message, Effects& out) {
@@ -283,7 +295,8 @@ void RouterActor::handle(PartReply message, Effects& out) {
   parts_.erase(part);
   if (message.reply.session && gathering->second.session)
     gathering->second.session->take(*message.reply.session);
-  if (--gathering->second.open_parts > 0) return send_parts(gathering->second, 1, out);
+  if (--gathering->second.open_parts > gathering->second.unsent.size()) return;
+  if (!gathering->second.unsent.empty()) return send_next_part(gathering->second, out);
   reply(std::move(gathering->second.origin),
         {gathering->second.request_id, std::move(gathering->second.results),
          std::move(gathering->second.session)},

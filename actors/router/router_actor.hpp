@@ -42,7 +42,7 @@ class RouterActor : public Actor {
     std::size_t open_parts = 0;
     std::size_t room = kMaxReplyValueBytes;  // for values, of all parts together
     std::shared_ptr<Session> session;        // where it was asked for: what the parts have shown
-    std::list<std::pair<ShardId, PartRequest>> unsent{};  // each waits for the reply to the part before it
+    std::list<std::pair<ShardId, PartRequest>> unsent{};  // each waits for the replies to all sent parts
   };
   struct Part {
     std::uint64_t gathering = 0;
@@ -79,7 +79,7 @@ class RouterActor : public Actor {
   void route_scan(ClientRequest message, Effects& out);
   void route_to(ShardId shard, ClientRequest& message, Effects& out);
   void split(ClientRequest message, Effects& out);
-  void send_parts(Gathering& gathering, std::size_t most, Effects& out);
+  void send_next_part(Gathering& gathering, Effects& out);
   void query_status(ClientRequest message, Effects& out);
   void finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out);
   void control(ClientRequest message, Effects& out);

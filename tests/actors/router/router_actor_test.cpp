@@ -266,6 +266,26 @@ TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
   EXPECT_EQ(result_of(world_.said<ClientReply>(), 1).version.seq, Seq{3});
 }
 
+TEST_F(Router, HoldsBackOnlyTheOperationsOnARepeatedLeasedKey) {
+  auto enabled = std::make_shared<Topology>(*topology_);
+  enabled->transactions = true;
+  world_.tell(TopologyChanged{enabled});
+  rpc::Request request = request_of({{OpCode::put, {key_of(kShard), "1"}},
+                                     {OpCode::put, {key_of(kShard), "2"}},
+                                     {OpCode::put, {key_of(kShard, 1), "plain"}}});
+  request.operations[0].attach({SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs});
+  ask(request);
+  const auto plain = world_.said<PartRequest>();
+  EXPECT_EQ(plain.request.operations.at(0).value, "plain") << "the next request must not pass it";
+  const auto first = world_.said<PartRequest>();
+  EXPECT_EQ(first.request.operations.at(0).value, "1");
+  world_.tell(PartReply{plain.token, versions({1})});
+  EXPECT_FALSE(world_.has_said<PartRequest>());
+  world_.tell(PartReply{first.token, versions({2})});
+  world_.tell(PartReply{world_.said<PartRequest>().token, versions({3})});
+  EXPECT_EQ(result_of(world_.said<ClientReply>(), 1).version.seq, Seq{3});
+}
+
 TEST_F(Router, RoutesARenewalByTheLeasesSlot) {
   auto enabled = std::make_shared<Topology>(*topology_);
   enabled->transactions = true;
