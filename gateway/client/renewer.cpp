@@ -80,7 +80,9 @@ class KeptLeases {
     const OperationResult& result = completion.results.front();
     if (completion.ticket == lease.renewal.ticket) {
       lease.renewal.ticket = {};
-      return lease.state->on_renewal(result.code, lease.renewal.sent_at);
+      if (result.code == Errc::ok) lease.state->renewed_at = lease.renewal.sent_at;
+      if (result.code == Errc::lease_ended) lease.state->has_ended = true;
+      return;
     }
     lease.observation.ticket = {};
     if (is_answer(result.code) && (result.code != Errc::ok || result.version != lease.state->token))
@@ -104,14 +106,6 @@ std::chrono::nanoseconds boot_time() {
   timespec now{};
   ::clock_gettime(CLOCK_BOOTTIME, &now);
   return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-}
-
-void LeaseState::on_renewal(Errc code, std::chrono::nanoseconds sent_at) {
-  if (code == Errc::lease_ended) has_ended = true;
-  if (code != Errc::ok) return;
-  for (auto known = renewed_at.load();
-       known < sent_at && !renewed_at.compare_exchange_weak(known, sent_at);) {
-  }
 }
 
 Renewer::Renewer(const ClientOptions& options) {

@@ -31,8 +31,6 @@ struct LeaseState {
   std::atomic<bool> has_changed = false;
 
   std::chrono::milliseconds ttl() const { return std::chrono::milliseconds(id.ttl_ms); }
-  /// Takes the result of a renewal that was first sent at `sent_at`. For any thread.
-  void on_renewal(Errc code, std::chrono::nanoseconds sent_at);
 };
 
 class Renewer {

@@ -12,7 +12,7 @@ import os
 import sys
 import time
 import traceback
-from typing import Any, Callable, Dict, List, Optional
+from typing import Any, Callable, List
 
 import distrikv
 from coordination_cases import COORDINATION_CASES
