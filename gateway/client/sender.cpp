@@ -20,6 +20,15 @@ constexpr auto kLongestGathering = 1ms;
 // An outcome is kept for ten minutes from when a shard came to it: so long a write may be sent again.
 constexpr auto kOnceWindow = 9min;
 
+/// A released node refuses a whole request if it lacks one operation, and a write with a lease may delay the
+/// reply by waiting for another shard. Neither must affect the batches of others. Renewals still travel
+/// together: whoever has a lease has no released nodes.
+bool needs_own_flight(const Batch& batch) {
+  if (batch.atomic || batch.wait) return true;
+  const Operation& first = batch.operations.front();
+  return batch.operations.size() == 1 && needs_transactions(first) && !is_on_lease(first.code);
+}
+
 }  // namespace
 
 void Sender::redispatch(const Share& share) {
@@ -115,7 +124,7 @@ void Sender::gather(Batch& batch, const Share& share) {
   const bool has_writes = std::any_of(places.begin(), places.end(), [&](std::uint32_t place) {
     return is_unsafe_to_repeat(batch.operations[place]);
   });
-  if (batch.atomic || batch.wait) return send_alone(batch, share, has_writes);
+  if (needs_own_flight(batch)) return send_alone(batch, share, has_writes);
   Gathering& open = gathering_for(*share.target, has_writes, batch);
   Share part{share.ticket, share.first, 0, share.target};
   for (std::uint32_t i = 0; i < share.count; ++i) {

@@ -1,5 +1,6 @@
 """Topology format 6: new clusters have it, upgraded ones get it by command, and released clients do not notice."""
 
+import concurrent.futures
 import json
 import subprocess
 import sys
@@ -57,6 +58,20 @@ class EnableTransactions(SystemTest):
         self.assertIn(b"distrikv enable transactions", cluster.http("a", "POST", "/v1/leases?ttl=15s").body)
         for command in ["lock", "k", "--", "true"], ["lease", "create", "15s"], ["get", "k", "--wait", "1s"]:
             self.assertIn("distrikv enable transactions", cluster.cli(*command).stderr, command)
+
+    def test_an_operation_that_a_released_primary_lacks_fails_no_other_request(self) -> None:
+        cluster = self.cluster({"s1": ["b", "a"]}, ["a"], start=False)
+        cluster.programs = self.release("1bbb26c")
+        cluster.start("b")
+        cluster.programs = PROGRAMS
+        cluster.start("a")
+        cluster.wait_ready("a", "b")
+        leased = json.dumps({"operations": [{"op": "put", "key": "l", "value": "v", "lease": "1-1-1-5000"}]}).encode()
+        requests = [("POST", "/v1/batch", leased), ("PUT", "/v1/kv/plain?forward=true", b"v")] * 100
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            statuses = list(pool.map(lambda request: cluster.http("a", *request).status, requests))
+        self.assertIn(200, statuses[1::2])
+        self.assertNotIn(400, statuses[1::2])
 
     def test_status_names_a_released_node_that_joins_later(self) -> None:
         cluster = self.cluster(PAIR, ["a"])
