@@ -116,9 +116,8 @@ std::function<void(const OperationResult&)> LeaseClient::record_wait(const Call&
   if (!call.wait) return {};
   const TimePoint sent = world_.now();
   if (call.acquisition == nullptr) {
-    auto& poll =
-        history_.polls.emplace_back(std::string(call.request.operations[0].key), call.wait->known, sent);
-    return [&poll, &world = world_](const OperationResult& result) {
+    history_.polls.push_back({std::string(call.request.operations[0].key), call.wait->known, sent});
+    return [&poll = history_.polls.back(), &world = world_](const OperationResult& result) {
       poll.returned = world.now();
       if (ends_call(result.code)) poll.found = version_of(result);
     };
@@ -170,7 +169,7 @@ rpc::Request LeaseClient::idempotent(std::vector<Operation> operations) {
 void LeaseClient::grant(Duration ttl, const std::string& key, Then then) {
   const Done done = [this, sent = world_.now()](const auto& results) {
     stop_renewing();
-    grant_ = &history_.grants.emplace_back(parse_lease(results[0].value).value());
+    grant_ = &history_.grants.emplace_back(LeaseHistory::Grant{parse_lease(results[0].value).value()});
     grant_->renewing.push_back({world_.now()});
     trust(sent);
     renew(grant_);
