@@ -169,7 +169,10 @@ void RequestLoop::start(Client& client, PendingMap::iterator pending) {
 
 void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
   if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
-    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
+    for (OperationResult& result : *results) {
+      blame_node_key(result.code, result.message);
+      blame_old_release(result.code, result.message);
+    }
   }
   const auto entry = pending_.extract(pending);
   pending_bytes_ -= entry.mapped().bytes;

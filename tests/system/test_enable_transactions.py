@@ -72,6 +72,8 @@ class EnableTransactions(SystemTest):
             statuses = list(pool.map(lambda request: cluster.http("a", *request).status, requests))
         self.assertIn(200, statuses[1::2])
         self.assertNotIn(400, statuses[1::2])
+        for request in requests[0], ("GET", "/v1/kv/plain?wait=1s"):
+            self.assertIn(b"distrikv enable transactions", cluster.http("a", *request).body)
 
     def test_status_names_a_released_node_that_joins_later(self) -> None:
         cluster = self.cluster(PAIR, ["a"])

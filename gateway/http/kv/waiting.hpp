@@ -24,6 +24,7 @@ struct Waiting {
   // The event loop's own.
   bool is_asking = false;        // the backend owes a reply
   std::uint64_t watch = 0;       // of a prefix, once it was found unchanged
+  bool is_watched = false;       // that watch has opened
   bool is_stale = false;         // the watch has told something since the last read began
   std::optional<Error> ended{};  // why it must end before its time
 

@@ -13,6 +13,8 @@ namespace {
 
 /// Waits and streams leave one connection in so many to other requests.
 constexpr std::size_t kSpareConnectionsShare = 10;
+/// A watch opens only once all shards answer. A prefix with a hash tag can change before that.
+constexpr std::chrono::seconds kUnwatchedPoll{1};
 /// Streams number their watches from 1.
 constexpr std::uint64_t kWatchOfWait = std::uint64_t{1} << 63;
 
@@ -90,7 +92,8 @@ void EventLoop::watch_prefix(List::iterator held) {
     waiting.watch = kWatchOfWait | held->question;
     backend_.tell_watcher(OpenWatch{waiting.watch, {std::string(held->connection->awaited().key)}, {}});
   }
-  await(held, waiting.until, false);
+  await(held, waiting.is_watched ? waiting.until : std::min(waiting.until, Clock::now() + kUnwatchedPoll),
+        false);
 }
 
 bool EventLoop::tell(const WatchNews& news) {
@@ -103,7 +106,7 @@ bool EventLoop::tell(const WatchNews& news) {
 void EventLoop::on_news(std::uint64_t watch) {
   const auto held = holder_of(watch);
   if (held == busy_.end() || held->waiting == nullptr || held->waiting->watch != watch) return;
-  held->waiting->is_stale = true;
+  held->waiting->is_watched = held->waiting->is_stale = true;
   if (!held->waiting->is_asking) ask_waiting(held);
 }
 

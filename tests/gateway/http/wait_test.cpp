@@ -131,6 +131,18 @@ TEST_F(HttpWait, APrefixIsReadAgainWhenItsWatchTellsSomething) {
   EXPECT_EQ(std::get<CloseWatch>(backend.next_command()).watch, open.watch);
 }
 
+TEST_F(HttpWait, APrefixIsReadAgainWhileItsWatchCannotOpen) {
+  backend.answers_all = listing(0, {});
+  auto client = connect();
+  client.send(request("GET", "/v1/kv?prefix=web/&wait=1h"));
+  ASSERT_TRUE(std::holds_alternative<OpenWatch>(backend.next_command()));
+  backend.hold();
+  backend.await_held(1);
+  backend.answers_all = listing(5, {{"web/a", {Epoch{1}, Seq{2}}, "up"}});
+  backend.release();
+  EXPECT_EQ(client.receive().header("etag"), "\"5-5\"");
+}
+
 TEST_F(HttpWait, AnUnchangedPrefixTimesOutWithItsEtag) {
   backend.answers_all = listing(0, {});
   EXPECT_EQ(ask("GET", "/v1/kv?prefix=p&wait=20ms").body, "{\"items\":[]}\n");
