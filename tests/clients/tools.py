@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -152,9 +153,6 @@ class Tools(unittest.TestCase):
     def test_terraform(self):
         self.check_locking("terraform")
 
-    def test_opentofu(self):
-        self.check_locking("tofu")
-
     def ccache(self, *parts):
         self.require("ccache", "cc", "socat")
         self.addCleanup(self.cluster.http, "a", "DELETE", "/v1/kv?prefix=ccache/")
@@ -165,10 +163,6 @@ class Tools(unittest.TestCase):
             export CCACHE_SLOPPINESS=include_file_mtime,include_file_ctime
             build() { for n; do ccache cc -c $n.c; done; }
             forget() { rm *.o; ccache --clear --zero-stats; }""", *parts, "ccache --print-stats")
-
-    def test_ccache(self):
-        self.assertIn("direct_cache_hit\t2\n", self.ccache("build 0 1; forget; build 0 1"))
-        self.assert_expiring("ccache/")
 
     def test_bazel(self):
         self.require("bazel", "keytool")
@@ -220,12 +214,16 @@ class Tools(unittest.TestCase):
         self.write({"example.py": self.lines("fsspec and zarr", "python")})
         self.assertEqual(self.shell(self.lines("fsspec and zarr"), "python example.py").split(), ["b'234'", "7"])
 
-    def test_curl_resumes(self):
+    def test_curl_resumes_only_the_same_version(self):
         report = random.Random(1).randbytes(2 << 20)
         (self.work / "report.pdf").write_bytes(report)
-        (self.work / "copy.pdf").write_bytes(b"begun")
-        self.shell(self.lines("curl"))
-        self.assertTrue((self.work / "copy.pdf").read_bytes() == b"begun" + report[5:])
+        upload, download = self.lines("curl").splitlines()
+        resume = download.replace(*re.search("replace `(.*?)` with `(.*?)`", MANUAL).groups())
+        output = self.shell(upload, download, "cmp report.pdf copy.pdf; printf begun >copy.pdf", resume, "cp copy.pdf resumed.pdf",
+                            "printf begun >copy.pdf", upload, f"if {resume}; then exit 1; fi")
+        self.assertTrue((self.work / "resumed.pdf").read_bytes() == b"begun" + report[5:])
+        self.assertIn("error: 412", output)
+        self.assertEqual(self.text_of("copy.pdf"), "begun")
 
     def test_rclone(self):
         self.require("rclone")
@@ -235,7 +233,16 @@ class Tools(unittest.TestCase):
 
 
 class Secure(Tools):
+    """On an open cluster, OpenTofu and ccache run only in the tests of a failover."""
+
     secure = True
+
+    def test_opentofu(self):
+        self.check_locking("tofu")
+
+    def test_ccache(self):
+        self.assertIn("direct_cache_hit\t2\n", self.ccache("build 0 1; forget; build 0 1"))
+        self.assert_expiring("ccache/")
 
     def test_gradle(self):
         # Not on an open cluster too, because it takes as long as all other tools together.
@@ -273,6 +280,7 @@ class Open(Tools):
             until curl -fsS -T 0.c "$FILES/ready"; do sleep 0.1; done
             build 4 5; forget; build 0 1 4 5""")
         self.assertIn("direct_cache_hit\t4\n", output)
+        self.assert_expiring("ccache/")
 
 
 def load_tests(loader, *_):
