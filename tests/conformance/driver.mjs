@@ -55,7 +55,7 @@ function callOf(json, options = {}) {
   const write = { ...options, condition, ttlMs, lease: json.lease, contentType: json.content_type, min: integer(json.min), max: integer(json.max) };
   if (prefix !== undefined) return json.op === "get" ? ["getPrefix", [prefix], listingJson] : ["checkPrefix", [prefix, json.if_match.slice(1, -1)], () => ({})];
   return [json.op, ...{
-    get: [[key, options], entryJson],
+    get: [[key, { ...options, idempotencyKey: undefined }], entryJson],
     put: [[key, bytesIn(json, "value"), write], ({ version, created }) => ({ etag: version, status: created ? 201 : 200 })],
     delete: [[key, write], (found) => (found ? {} : notFound)],
     increment: [[key, integer(json.by), write], ({ version, value }) => ({ etag: version, value: String(value) })],

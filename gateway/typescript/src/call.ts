@@ -73,8 +73,11 @@ export class Call {
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
     private readonly wait?: Wait) {}
 
-  /** Returns what `read` makes of a reply. Tries the next node if there is none, or if `read` throws a transient error. */
-  async run<T>(request: HttpRequest, read: (reply: Reply) => T): Promise<T> {
+  /**
+   * Returns what `read` makes of a reply. Tries the next node if there is none, or if `read` throws a transient error.
+   * No retry starts after `retryMs`.
+   */
+  async run<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs = Infinity): Promise<T> {
     const { signal } = this.options;
     const timeoutMs = checkedTimeout(this.options.timeoutMs ?? this.nodes.timeoutMs);
     const started = new Stopwatch();
@@ -95,7 +98,7 @@ export class Call {
         if (attempt.elapsedMs >= 0.9 * patienceMs) patienceMs = Math.min(2 * patienceMs, timeoutMs);
         await backoff.pause(signal);
         // An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
-        if (leftMs() < timeoutMs / 10) throw this.#final(error);
+        if (leftMs() < timeoutMs / 10 || started.elapsedMs >= retryMs) throw this.#final(error);
       }
     }
   }

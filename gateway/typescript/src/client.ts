@@ -10,7 +10,8 @@ import { type ClientOptions, Nodes } from "./nodes.js";
 import {
   type Conditional, type IncrementOptions, type IncrementResult, op, type Operation, type PutOptions, type PutResult, type TouchOptions,
 } from "./operations.js";
-import { type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
+import { checkedOptions, operationOptions } from "./options.js";
+import { deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
 import { transact, type Transaction } from "./transaction.js";
 import type { Version } from "./versions.js";
 import { wait, type WaitOptions, waitPrefix } from "./wait.js";
@@ -23,7 +24,7 @@ export class Client {
   readonly #nodes: Nodes;
 
   constructor(options: ClientOptions) {
-    this.#nodes = new Nodes(options);
+    this.#nodes = new Nodes(checkedOptions("client", options));
   }
 
   /** The value as text, or undefined for a missing key. Throws TypeError if it is not UTF-8. */
@@ -32,11 +33,12 @@ export class Client {
   }
 
   async getEntry(key: Bytes, options: ReadOptions = {}): Promise<Entry | undefined> {
-    return executeOne(this.#nodes, op.get(key), options);
+    return executeOne(this.#nodes, op.get(key), checkedOptions("read", options));
   }
 
   /** Any number of keys, not atomically. The timeout applies to each request. */
   async getMany(keys: readonly Bytes[], options: ReadOptions = {}): Promise<(Entry | undefined)[]> {
+    checkedOptions("read", options);
     const entries = keys.map((): Entry | undefined => undefined);
     const queue = keys.map((key, index) => ({ get: op.get(key), index }));
     while (queue.length > 0) {
@@ -54,37 +56,37 @@ export class Client {
   }
 
   async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = {}): Promise<PutResult> {
-    return executeOne(this.#nodes, op.put(key, value, options), options);
+    return executeOne(this.#nodes, op.put(key, value, operationOptions("put", options)), options);
   }
 
   /** Returns false for a missing key. */
   async delete(key: Bytes, options: Conditional & WriteOptions = {}): Promise<boolean> {
-    return executeOne(this.#nodes, op.delete(key, options), options);
+    return executeOne(this.#nodes, op.delete(key, operationOptions("delete", options)), options);
   }
 
   /** A missing key counts as 0. The sum is stored as decimal text. */
   async increment(key: Bytes, by: number | bigint = 1, options: IncrementOptions & WriteOptions = {}): Promise<IncrementResult> {
-    return executeOne(this.#nodes, op.increment(key, by, options), options);
+    return executeOne(this.#nodes, op.increment(key, by, operationOptions("increment", options)), options);
   }
 
   /** Sets the key's TTL or lease. Returns its new version, or undefined for a missing key. */
   async touch(key: Bytes, options: TouchOptions & WriteOptions): Promise<Version | undefined> {
-    return executeOne(this.#nodes, op.touch(key, options), options);
+    return executeOne(this.#nodes, op.touch(key, operationOptions("touch", options)), options);
   }
 
   /** The operations succeed or fail independently. Each failure is returned, not thrown. */
   async execute<T extends readonly Operation[]>(operations: readonly [...T], options: BatchOptions = {}): Promise<Outcomes<T>> {
-    return (await execute(this.#nodes, operations, options)) as Outcomes<T>;
+    return (await execute(this.#nodes, operations, checkedOptions("batch", options))) as Outcomes<T>;
   }
 
   /** All or nothing, on any keys. Throws the failed operation's error, with its index in `operation`. */
   async executeAtomically<T extends readonly Operation[]>(operations: readonly [...T], options: BatchOptions = {}): Promise<Results<T>> {
-    return (await executeAtomically(this.#nodes, operations, options)) as Results<T>;
+    return (await executeAtomically(this.#nodes, operations, checkedOptions("batch", options))) as Results<T>;
   }
 
   /** Runs `body`, and commits its writes if its reads are unchanged. Otherwise reruns it, until `timeoutMs` has passed. */
-  transact<T>(body: (txn: Transaction) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
-    return transact(this.#nodes, body, options);
+  async transact<T>(body: (txn: Transaction) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
+    return transact(this.#nodes, body, checkedOptions("call", options));
   }
 
   /** The records with the prefix, in key order. With a delimiter, deeper keys collapse into groups. */
@@ -94,13 +96,13 @@ export class Client {
     return scan(this.#nodes, prefix, options);
   }
 
-  count(prefix: Bytes, options: Range & ReadOptions = {}): Promise<number> {
-    return total(this.#nodes, "count", prefix, { count: true }, options);
+  async count(prefix: Bytes, options: Range & ReadOptions = {}): Promise<number> {
+    return total(this.#nodes, "count", prefix, { count: true }, checkedOptions("count", options));
   }
 
   /** Not atomic: call it again after an error. The number omits deletes whose reply was lost. */
-  deleteAll(prefix: Bytes, options: DeleteAllOptions = {}): Promise<number> {
-    return total(this.#nodes, "deleted", prefix, { all: options.everything, ack: this.#nodes.ack }, options);
+  async deleteAll(prefix: Bytes, options: DeleteAllOptions = {}): Promise<number> {
+    return deleteAll(this.#nodes, prefix, checkedOptions("deleteAll", options));
   }
 
   /** Connects when the first event is requested, and resumes at another node without loss. Ends with `break` or the signal. */
@@ -109,23 +111,23 @@ export class Client {
   }
 
   /** Waits while the key has this version or, without one, while it is missing. Returns its state, also at the timeout. */
-  wait(key: Bytes, version?: Version, options: WaitOptions = {}): Promise<Entry | undefined> {
-    return wait(this.#nodes, key, version, options);
+  async wait(key: Bytes, version?: Version, options: WaitOptions = {}): Promise<Entry | undefined> {
+    return wait(this.#nodes, key, version, checkedOptions("wait", options));
   }
 
   /** Waits while the prefix has this ETag or, without one, while it is empty. Returns its state, also at the timeout. */
-  waitPrefix(prefix: Bytes, etag?: Version, options: WaitOptions = {}): Promise<Listing> {
-    return waitPrefix(this.#nodes, prefix, etag, options);
+  async waitPrefix(prefix: Bytes, etag?: Version, options: WaitOptions = {}): Promise<Listing> {
+    return waitPrefix(this.#nodes, prefix, etag, checkedOptions("wait", options));
   }
 
   /** A lease of 2 s to 24 h. The signal applies only to this call. */
-  lease(ttlMs: number, options: Abortable = {}): Promise<Lease> {
-    return Lease.grant(this.#nodes, ttlMs, undefined, options);
+  async lease(ttlMs: number, options: Abortable = {}): Promise<Lease> {
+    return Lease.grant(this.#nodes, ttlMs, undefined, checkedOptions("lease", options));
   }
 
   /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. The caller must release the lock. */
-  lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#nodes, key, options);
+  async lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
+    return Lock.acquire(this.#nodes, key, checkedOptions("lock", options));
   }
 
   /** Runs `body` with the lock, and releases it. A failed release is ignored, because the lock then expires. */

@@ -2,17 +2,26 @@
 import { type Bytes, fromJsonField, toBytes, toText } from "./bytes.js";
 import { fromEtag, type Version } from "./versions.js";
 
+/** Defines the field `name` or, if the data is not text, `nameBytes`. So copies and JSON have the one that can be read. */
+function defineField(target: object, name: "key" | "value", data: Bytes): void {
+  try {
+    Object.defineProperty(target, name, { value: toText(name, data), enumerable: true });
+  } catch {
+    Object.defineProperties(target, { [name]: { get: () => toText(name, data) }, [`${name}Bytes`]: { value: data, enumerable: true } });
+  }
+}
+
 /** A key as text and as bytes. */
 export class Keyed {
-  constructor(protected readonly rawKey: Bytes) {}
-
   /** Throws TypeError if the key is not UTF-8. */
-  get key(): string {
-    return toText("key", this.rawKey);
+  declare readonly key: string;
+
+  constructor(key: Bytes) {
+    defineField(this, "key", key);
   }
 
   get keyBytes(): Uint8Array {
-    return toBytes(this.rawKey);
+    return toBytes(this.key);
   }
 }
 
@@ -35,6 +44,8 @@ export interface EntryJson {
 
 /** A key with its value. */
 export class Entry extends Keyed {
+  /** Throws TypeError if the value is not UTF-8. Empty with `keysOnly`. */
+  declare readonly value: string;
   readonly version: Version;
   /** The time left, or the full TTL of the key's lease. Undefined if the key is permanent. */
   readonly ttlMs: number | undefined;
@@ -42,21 +53,17 @@ export class Entry extends Keyed {
   /** The id of the key's lease. Only reads of single keys report it. */
   readonly lease: string | undefined;
 
-  constructor(json: EntryJson, key = keyOf(json), private readonly rawValue = valueOf(json)) {
+  constructor(json: EntryJson, key = keyOf(json), value = valueOf(json)) {
     super(key);
+    defineField(this, "value", value);
     this.version = fromEtag(json.etag);
     this.ttlMs = json.ttl_ms;
     this.contentType = json.content_type;
     this.lease = json.lease;
   }
 
-  /** Throws TypeError if the value is not UTF-8. Empty with `keysOnly`. */
-  get value(): string {
-    return toText("value", this.rawValue);
-  }
-
   get valueBytes(): Uint8Array {
-    return toBytes(this.rawValue);
+    return toBytes(this.value);
   }
 }
 

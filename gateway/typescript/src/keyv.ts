@@ -3,14 +3,28 @@ import type { Client } from "./client.js";
 
 /** Use it as `new Keyv({ store: new KeyvStore(client) })`. Keyv's keys are stored as "NAMESPACE:KEY". */
 export class KeyvStore {
-  /** Keyv requires these, and sets the namespace. */
+  /** Keyv requires these. */
   readonly opts = { dialect: "distrikv", url: "" };
-  namespace?: string | undefined;
+  #namespace: string | undefined;
+  #keyvs = 0;
+  /** Of earlier Keyvs that share this store. */
+  readonly #otherPrefixes: string[] = [];
 
   constructor(private readonly client: Client) {}
 
-  /** Errors are thrown, so there are no events. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  /** Each Keyv sets it, so a shared store has the last one's. */
+  set namespace(namespace: string | undefined) {
+    if (this.#keyvs > 1 && namespace !== this.#namespace) this.#otherPrefixes.push(this.#prefix);
+    this.#namespace = namespace;
+  }
+
+  /** Each Keyv calls this once, before it sets the namespace. Errors are thrown, so there are no events. */
   on(): this {
+    this.#keyvs++;
     return this;
   }
 
@@ -31,8 +45,9 @@ export class KeyvStore {
     return this.client.delete(this.#stored(key));
   }
 
-  /** Deletes only the keys of the namespace. */
+  /** Deletes only the keys of the namespace. A shared store cannot tell which Keyv calls. */
   async clear(): Promise<void> {
+    if (this.#otherPrefixes.length > 0) throw new TypeError("Keyvs with different namespaces share this KeyvStore; give each its own");
     await this.client.deleteAll(this.#prefix);
   }
 
@@ -47,6 +62,6 @@ export class KeyvStore {
 
   /** Keyv has added the prefix, unless `useKeyPrefix` is off or there is no namespace. */
   #stored(key: string): string {
-    return key.startsWith(this.#prefix) ? key : this.#prefix + key;
+    return [this.#prefix, ...this.#otherPrefixes].some((prefix) => key.startsWith(prefix)) ? key : this.#prefix + key;
   }
 }

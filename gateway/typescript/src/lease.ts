@@ -3,6 +3,7 @@ import type { Bytes } from "./bytes.js";
 import { type Abortable, Call, type CallOptions } from "./call.js";
 import { LeaseEnded } from "./errors.js";
 import type { Nodes } from "./nodes.js";
+import { checkedOptions } from "./options.js";
 import { checkedMs, durationText, sleep, type Stopwatch } from "./time.js";
 
 /** Shares of the TTL. The margin of the second covers clocks that differ in speed (rule L3). */
@@ -48,6 +49,7 @@ export class Lease {
 
   /** Ends the lease, and so deletes its keys. The renewals stop even if this throws. */
   async revoke(options: CallOptions = {}): Promise<void> {
+    checkedOptions("call", options);
     this.stop();
     await new Call(this.#nodes, "harmless", options).run({ method: "DELETE", path: this.#path }, (reply) => reply.expect(204, 410));
   }

@@ -6,6 +6,7 @@ import { ConditionFailed, LeaseEnded, LockTimeout } from "./errors.js";
 import { Lease } from "./lease.js";
 import type { Nodes } from "./nodes.js";
 import { type Fields, ifMissing, ifVersion, op, type Operation } from "./operations.js";
+import { checkedOptions } from "./options.js";
 import { onAbort, sleep, Stopwatch, withAnySignal } from "./time.js";
 import { fromEtag, type Version } from "./versions.js";
 import { LONGEST_WAIT_MS, slices, wait, type WaitOptions, waitPath } from "./wait.js";
@@ -97,7 +98,8 @@ export class Lock {
   }
 
   /** Returns false if the lock was lost before. If it throws, the lock is freed when its lease expires. */
-  release(options: CallOptions = {}): Promise<boolean> {
+  async release(options: CallOptions = {}): Promise<boolean> {
+    checkedOptions("call", options);
     return (this.#released ??= this.#release(options));
   }
 

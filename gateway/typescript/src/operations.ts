@@ -2,6 +2,7 @@
 import { type Bytes, checkedBytes, jsonField } from "./bytes.js";
 import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
 import type { ErrorJson } from "./errors.js";
+import { checkedOptions, type WriteName } from "./options.js";
 import { checkedMs, durationText } from "./time.js";
 import { fromEtag, toEtag, type Version } from "./versions.js";
 
@@ -90,13 +91,8 @@ function checkedCondition(given: unknown): Condition {
   throw new TypeError("a condition must come from ifVersion(), ifValue(), ifExists() or ifMissing()");
 }
 
-const OPTIONS = ["condition", "ttlMs", "lease", "contentType", "min", "max", "signal", "timeoutMs", "session", "idempotencyKey"];
-
-/** Refuses unknown options, because a misspelled one would make the write unconditional or permanent. */
-function write(name: Fields["op"], key: Bytes, options: PutOptions): Fields {
-  const unknown = Object.keys(options).find((option) => !OPTIONS.includes(option));
-  if (unknown !== undefined) throw new TypeError(`unknown option "${unknown}"; writes take ${OPTIONS.join(", ")}`);
-  const { condition, ttlMs, lease, contentType } = options;
+function write(name: WriteName, key: Bytes, options: PutOptions): Fields {
+  const { condition, ttlMs, lease, contentType } = checkedOptions(name, options);
   return {
     op: name,
     key: checkedBytes("key", key),
@@ -132,7 +128,9 @@ export const op = {
   },
 
   touch(key: Bytes, options: TouchOptions): Operation<Version | undefined> {
-    return { fields: write("touch", key, options), read: (json) => (isFound(json) ? fromEtag(json.etag) : undefined) };
+    const fields = write("touch", key, options);
+    if (fields.ttl === undefined && fields.lease === undefined) throw new TypeError("a touch needs ttlMs or lease");
+    return { fields, read: (json) => (isFound(json) ? fromEtag(json.etag) : undefined) };
   },
 
   /** Tests the condition and writes nothing. */

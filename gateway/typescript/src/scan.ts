@@ -2,7 +2,9 @@
 import { type Bytes, checkedBytes, fromJsonField, type Query } from "./bytes.js";
 import { Call, type CallOptions, type ReadOptions } from "./call.js";
 import { Entry, type EntryJson, Group } from "./entry.js";
+import { BadRequest } from "./errors.js";
 import type { Nodes } from "./nodes.js";
+import { checkedOptions } from "./options.js";
 
 export interface Range {
   /** Inclusive. */
@@ -47,6 +49,7 @@ async function* pages(nodes: Nodes, field: keyof Page, prefix: Bytes, more: Quer
 }
 
 export async function* scan(nodes: Nodes, prefix: Bytes, options: ScanOptions & { delimiter?: Bytes }): AsyncGenerator<Entry | Group, void> {
+  checkedOptions("scan", options);
   const query = { reverse: options.reverse, keys_only: options.keysOnly, limit: options.pageSize, delimiter: options.delimiter };
   for await (const { items = [] } of pages(nodes, "items", prefix, query, options)) {
     for (const item of items) {
@@ -62,4 +65,10 @@ export async function total(nodes: Nodes, field: "count" | "deleted", prefix: By
   let sum = 0;
   for await (const page of pages(nodes, field, prefix, query, options)) sum += page[field] ?? 0;
   return sum;
+}
+
+export function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
+  const isBounded = [checkedBytes("prefix", prefix), options.start, options.end].some((bound) => bound !== undefined && bound.length !== 0);
+  if (!isBounded && !options.everything) throw new BadRequest("this would delete every key; confirm with { everything: true }");
+  return total(nodes, "deleted", prefix, { all: options.everything, ack: nodes.ack }, options);
 }

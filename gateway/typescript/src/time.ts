@@ -48,6 +48,18 @@ export async function withAnySignal<T>(signals: (AbortSignal | undefined)[], wor
   }
 }
 
+/** Rejects with the signal's reason as soon as it is aborted, although `work` goes on. */
+export async function unlessAborted<T>(work: T | Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  let cancel = (): void => undefined;
+  try {
+    await Promise.race([work, new Promise<void>((resolve) => (cancel = onAbort(signal, resolve)))]);
+  } finally {
+    cancel();
+  }
+  signal?.throwIfAborted();
+  return work;
+}
+
 /** Returns early if the signal is aborted. */
 export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   let wake = (): void => undefined;

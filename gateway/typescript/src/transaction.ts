@@ -8,8 +8,9 @@ import { type CallOptions, randomKey } from "./call.js";
 import { Entry, type Listing } from "./entry.js";
 import { ConditionFailed, Conflict, DistriKVError, NotACounter } from "./errors.js";
 import type { Nodes } from "./nodes.js";
-import { type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
-import { Backoff, checkedMs, Stopwatch } from "./time.js";
+import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
+import { checkedOptions } from "./options.js";
+import { Backoff, checkedMs, Stopwatch, unlessAborted } from "./time.js";
 
 /** A record as a transaction sees it. It has no version, because its writes have none yet. */
 export type Pair = Pick<Entry, "key" | "keyBytes" | "value" | "valueBytes">;
@@ -23,7 +24,7 @@ export interface Transaction {
   /** All records with the prefix, in key order. At most 1,000 may be stored. */
   scan(prefix: Bytes): Promise<Pair[]>;
   put(key: Bytes, value: Bytes, options?: PutOptions): void;
-  delete(key: Bytes): void;
+  delete(key: Bytes, options?: Conditional): void;
   /** Buffers any write or check. If its condition fails at the commit, transact() throws ConditionFailed. */
   add(operation: Operation): void;
 }
@@ -58,7 +59,7 @@ class Attempt implements Transaction {
   async run<T>(body: (txn: Transaction) => T | Promise<T>): Promise<T> {
     let result: T;
     try {
-      result = await body(this);
+      result = await unlessAborted(body(this), this.options.signal);
     } catch (error) {
       throw this.failure?.error instanceof Conflict ? this.failure.error : error;
     } finally {
@@ -69,12 +70,13 @@ class Attempt implements Transaction {
     return result;
   }
 
-  async get(key: Bytes): Promise<string | undefined> {
-    const [pair] = await this.getMany([key]);
+  async get(key: Bytes, options = {}): Promise<string | undefined> {
+    const [pair] = await this.getMany([key], options);
     return pair?.value;
   }
 
-  async getMany(keys: readonly Bytes[]): Promise<(Pair | undefined)[]> {
+  async getMany(keys: readonly Bytes[], options = {}): Promise<(Pair | undefined)[]> {
+    checkedOptions("none", options);
     const named = keys.map((key) => [toBinary(checkedBytes("key", key)), key] as const);
     const writes = named.map(([id]) => this.#writes.get(id) ?? []);
     await this.#inTurn(async () => {
@@ -90,7 +92,8 @@ class Attempt implements Transaction {
     return named.map(([id], index) => (writes[index] ?? []).reduce(applied, this.#entries.get(id)));
   }
 
-  async scan(prefix: Bytes): Promise<Pair[]> {
+  async scan(prefix: Bytes, options = {}): Promise<Pair[]> {
+    checkedOptions("none", options);
     const start = toBinary(checkedBytes("prefix", prefix));
     const writes = [...this.#writes].filter(([id]) => id.startsWith(start));
     await this.#inTurn(async () => {
@@ -108,8 +111,8 @@ class Attempt implements Transaction {
     this.add(op.put(key, value, options));
   }
 
-  delete(key: Bytes): void {
-    this.add(op.delete(key));
+  delete(key: Bytes, options?: Conditional): void {
+    this.add(op.delete(key, options));
   }
 
   add(operation: Operation): void {

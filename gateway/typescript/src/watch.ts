@@ -4,6 +4,7 @@ import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, Keyed, keyOf } from "./entry.js";
 import { DistriKVError, isTransient, Unavailable } from "./errors.js";
 import type { HttpRequest, Nodes } from "./nodes.js";
+import { checkedOptions } from "./options.js";
 import { Backoff, checkedMs, onAbort, Stopwatch } from "./time.js";
 import { fromEtag, type Version } from "./versions.js";
 
@@ -87,27 +88,28 @@ function changeOf(kind: string | undefined, data = "{}"): Change | undefined {
   }
 }
 
-function connect(nodes: Nodes, request: HttpRequest, signal: AbortSignal | undefined): Promise<ReadableStream<Uint8Array>> {
+function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<ReadableStream<Uint8Array>> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
     const { body } = reply.expect(200).response;
     if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return body;
     body?.cancel().catch(() => undefined);
     throw reply.error();
-  });
+  }, retryMs);
 }
 
 export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions): AsyncGenerator<WatchEvent, void> {
-  const { signal } = options;
+  const { signal } = checkedOptions("watch", options);
   const timeoutMs = checkedMs("reconnectTimeoutMs", options.reconnectTimeoutMs ?? RECONNECT_TIMEOUT_MS, 0);
   const prefix = [prefixes].flat().map((one) => checkedBytes("prefix", one));
   if (prefix.length === 0) throw new TypeError('a watch needs at least one prefix; "" means all keys');
   const query = { prefix, initial: options.initial, keys_only: options.keysOnly };
   let resumeToken = options.after;
-  let lost: Stopwatch | undefined;
+  let lost: Stopwatch | undefined = new Stopwatch();
   let backoff = new Backoff();
   for (;;) {
     try {
-      const stream = await connect(nodes, { method: "GET", path: "/v1/watch", query: { ...query, after: resumeToken }, isStream: true }, signal);
+      const request = { method: "GET", path: "/v1/watch", query: { ...query, after: resumeToken }, isStream: true } as const;
+      const stream = await connect(nodes, request, timeoutMs - lost.elapsedMs, signal);
       for await (const fields of fieldsOf(stream, signal)) {
         signal?.throwIfAborted();
         resumeToken = fields.get("id") ?? resumeToken;

@@ -69,7 +69,10 @@ test("bad input is refused with its cause, before anything is sent", async () =>
   const offline = connect({ fetch: () => assert.fail("sent") });
   await assert.rejects(offline.put("k", 5), /value must be a string or a Uint8Array/);
   await assert.rejects(offline.put("\ud800", "v"), /unpaired surrogate/);
-  await assert.rejects(offline.put("k", "v", { ttl: 5 }), /unknown option "ttl"/);
+  await assert.rejects(offline.deleteAll(""), /everything: true/);
+  await assert.rejects(offline.touch("k", {}), /needs ttlMs or lease/);
+  await assert.rejects(offline.increment("k", 1, { idempotencyKey: "日" }), /idempotencyKey must be printable ASCII/);
+  assert.throws(() => new kv.Client(), /options must be an object.*nodes/);
   await assert.rejects(offline.put("k", "v", { ttlMs: NaN }), RangeError);
   await assert.rejects(offline.put("k", "v", { condition: "7-1" }), /a condition must come from/);
   await assert.rejects(offline.get("k", { timeoutMs: Infinity }), RangeError);
@@ -80,6 +83,42 @@ test("bad input is refused with its cause, before anything is sent", async () =>
   assert.throws(() => connect({ nodes: "127.0.0.2:8080" }), /must be a URL/);
   assert.throws(() => connect({ nodes: [] }), /at least one URL/);
   assert.throws(() => connect({ token: "secret" }), /needs an https URL/);
+});
+
+test("every call refuses an option that it does not take, by name", async () => {
+  const offline = connect({ fetch: () => assert.fail("sent") });
+  const [lease, lock] = await Promise.all([client.lease(60_000), client.lock("options", { ttlMs: 60_000 })]);
+  const txn = await offline.transact((given) => given);
+  const calls = [
+    [offline, "get", "idempotencyKey", "k"], [offline, "getEntry", "condition", "k"], [offline, "getMany", "limit", []],
+    [offline, "put", "min", "k", "v"], [offline, "delete", "ttlMs", "k"], [offline, "increment", "lease", "k", 1], [offline, "touch", "ttl", "k"],
+    [offline, "execute", "atomic", []], [offline, "executeAtomically", "condition", []], [offline, "transact", "idempotencyKey", assert.fail],
+    [offline, "scan", "limit", "p"], [offline, "count", "delimiter", "p"], [offline, "deleteAll", "from", "p"], [offline, "watch", "timeoutMs", "p"],
+    [offline, "wait", "timeout", "k", undefined], [offline, "waitPrefix", "timeout", "p", undefined], [offline, "lease", "key", 2000],
+    [offline, "lock", "ttl", "k"], [offline, "withLock", "ttl", "k", assert.fail], [lease, "revoke", "timeout"], [lock, "release", "timeout"],
+    [op, "put", "idempotencyKey", "k", "v"], [txn, "delete", "ttlMs", "k"], [txn, "get", "fromReplica", "k"], [txn, "scan", "limit", "p"],
+  ];
+  try {
+    for (const [target, method, option, ...before] of calls) {
+      const call = async (options) => (await target[method](...before, options)).next?.();
+      await assert.rejects(call({ [option]: 1 }), { name: "TypeError", message: new RegExp(`unknown option "${option}"`) }, method);
+      await assert.rejects(call(5000), /options must be an object, not Number/, method);
+    }
+    assert.throws(() => connect({ timeout: 1 }), /unknown option "timeout"/);
+    assert.equal(lock.held(), true);
+  } finally {
+    await Promise.all([lease.revoke(), lock.release()]);
+  }
+});
+
+test("a copy of an entry has its key and value", async () => {
+  const bytes = Uint8Array.of(255);
+  await client.execute([op.put("copied", "text"), op.put(bytes, bytes)]);
+  const [text, binary] = await client.getMany([Buffer.from("copied"), bytes]);
+  for (const copy of [{ ...text }, structuredClone(text), JSON.parse(JSON.stringify(text))]) {
+    assert.deepEqual([copy.key, copy.value, copy.version], ["copied", "text", text.version]);
+  }
+  for (const copy of [{ ...binary }, structuredClone(binary)]) assert.deepEqual([copy.keyBytes, copy.valueBytes], [bytes, bytes]);
 });
 
 // ---- retries
@@ -164,6 +203,14 @@ test("concurrent reads of a transaction see one state", async () => {
   assert.deepEqual(seen, [["new", "new"]]);
 });
 
+test("an aborted transaction rejects, whether or not its function returns", async () => {
+  for (const result of ["done", new Promise(() => undefined)]) {
+    const controller = new AbortController();
+    const body = () => (controller.abort("enough"), result);
+    await assert.rejects(client.transact(body, { signal: controller.signal }), (reason) => reason === "enough");
+  }
+});
+
 test("a transaction cannot be used after its function", async () => {
   const txn = await client.transact((given) => given);
   assert.throws(() => txn.put("k", "v"), /has ended/);
@@ -210,6 +257,15 @@ test("a watch begins with the present records, follows several prefixes, and tel
 test("a watch gives up on a lasting refusal, or without a node", async () => {
   await assert.rejects(connect({ fetch: refusal(401, "unauthenticated") }).watch("").next(), kv.Unauthenticated);
   await assert.rejects(connect({ nodes: deadUrl, timeoutMs: 50 }).watch("", { reconnectTimeoutMs: 0 }).next(), kv.Unavailable);
+});
+
+test("a watch starts no attempt after reconnectTimeoutMs", async (t) => {
+  const { now } = Date;
+  let attempts = 0;
+  t.mock.method(Date, "now", () => now() + attempts * 20_000);
+  const down = connect({ timeoutMs: 300_000, fetch: () => (attempts++, refusal(503, "unavailable")()) });
+  await assert.rejects(down.watch("", { reconnectTimeoutMs: 59_000 }).next(), kv.Unavailable);
+  assert.equal(attempts, 3);
 });
 
 test("a wait returns the state after a change, or at its timeout", async () => {

@@ -20,6 +20,17 @@ test.it("a key expires in the cluster", async ({ expect }) => {
   expect((await client.getEntry("ttl:k")).ttlMs).toBeGreaterThan(300_000);
 });
 
+test.it("Keyvs that share a store keep their own keys, and cannot clear each other's", async ({ expect }) => {
+  const shared = store();
+  const [first, second] = ["first", "second"].map((namespace) => new Keyv({ store: shared, namespace }));
+  const errors = [];
+  first.on("error", ({ message }) => errors.push(message));
+  await Promise.all([first.set("k", 1), second.set("k", 2)]);
+  await first.clear();
+  expect(errors.join()).toMatch(/give each its own/);
+  expect([await client.count("first:k"), await first.get("k"), await second.get("k")]).toEqual([1, 1, 2]);
+});
+
 test.it("without a namespace, clear() deletes only Keyv's keys", async ({ expect }) => {
   const keyv = new Keyv({ store: store(), namespace: undefined });
   await Promise.all([keyv.set("mine", 1), client.put("theirs", "2")]);

@@ -19,7 +19,7 @@ sys.path.append(str(HERE.parents[1] / "system"))
 
 from manual import Page  # noqa: E402
 from nodes import PATIENCE_S, ROOT, Cluster  # noqa: E402
-from system_test import SystemTest  # noqa: E402
+from system_test import RING, SystemTest  # noqa: E402
 
 MANUAL = Page(ROOT / "gateway/docs/typescript.md")
 
@@ -35,6 +35,11 @@ class Package(SystemTest):
         # The linter takes as long as the other tests together, so it runs beside them.
         shutil.copytree(ROOT / "gateway/typescript", cls.folder / "sources")
         cls.lint = cls.enterClassContext(ThreadPoolExecutor()).submit(cls.output, "eslint", "--max-warnings=0", "sources/src")
+        # For all tests that kill no node. They use different keys.
+        cls.shared = Cluster(pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory())), RING, ("a", "b", "c"))
+        cls.addClassCleanup(cls.shared.close)
+        cls.shared.start(*cls.shared.first_nodes)
+        cls.shared.wait_ready(*cls.shared.first_nodes)
 
     @classmethod
     def output(cls, *command: str | pathlib.Path, cluster: Cluster | None = None) -> str:
@@ -52,9 +57,8 @@ class Package(SystemTest):
 
     def test_the_examples_of_the_manual_print_what_it_says(self) -> None:
         """The later examples continue the first one. A comment after console.log() is its output."""
-        cluster = self.cluster()
         [hello], program = MANUAL.examples(), "".join(MANUAL.blocks("js"))
-        (self.folder / "hello.mjs").write_text(program.replace("127.0.0.", cluster.network))
+        (self.folder / "hello.mjs").write_text(program.replace("127.0.0.", self.shared.network))
         self.assertEqual(self.output(*hello.command.split()).splitlines(),
                          hello.output.splitlines() + re.findall(r"(?m)^console\.log.*; // (.*)", program))
 
@@ -63,7 +67,8 @@ class Package(SystemTest):
         self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "nodenext", "manual.ts")
 
     def test_the_client(self) -> None:
-        self.output("node", "client.test.js", cluster=self.cluster())
+        self.addCleanup(self.print_logs, self.shared)
+        self.output("node", "client.test.js", cluster=self.shared)
 
     def test_a_failover(self) -> None:
         cluster = self.cluster()
@@ -77,7 +82,7 @@ class Package(SystemTest):
         tarball = self.output("npm", "pack", "--silent", "--prefer-offline", "@keyv/test-suite@2.1.2").strip()
         self.output("tar", "--extract", "--strip-components=1", "--file", tarball, "--directory", suite)
         # Retries, because the suite expects a read within 1 s of a write.
-        self.output("vitest", "run", "--retry=3", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.cluster())
+        self.output("vitest", "run", "--retry=3", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.shared)
 
 
 if __name__ == "__main__":
