@@ -19,6 +19,7 @@ class OperatorTest(ScriptedTest):
         shown = json.loads(self.distrikv("status", "--json").stdout)
         self.assertEqual(shown["shards"], [{"name": "city", "served": True, "primary": "alpha", "epoch": 5,
                                             "in_sync": ["beta"], "weight": 1, "slot_count": 16384, "writable": True,
+                                            "leases": {"count": 0, "attached_keys": 0, "expired": 0},
                                             "transactions": {"commits": 0, "restarts": 0, "pending": 0, "locked": []},
                                             "replicas": [{"node": "beta", "sync": "in_sync", "lag_events": 0},
                                                          {"node": "gamma", "sync": "behind", "lag_events": 0}]}])
