@@ -71,7 +71,8 @@ class Holders:
         """On a healed cluster. Both faults have had their effect, and then each holder still gets the lock."""
         eventually(lambda: self._faults >= 2 and self._journal.counts["fenced out"], "a paused holder is fenced out, and another killed")
         self._calm_until, before = float("inf"), self._updates.copy()
-        eventually(lambda: all(self._updates[kind] > before[kind] for kind in KINDS), f"each holder updates the counter after {before}")
+        for kind in KINDS:
+            eventually(lambda: self._updates[kind] > before[kind], f"the {kind} holder updates the counter again")
         self._stop.set()
         while any(thread.is_alive() for thread in self._threads):
             for process in list(self._running.values()):

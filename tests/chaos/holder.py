@@ -64,12 +64,22 @@ def library_lock(door: doors.Door) -> Held:
     call(lock.release)
 
 
+def connected(connect: Callable[[str], doors.Door]) -> doors.Door:
+    """A door has one seed, which may have moved away for good. After its first answer it knows all nodes."""
+    while True:
+        door = connect(f"{random.choice(ask_parent('hosts').split())}:7001")
+        with contextlib.suppress(Failed):
+            if call(door.one, {"op": "get", "key": LOCK.encode()}).code in ("ok", "not_found"):
+                return door
+        door.close()
+
+
 def main(kind: str, driver: str) -> None:
     lock = curl_lock
     if kind != "curl":
         connect = {"python": lambda node: doors.Python(node, TIMEOUT_S), "asyncio": lambda node: doors.Asyncio(node, TIMEOUT_S),
                    "c++": lambda node: clients.Cpp(node, driver)}[kind]
-        lock = functools.partial(library_lock, connect(f"{random.choice(ask_parent('hosts').split())}:7001"))
+        lock = functools.partial(library_lock, connected(connect))
     while True:
         try:
             with lock() as (token, is_held):
