@@ -95,7 +95,8 @@ class Machines(Cluster):
 
     def join(self, node: str, *through: str) -> None:
         with self.lock:
-            super().join(node, *through)
+            # An empty node cannot know which cluster is meant.
+            super().join(node, *([other for other in through if other != self.taken_over] or self.running()))
             self._may_refuse.add(self.processes[node])  # the cluster may be unable to add a node now
 
     def revive(self, node: str, by_join: bool = False) -> None:
