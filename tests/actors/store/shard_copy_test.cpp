@@ -142,7 +142,8 @@ TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
   apply(EventType::put, 0, kStored);  // overwrites
   EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), kStored, kStored * 0.1);
   apply(EventType::put, kStored, 2 * kStored);
-  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), 2 * kStored, kStored * 0.3);
+  // The estimate looks up 128 keys, which differ in each process. This allows for seven standard deviations.
+  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), 2 * kStored, kStored * 0.62);
 }
 
 struct ForewarnedStore : LargeStore {
