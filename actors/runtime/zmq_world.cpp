@@ -47,6 +47,7 @@ class ZmqWorld::Impl {
   void spawn(std::vector<PlacedActor> actors);
   Result<void> start();
   void retire(const std::vector<Address>& leaving);
+  void host(HostedLoop* loop);
   void announce_stop();
   void stop();
 
@@ -225,6 +226,11 @@ void ZmqWorld::Impl::join(Homes& homes) {
   homes.clear();
 }
 
+void ZmqWorld::Impl::host(HostedLoop* loop) {
+  const std::lock_guard lock(changing_);
+  if (state_ == State::running) order_all(1, [loop](runtime::ActorThread& main) { main.host(loop); });
+}
+
 void ZmqWorld::Impl::announce_stop() {
   const std::lock_guard lock(changing_);
   if (state_ != State::running) return;
@@ -267,6 +273,8 @@ void ZmqWorld::spawn(const std::string& thread, const Address& address, std::uni
 Result<void> ZmqWorld::start() { return impl_->start(); }
 
 void ZmqWorld::retire(const std::vector<Address>& actors) { impl_->retire(actors); }
+
+void ZmqWorld::host(HostedLoop* loop) { impl_->host(loop); }
 
 void ZmqWorld::announce_stop() { impl_->announce_stop(); }
 

@@ -29,6 +29,7 @@
 namespace dkv {
 
 class AccessControl;
+class HostedLoop;
 
 inline constexpr const char* kMainThread = "main";
 
@@ -116,6 +117,10 @@ class ZmqWorld {
   /// Binds the sockets, starts the threads, and returns once every actor has started and has its first
   /// topology. Errors: in_use (an address that is taken), bad_request (one that cannot be bound).
   Result<void> start();
+
+  /// Runs `loop` on the main thread, in place of any other; null runs none. Returns once that holds. Call it
+  /// after start(), from any thread but an actor's. After stop() no loop runs.
+  void host(HostedLoop* loop);
 
   /// Tells the members that stop() will follow, so that nobody waits for them when they are gone.
   void announce_stop();

@@ -148,7 +148,9 @@ class RunningNode final : public Node {
     if (!setup_.security.access())
       foreign_.emplace(
           self_.id, [this] { return known(); }, identity_);
-    http_.emplace(http_options(self_, setup_, foreign_), coordinator_);
+    HttpServerOptions http = http_options(self_, setup_, foreign_);
+    http.run_loop = [this](HostedLoop* loop) { world_.host(loop); };
+    http_.emplace(std::move(http), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;

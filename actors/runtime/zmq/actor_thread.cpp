@@ -114,7 +114,8 @@ bool ActorThread::may_end() {
 }
 
 void ActorThread::turn() {
-  wait();
+  const bool is_hosted_readable = wait();
+  if (hosted_ != nullptr) hosted_->before_turn(is_hosted_readable);
   now_ = boot_now();
   run_timers();
   const auto orders = gather();
@@ -124,13 +125,19 @@ void ActorThread::turn() {
   now_ = boot_now();
   hand_over();
   end_turn();
+  if (hosted_ != nullptr) hosted_->after_turn();
 }
 
-void ActorThread::wait() {
+/// Whether the hosted loop has input.
+bool ActorThread::wait() {
   awaited_.clear();
   if (ports_ != nullptr) ports_->add_awaited(awaited_);
   if (watch_port_ != nullptr) awaited_.push_back(&watch_port_->awaited());
-  wait_for(inbox_, awaited_, patience());
+  const std::chrono::nanoseconds own = patience();
+  if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
+  const std::chrono::nanoseconds hosted = hosted_->patience();
+  return wait_for(inbox_, awaited_, hosted_->descriptor(),
+                  own < 0ns || hosted < 0ns ? std::max(own, hosted) : std::min(own, hosted));
 }
 
 /// How long to wait for messages. Negative: for ever.

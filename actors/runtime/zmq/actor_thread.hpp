@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/runtime/hosted_loop.hpp"
 #include "actors/runtime/zmq/inbox.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -51,6 +52,8 @@ class ActorThread {
   void welcome(std::vector<PlacedActor> actors);
   /// Destroys those of `leaving` that live here.
   void dismiss(const std::vector<Address>& leaving);
+  /// Runs `loop` around each turn from now on. Null: none.
+  void host(HostedLoop* loop) { hosted_ = loop; }
   /// Ends run().
   void stop();
 
@@ -71,7 +74,7 @@ class ActorThread {
   };
 
   void turn();
-  void wait();
+  bool wait();
   std::chrono::milliseconds patience() const;
   void run_timers();
   std::vector<Inbox::Order> gather();
@@ -97,6 +100,7 @@ class ActorThread {
   Inbox inbox_;
   std::unique_ptr<Ports> ports_;
   std::unique_ptr<WatchPort> watch_port_;
+  HostedLoop* hosted_ = nullptr;
   std::vector<Awaited*> awaited_;
 
   std::vector<Envelope> queue_;  // for actors of this thread; those before next_ are done

@@ -16,21 +16,28 @@ bool Awaited::has_event() {
   return !is_idle_;
 }
 
-void wait_for(Inbox& inbox, const std::vector<Awaited*>& all, std::chrono::milliseconds timeout) {
-  if (!inbox.rings()) timeout = std::chrono::milliseconds::zero();
-  std::vector<pollfd> descriptors;
-  descriptors.reserve(all.size() + 1);
+bool wait_for(Inbox& inbox, const std::vector<Awaited*>& all, int other, std::chrono::nanoseconds timeout) {
+  using namespace std::chrono_literals;
+  thread_local std::vector<pollfd> descriptors;
+  descriptors.clear();
   for (Awaited* one : all) {
     one->is_ready_ = one->has_event();
-    if (one->is_ready_) timeout = std::chrono::milliseconds::zero();
+    if (one->is_ready_) timeout = 0ns;
     descriptors.push_back({one->descriptor_, POLLIN, 0});
   }
   descriptors.push_back({inbox.descriptor(), POLLIN, 0});
-  if (::poll(descriptors.data(), descriptors.size(), static_cast<int>(timeout.count())) <= 0) return;
-  if (descriptors.back().revents != 0) inbox.hush();
+  descriptors.push_back({other, POLLIN, 0});
+  const bool sleeps = timeout != 0ns && inbox.rings();
+  const timespec limit = sleeps ? timespec{timeout / 1s, (timeout % 1s).count()} : timespec{};
+  const int count =
+      ::ppoll(descriptors.data(), descriptors.size(), sleeps && timeout < 0ns ? nullptr : &limit, nullptr);
+  if (sleeps) inbox.awake();
+  if (count <= 0) return false;
+  if (descriptors[all.size()].revents != 0) inbox.hush();
   for (std::size_t i = 0; i < all.size(); ++i) {
     if (descriptors[i].revents != 0) all[i]->is_ready_ = true;
   }
+  return descriptors.back().revents != 0;
 }
 
 }  // namespace dkv::runtime

@@ -24,7 +24,8 @@ class Awaited {
   void touched() { is_idle_ = false; }
 
  private:
-  friend void wait_for(Inbox& inbox, const std::vector<Awaited*>& all, std::chrono::milliseconds timeout);
+  friend bool wait_for(Inbox& inbox, const std::vector<Awaited*>& all, int other,
+                       std::chrono::nanoseconds timeout);
   bool has_event();
 
   zmq::socket_t* socket_;
@@ -33,7 +34,8 @@ class Awaited {
   bool is_ready_ = false;
 };
 
-/// Until something is in the inbox, a socket is ready, or the time is over. A negative one: for ever.
-void wait_for(Inbox& inbox, const std::vector<Awaited*>& all, std::chrono::milliseconds timeout);
+/// Until something is in the inbox, a socket is ready, the descriptor `other` is readable, or the time is
+/// over. A negative time is for ever, and a negative descriptor is none. Returns whether `other` is readable.
+bool wait_for(Inbox& inbox, const std::vector<Awaited*>& all, int other, std::chrono::nanoseconds timeout);
 
 }  // namespace dkv::runtime

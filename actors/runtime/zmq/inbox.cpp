@@ -28,7 +28,6 @@ void Inbox::post(Order order) { add(orders_, std::move(order)); }
 
 std::vector<Inbox::Order> Inbox::take(std::vector<Envelope>& arrived) {
   const std::lock_guard lock(mutex_);
-  is_asleep_ = false;
   if (arrived.empty()) {
     arrived.swap(waiting_);
   } else {
@@ -42,6 +41,11 @@ bool Inbox::rings() {
   const std::lock_guard lock(mutex_);
   is_asleep_ = waiting_.empty() && orders_.empty();
   return is_asleep_;
+}
+
+void Inbox::awake() {
+  const std::lock_guard lock(mutex_);
+  is_asleep_ = false;
 }
 
 void Inbox::hush() const {

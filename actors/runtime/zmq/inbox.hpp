@@ -29,8 +29,9 @@ class Inbox {
   // From its own:
   /// Adds what has come to `arrived`, and returns the orders.
   std::vector<Order> take(std::vector<Envelope>& arrived);
-  /// False: there is something. Otherwise the descriptor is readable as soon as there is, until hush().
+  /// False: there is something. Otherwise the descriptor is readable as soon as there is, until awake().
   bool rings();
+  void awake();
   int descriptor() const { return bell_.get(); }
   void hush() const;
 

@@ -39,7 +39,7 @@ KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& req
   asked->amount = operation.amount;
   if (const auto fits = check(operation, options_.max_value_bytes); !fits) {
     if (!may_wait && shard_names_.are_old()) return {};
-    shard_names_.refresh_if_old();
+    if (may_wait) shard_names_.refresh_if_old();
     return {.answer = failure(OperationResult::failed(fits.error().code, fits.error().message), *asked)};
   }
   asked->forward = asked->forward || options_.forwards || request.fields.is_stream;

@@ -57,6 +57,7 @@ std::string_view reason(int status) {
 
 /// The order of a std::multimap that does not tell upper case from lower, which is httplib's.
 bool comes_before(std::string_view a, std::string_view b) {
+  if (const int first = (a.front() | 0x20) - (b.front() | 0x20); first != 0) return first < 0;  // letters
   const int order = ::strncasecmp(a.data(), b.data(), std::min(a.size(), b.size()));
   return order < 0 || (order == 0 && a.size() < b.size());
 }
@@ -105,7 +106,9 @@ void append_answer(const Answer& answer, bool head_only, std::string_view connec
   const std::string length = std::to_string(answer.body.size());
   std::array<Header, kMaxHeaders> headers;
   std::size_t count = 0;
-  std::size_t bytes = 64 + (head_only ? 0 : answer.body.size());
+  const std::string status = std::to_string(answer.status);
+  const std::string_view phrase = reason(answer.status);
+  std::size_t bytes = std::string_view("HTTP/1.1  \r\n\r\n").size() + status.size() + phrase.size();
   const auto add = [&](std::string_view name, std::string_view value) {
     if (count == headers.size()) return;
     auto place = count++;
@@ -120,12 +123,17 @@ void append_answer(const Answer& answer, bool head_only, std::string_view connec
   if (!answer.content_type.empty()) add("Content-Type", answer.content_type);
   add("Date", date);
   for (const auto& [name, value] : answer.headers) add(name, value);
-  output.reserve(output.size() + bytes);
-  output.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
-  output.append(reason(answer.status)).append("\r\n");
-  for (std::size_t i = 0; i < count; ++i)
-    output.append(headers[i].first).append(": ").append(headers[i].second).append("\r\n");
-  output.append("\r\n");
+  // One resize and plain copies: an append for each piece would cost as much as the lookup of the key.
+  const std::size_t begin = output.size();
+  output.reserve(begin + bytes + (head_only ? 0 : answer.body.size()));
+  output.resize(begin + bytes);
+  char* next = output.data() + begin;
+  const auto put = [&next](auto... pieces) {
+    ((next = std::ranges::copy(std::string_view(pieces), next).out), ...);
+  };
+  put("HTTP/1.1 ", std::string_view(status), " ", phrase, "\r\n");
+  for (std::size_t i = 0; i < count; ++i) put(headers[i].first, ": ", headers[i].second, "\r\n");
+  put("\r\n");
   if (!head_only) output.append(answer.body);
 }
 

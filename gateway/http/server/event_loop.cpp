@@ -5,7 +5,8 @@
 #include <cerrno>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <span>
+#include <poll.h>
+#include <sched.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <system_error>
@@ -38,26 +39,16 @@ constexpr std::size_t kMostReads = 64;
 constexpr std::chrono::milliseconds kReadWindow{5};
 /// How often a secure node looks for changed users while requests wait.
 constexpr std::chrono::milliseconds kWaitReview{250};
-/// How often the sockets are looked at before requests that have come are handed on.
-constexpr int kMostRounds = 8;
+/// After so long the loop leaves its thread to the actors, so that a flood of requests cannot delay leases.
+constexpr std::chrono::milliseconds kSlice{1};
 
 /// Writes wait so long for others that are likely to come: those of clients whose last ones were answered
 /// together. One sync of the disk is then for all of them.
 constexpr std::chrono::microseconds kGatherTime{100};
 
-/// As epoll_wait, but for less than a millisecond too. Negative: for ever.
-int wait_for_events(int epoll, std::span<epoll_event> events, std::chrono::nanoseconds time) {
-  const auto size = static_cast<int>(events.size());
-  // Linux before 5.11 lacks the call (ENOSYS), and older container runtimes forbid it (EPERM).
-  thread_local bool has_pwait2 = true;
-  if (has_pwait2) {
-    const timespec limit{time.count() / 1'000'000'000, time.count() % 1'000'000'000};
-    const int count = ::epoll_pwait2(epoll, events.data(), size, time < 0ns ? nullptr : &limit, nullptr);
-    if (count >= 0 || errno == EINTR) return count;
-    has_pwait2 = false;
-  }
-  const auto ms = time < 0ns ? -1 : std::chrono::ceil<std::chrono::milliseconds>(time).count();
-  return ::epoll_wait(epoll, events.data(), size, static_cast<int>(ms));
+unsigned usable_processors() {
+  cpu_set_t usable;
+  return ::sched_getaffinity(0, sizeof usable, &usable) == 0 ? static_cast<unsigned>(CPU_COUNT(&usable)) : 1;
 }
 
 /// False when the system has no memory for it.
@@ -80,10 +71,11 @@ EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Ba
                      ToWorker to_worker)
     : listener_(listener),
       shared_(shared),
-      options_(options),
+      options_(std::move(options)),
       api_(api),
       backend_(backend),
       to_worker_(std::move(to_worker)),
+      busy_poll_(usable_processors()),
       responder_(api, shared) {
   const bool watches = watch(epoll_.get(), EPOLL_CTL_ADD, listener_.get(), EPOLLIN) &&
                        watch(epoll_.get(), EPOLL_CTL_ADD, mailbox_.bell(), EPOLLIN | EPOLLET);
@@ -93,50 +85,69 @@ EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Ba
 EventLoop::~EventLoop() { end(); }
 
 void EventLoop::start() {
-  thread_ = std::thread([this] { run(); });
+  if (options_.run_loop) {
+    options_.run_loop(this);
+  } else {
+    thread_ = std::thread([this] { run(); });
+  }
+  runs_ = true;
 }
 
 void EventLoop::stop() {
-  // Here, so that nobody can connect any more when this returns; the thread closes it.
-  if (thread_.joinable() && !std::exchange(was_stopped_, true)) ::shutdown(listener_.get(), SHUT_RDWR);
+  // Here, so that nobody can connect any more when this returns; the loop closes it.
+  if (runs_ && !std::exchange(was_stopped_, true)) ::shutdown(listener_.get(), SHUT_RDWR);
   mailbox_.stop();
 }
 
 void EventLoop::end() {
-  if (!thread_.joinable()) return;
+  if (!runs_) return;
   stop();
+  runs_ = false;
+  if (options_.run_loop) options_.run_loop(nullptr);
   mailbox_.end();
-  thread_.join();
+  thread_.joinable() ? thread_.join() : run();
 }
 
-// ---- the thread ----
+// ---- the loop ----
 
+/// Without a host.
 void EventLoop::run() {
-  int rounds = 0;
   while (!ends_) {
-    const bool something_came = wait();
-    const auto now = Clock::now();
-    expire(now);
-    resume_accepting(now);
-    // More may have come meanwhile: fewer and larger batches cost every thread less.
-    const bool gathers = something_came && questions_.size() + waiting_reads_.size() < kMostReads;
-    if (gathers && ++rounds < kMostRounds) continue;
-    rounds = 0;
-    submit();
+    const std::chrono::nanoseconds time = patience();
+    const timespec limit{time / 1s, (time % 1s).count()};
+    pollfd input{descriptor(), POLLIN, 0};
+    before_turn(::ppoll(&input, 1, time < 0ns ? nullptr : &limit, nullptr) > 0);
+    after_turn();
   }
 }
 
-/// Whether anything has happened on a socket.
-bool EventLoop::wait() {
-  std::array<epoll_event, 256> events;
-  const int count = wait_for_events(epoll_.get(), events, patience());
+void EventLoop::before_turn(bool is_readable) {
+  const auto now = Clock::now();
   read_mail();
-  for (const int fd : std::exchange(next_turn_, {})) on_events(fd, 0);
+  if (is_readable) read_events(now);
+  serve_due(now + kSlice);
+  resume_accepting(now);
+  submit();
+}
+
+void EventLoop::after_turn() {
+  read_mail();
+  const auto now = Clock::now();
+  answer_replies(now + kSlice);
+  expire(now);
+  submit();
+}
+
+void EventLoop::read_events(Clock::time_point now) {
+  std::array<epoll_event, 256> events;
+  const int count = ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), 0);
+  bool has_connections = false;
   for (int i = 0; i < count; ++i) {
     const auto& event = events[static_cast<std::size_t>(i)];
-    event.data.fd == listener_.get() ? accept_all() : on_events(event.data.fd, event.events);
+    event.data.fd == listener_.get() ? void(has_connections = true) : on_events(event.data.fd, event.events);
   }
-  return count > 0;
+  if (!due_.empty()) busy_poll_.received(now);
+  if (has_connections) accept_all();
 }
 
 /// Until the next deadline.
@@ -148,7 +159,12 @@ std::chrono::nanoseconds EventLoop::patience() {
   if (!waiting_reads_.empty()) until = std::min(until, read_window_ends_);
   if (!waiting_batches_.empty()) until = std::min(until, refuses_batches_at_);
   if (shared_.access != nullptr && shared_.waits != 0) until = std::min(until, Clock::now() + kWaitReview);
-  if (!next_turn_.empty() || may_submit() || !mailbox_.may_sleep()) return 0ns;
+  if (!due_.empty() || !replies_.empty() || may_submit()) return 0ns;
+  if (busy_poll_.polls(Clock::now())) {
+    ::sched_yield();  // the client may be waiting for this processor
+    return 0ns;
+  }
+  if (!mailbox_.may_sleep()) return 0ns;
   if (until == Clock::time_point::max()) return -1ns;
   return std::clamp<std::chrono::nanoseconds>(until - Clock::now(), 0ns, 1min);
 }
@@ -157,7 +173,7 @@ void EventLoop::read_mail() {
   mailbox_.read(mail_);
   const std::uint64_t generation = shared_.access != nullptr ? shared_.access->generation() : 0;
   if (std::exchange(reviewed_generation_, generation) != generation) review_waits();
-  for (auto& reply : mail_.replies) answer(std::move(reply));
+  std::move(mail_.replies.begin(), mail_.replies.end(), std::back_inserter(replies_));
   mail_.replies.clear();
   for (const std::uint64_t watch : mail_.news) on_news(watch);
   mail_.news.clear();
@@ -169,7 +185,18 @@ void EventLoop::read_mail() {
   }
   mail_.connections.clear();
   if (!std::exchange(ends_, mail_.ends) && ends_) {
+    answer_replies(Clock::time_point::max());
     while (!busy_.empty()) busy_.front().question != 0 ? give_up(busy_.begin()) : void(let_go(busy_.begin()));
+  }
+}
+
+void EventLoop::answer_replies(Clock::time_point until) {
+  while (!replies_.empty()) {
+    answer(std::move(replies_.front()));
+    replies_.pop_front();
+    const auto now = Clock::now();
+    busy_poll_.answered(now);
+    if (now >= until) return;
   }
 }
 
@@ -277,10 +304,29 @@ void EventLoop::on_events(int fd, std::uint32_t events) {
   if (events == EPOLLOUT && held->awaits == Wait::For::input) return;
   if ((events & ~std::uint32_t{EPOLLOUT}) != 0)
     held->connection->expect_input((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
-  const bool is_only_input = events != 0 && (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
+  const bool is_only_input = (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
   if (is_only_input && held->awaits == Wait::For::output) return;
-  if (held->question == 0) return serve(held, false);
-  if (held->waiting != nullptr && held->connection->has_ended()) review_wait(held);
+  make_due(*held);
+}
+
+void EventLoop::make_due(Held& held) {
+  if (!std::exchange(held.is_due, true)) due_.push_back(held.connection->fd());
+}
+
+/// Those that become due again meanwhile wait for the next slice.
+void EventLoop::serve_due(Clock::time_point until) {
+  for (std::size_t count = due_.size(); count > 0; --count) {
+    const auto found = held_.find(due_.front());
+    due_.pop_front();
+    if (found == held_.end() || !std::exchange(found->second->is_due, false)) continue;  // it has left
+    const auto held = found->second;
+    if (held->question == 0) {
+      serve(held, false);
+    } else if (held->waiting != nullptr && held->connection->has_ended()) {
+      review_wait(held);
+    }
+    if (count > 1 && Clock::now() >= until) return;
+  }
 }
 
 void EventLoop::serve(List::iterator held, bool timed_out) {
@@ -297,7 +343,7 @@ void EventLoop::settle(List::iterator held, const Wait& wait) {
     case Wait::For::thread:
       return to_worker_(let_go(held), false);
     case Wait::For::turn:
-      next_turn_.push_back(held->connection->fd());
+      make_due(*held);
       return await(held, Clock::time_point::max(), false);
     case Wait::For::input:
     case Wait::For::output:

@@ -1,6 +1,7 @@
-// The thread that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
+// The loop that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
 // requests, hands keys and batches to the backend many at a time, and writes the answers when the replies
 // have come. What has to wait for something else, or is large, goes to a worker and comes back.
+// In a node it runs on the router's thread, in slices of about a millisecond.
 // It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
 // On a secure node, connections that have not authenticated go first once they hold a tenth of the limit.
 //
@@ -19,12 +20,14 @@
 #include <vector>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/hosted_loop.hpp"
+#include "gateway/http/server/busy_poll.hpp"
 #include "gateway/http/server/mailbox.hpp"
 #include "gateway/http/server/responder.hpp"
 
 namespace dkv::http {
 
-class EventLoop {
+class EventLoop final : private HostedLoop {
  public:
   /// Takes a connection that the loop does not serve now; `timed_out`: its deadline has passed.
   using ToWorker = std::function<void(ConnectionPtr, bool timed_out)>;
@@ -32,13 +35,14 @@ class EventLoop {
   struct Options {
     std::size_t max_connections = 10'000;
     std::chrono::milliseconds call_timeout{5'000};  // for the backend's reply
+    std::function<void(HostedLoop*)> run_loop{};    // see HttpServerOptions
   };
 
   /// Owns `listener`, a listening, non-blocking socket. Throws std::system_error when the system has no
   /// descriptors left.
   EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend, ToWorker to_worker);
   /// end()
-  ~EventLoop();
+  ~EventLoop() override;
 
   /// From here on `to_worker` is called. Throws std::system_error when the system has no threads left.
   void start();
@@ -51,7 +55,7 @@ class EventLoop {
   /// Has the listener and every connection closed that has no request under way, the others after their
   /// answers. Never waits. Idempotent; one thread at a time.
   void stop();
-  /// stop(), and ends the thread: who still waits for a reply is told that there is none. Idempotent.
+  /// stop(), and ends the loop: who still waits for a reply is told that there is none. Idempotent.
   void end();
 
  private:
@@ -62,6 +66,7 @@ class EventLoop {
     std::uint64_t read_window = 0;  // it counts in reads_ while this is the current one
     bool is_passed_on = false;
     bool is_idle = false;
+    bool is_due = false;  // in due_
     Wait::For awaits = Wait::For::input;
     std::uint64_t stranger = 0;  // its key in strangers_
     Waiting* waiting = nullptr;  // the connection's, until the request is answered
@@ -74,10 +79,15 @@ class EventLoop {
     ByteBudget::Share operations;  // of Shared::bodies
   };
 
+  int descriptor() const override { return epoll_.get(); }
+  std::chrono::nanoseconds patience() override;
+  void before_turn(bool is_readable) override;
+  void after_turn() override;
   void run();
-  bool wait();
-  std::chrono::nanoseconds patience();
+  void read_events(Clock::time_point now);
+  void serve_due(Clock::time_point until);
   void read_mail();
+  void answer_replies(Clock::time_point until);
 
   void accept_all();
   bool accept_one();
@@ -90,6 +100,7 @@ class EventLoop {
   ConnectionPtr let_go(List::iterator held);
   void await(List::iterator held, Clock::time_point deadline, bool is_idle);
   void on_events(int fd, std::uint32_t events);
+  void make_due(Held& held);
   void serve(List::iterator held, bool timed_out);
   void settle(List::iterator held, const Wait& wait);
   void expire(Clock::time_point now);
@@ -132,10 +143,14 @@ class EventLoop {
   const ToWorker to_worker_;
   Descriptor epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   Mailbox mailbox_;
-  bool was_stopped_ = false;  // known to whoever stops it
+  // Known to whoever starts and stops it.
+  bool runs_ = false;
+  bool was_stopped_ = false;
 
-  // All below is the thread's own.
+  // All below belongs to the thread that runs the loop.
   Mailbox::Mail mail_;
+  std::deque<rpc::Reply> replies_;  // read from the mail, and not answered yet
+  BusyPoll busy_poll_;
   Responder responder_;
   std::unordered_map<int, List::iterator> held_;  // by descriptor
   List idle_;  // in the order of their deadlines, which is that of becoming idle
@@ -143,7 +158,7 @@ class EventLoop {
   std::map<std::uint64_t, List::iterator> strangers_;  // oldest first; some have authenticated since
   std::uint64_t last_stranger_ = 0;
   Clock::time_point look_at_busy_ = Clock::time_point::max();  // none of their deadlines is earlier
-  std::vector<int> next_turn_;
+  std::deque<int> due_;                      // descriptors of connections to serve, in order
   std::vector<rpc::Request> questions_;      // to be submitted
   std::vector<rpc::Request> writes_;         // to be submitted too, once no more are likely to come
   Clock::time_point gathers_until_;          // while there are some

@@ -85,8 +85,8 @@ class HttpServer::Impl {
           [this](const ScanOptions& page) { return backend_.scan(page); });
       loop_ = std::make_unique<http::EventLoop>(
           listener->release(), shared_,
-          http::EventLoop::Options{options_.max_connections, options_.call_timeout}, api_, backend_,
-          [this](http::ConnectionPtr connection, bool timed_out) {
+          http::EventLoop::Options{options_.max_connections, options_.call_timeout, options_.run_loop}, api_,
+          backend_, [this](http::ConnectionPtr connection, bool timed_out) {
             http::Workers& threads = threads_for(*connection);
             threads.add(std::move(connection), timed_out);
           });

@@ -21,6 +21,7 @@
 namespace dkv {
 
 class AccessControl;
+class HostedLoop;
 
 struct HttpServerOptions {
   std::string host = "127.0.0.1";  // an address, or a name of this machine
@@ -54,6 +55,8 @@ struct HttpServerOptions {
   std::chrono::milliseconds stop_grace{700};  // for requests in progress
   /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
   std::shared_ptr<AccessControl> access{};
+  /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Empty: it gets its own thread.
+  std::function<void(HostedLoop*)> run_loop{};
 };
 
 class HttpServer {

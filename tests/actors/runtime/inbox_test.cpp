@@ -28,7 +28,7 @@ TEST(Inbox, WakesWhoWaitsForEachMessage) {
   std::vector<Envelope> arrived;
   for (std::uint64_t count = 0; count < kPosters * kEach; count += arrived.size()) {
     arrived.clear();
-    wait_for(inbox, {}, -1ms);  // for ever, if a message woke nobody
+    wait_for(inbox, {}, -1, -1ms);  // for ever, if a message woke nobody
     EXPECT_TRUE(inbox.take(arrived).empty());
     for (const Envelope& one : arrived) {
       const std::uint64_t value = std::get<TrimLog>(one.message).upto.value;
@@ -44,7 +44,7 @@ TEST(Inbox, WakesForAnOrder) {
   std::thread other([&] { inbox.post([&] { is_done = true; }); });
   std::vector<Envelope> arrived;
   while (!is_done) {
-    wait_for(inbox, {}, -1ms);
+    wait_for(inbox, {}, -1, -1ms);
     for (const Inbox::Order& order : inbox.take(arrived)) order();
   }
   other.join();
@@ -55,7 +55,7 @@ TEST(Inbox, WakesForAnOrder) {
 TEST(Inbox, DoesNotWaitWhileThereIsSomething) {
   Inbox inbox;
   inbox.post(number(1, 1));
-  wait_for(inbox, {}, -1ms);
+  wait_for(inbox, {}, -1, -1ms);
   std::vector<Envelope> arrived{number(2, 7)};
   EXPECT_TRUE(inbox.take(arrived).empty());
   ASSERT_EQ(arrived.size(), 2U);

@@ -3,6 +3,7 @@
 #include <latch>
 #include <thread>
 
+#include "actors/runtime/hosted_loop.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
 namespace dkv::test {
@@ -46,6 +47,41 @@ TEST(LocalDoor, ServesManyThreadsAtOnce) {
   }
   for (std::thread& caller : callers) caller.join();
   EXPECT_EQ(right, kThreads * kCalls);
+}
+
+/// Submits a request before its first turn, and notes after that turn whether the reply has come.
+struct AskingLoop final : HostedLoop {
+  explicit AskingLoop(ZmqWorld& asked) : world(asked) {}
+
+  int descriptor() const override { return -1; }
+  std::chrono::nanoseconds patience() override { return 0ns; }
+  void before_turn(bool) override {
+    if (std::exchange(has_asked, true)) return;
+    world.submit_in_order({get_request(1, "delhi")},
+                          [this](const rpc::Reply& reply) { value = value_of(reply); });
+  }
+  void after_turn() override {
+    if (has_asked && turns++ == 0) answered.add(value);
+  }
+
+  ZmqWorld& world;
+  bool has_asked = false;
+  std::string value;
+  std::atomic<std::uint64_t> turns{0};
+  Seen<std::string> answered;
+};
+
+TEST(LocalDoor, AnswersAHostedLoopWithinOneTurn) {
+  TestWorld test(make_topology());
+  test.spawn(kMainThread, kRouter, echo_router());
+  test.start();
+  AskingLoop loop(test.world);
+  test.world.host(&loop);
+  EXPECT_EQ(loop.answered.wait_for(1), std::vector<std::string>{"delhi"});
+  test.world.host(nullptr);
+  const std::uint64_t turns = loop.turns;
+  EXPECT_EQ(value_of(test.world.call(get_request(2, "pune"), kPatience)), "pune");
+  EXPECT_EQ(loop.turns, turns);
 }
 
 /// A router that keeps requests until it has `count`, then answers them all, oldest first.
