@@ -13,7 +13,7 @@ constexpr std::size_t kMaxHostBytes = 253;
 constexpr std::size_t kMaxLabelBytes = 63;
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
-bool is_label_char(char c) { return is_digit(c) || (c >= 'a' && c <= 'z') || c == '-'; }
+bool is_label_char(char c) { return is_digit(c) || (c >= 'a' && c <= 'z') || c == '-' || c == '_'; }
 
 bool is_label(std::string_view label) {
   return !label.empty() && label.size() <= kMaxLabelBytes && label.front() != '-' && label.back() != '-' &&
@@ -59,6 +59,7 @@ Result<std::string> parse_host(std::string_view text) {
   std::string host(text);
   std::transform(host.begin(), host.end(), host.begin(),
                  [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
+  if (host.ends_with('.')) host.pop_back();  // neither certificates nor /etc/hosts have the final dot
   // An IPv4 address is no hostname: its last label is of digits alone.
   if (host.size() <= kMaxHostBytes && is_hostname(host)) return host;
   return parse_address(host);

@@ -46,7 +46,7 @@ constexpr std::uint64_t kFirstAddedId = kMaxNodes + 1;
 /// A raised version does not fit into an id. There, each added node uses up a block of so many versions.
 constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
 
-Result<NodeInfo> described(const rpc::Control& command) {
+Result<NodeInfo> described(const Topology& topology, const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
   std::string* const addresses[] = {&node.http, &node.rpc, &node.events, &node.peer, &node.watch};
   if (const auto zone = compat::zone(command)) {
@@ -58,6 +58,10 @@ Result<NodeInfo> described(const rpc::Control& command) {
   for (std::size_t i = 0; i < std::size(addresses); ++i) {
     const auto endpoint = read_endpoint(command.names[i]);
     if (!endpoint) return endpoint.error();
+    if (!topology.transactions && endpoint->host.find('_') != std::string::npos)
+      return refusal(
+          "older releases cannot read a host name with '_'. Upgrade every node, and first run: "
+          "distrikv enable transactions");
     *addresses[i] = to_string(*endpoint);
   }
   return node;
@@ -80,7 +84,7 @@ TopologyChange with_node(const Topology& topology, const NodeInfo& known, NodeIn
 }
 
 Planned add_node(const Topology& topology, const rpc::Control& command) {
-  auto node = described(command);
+  auto node = described(topology, command);
   if (!node) return node.error();
   if (const NodeInfo* known = topology.find_node(command.node)) {
     if (!has_addresses_of(*known, *node))
@@ -107,7 +111,7 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
 }
 
 Planned move_node(const Topology& topology, const rpc::Control& command) {
-  auto node = described(command);
+  auto node = described(topology, command);
   const auto known = node_of(topology, command.node);
   if (!known) return known.error();
   if (!node) return node.error();

@@ -144,7 +144,7 @@ class NameTable {
   std::map<std::string, std::string> routes_;
 };
 
-/// Wider than parse_host(): a client's seed may have an underscore or a final dot.
+/// Wider than parse_host(): a client's seed may have capitals or a final dot.
 bool needs_lookup(std::string_view host) {
   const auto is_allowed = [](unsigned char c) {
     return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';

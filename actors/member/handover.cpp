@@ -7,6 +7,8 @@ namespace dkv {
 namespace {
 // All clients of the shard wait while the successor catches up.
 constexpr Duration kDrainTimeout = 5s;
+// Each failed attempt to return a shard pauses its clients for up to kDrainTimeout.
+constexpr unsigned kMaxReturnAttempts = 3;
 }  // namespace
 
 void Handover::request(const Requester& requester, NodeId to, const InSyncSet& in_sync, TimePoint now,
@@ -29,6 +31,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
 void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (!attempt_) stop_.is_active() ? start_for_stop(in_sync, now) : start_for_removal(in_sync, now);
   if (!attempt_ && !stop_.is_active() && view_.health->is_damaged()) start_for_damage(in_sync, now);
+  if (!attempt_ && !stop_.is_active()) start_for_return(in_sync, now);
   if (!is_draining()) return;
   const NodeId to = attempt_->to;
   const auto abandon = [&](const char* reason) {
@@ -45,7 +48,8 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
 void Handover::start_for_stop(const InSyncSet& in_sync, TimePoint now) {
   const TimePoint deadline = stop_.handover_deadline();
   if (view_.isolated || now >= deadline || !in_sync.is_serving(now)) return;
-  if (const auto to = stop_.live_successor(in_sync, now)) attempt_ = Attempt{std::nullopt, *to, deadline};
+  if (const auto to = stop_.live_successor(in_sync, now))
+    attempt_ = Attempt{std::nullopt, *to, deadline, *to != lender_};
 }
 
 /// Waits until every replica that stays in the cluster is in sync.
@@ -71,6 +75,29 @@ void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
   attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
 }
 
+void Handover::start_for_return(const InSyncSet& in_sync, TimePoint now) {
+  if (lender_ == NodeId{} || return_attempts_ >= kMaxReturnAttempts || now < return_retry_at_) return;
+  if (view_.isolated || proposer_.pending() || contains(view_.topology->leaving, lender_)) return;
+  if (!in_sync.can_succeed(lender_, now) || !in_sync.is_serving(now)) return;
+  ++return_attempts_;
+  return_retry_at_ = now + 2 * kDrainTimeout;
+  attempt_ = Attempt{std::nullopt, lender_, now + kDrainTimeout};
+}
+
+/// Every member follows the loan, so that it survives a planned stop of the successor too. Any other change
+/// of the primary ends it, and so does one that this member has missed.
+void Handover::on_topology(const ShardInfo* before) {
+  const ShardInfo& shard = *view_.shard;
+  if (before != nullptr && shard.primary != before->primary) {
+    // propose() appends the old primary to the replicas.
+    const NodeId from = is_loan(shard.change) && !shard.replicas.empty() ? shard.replicas.back() : NodeId{};
+    if (lender_ == NodeId{} || from != before->primary) lender_ = from;
+    return_attempts_ = 0;
+    return_retry_at_ = {};
+  }
+  if (!contains(shard.replicas, lender_)) lender_ = {};
+}
+
 void Handover::propose(Effects& out) {
   ShardInfo next = *view_.shard;
   next.primary = attempt_->to;
@@ -79,7 +106,7 @@ void Handover::propose(Effects& out) {
     nodes->push_back(view_.self.node);
   }
   stop_.on_handover_proposed();
-  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out);
+  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends);
 }
 
 /// The topology decides, not the proposal's outcome: the successor may already have begun another epoch.

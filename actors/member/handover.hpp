@@ -1,6 +1,6 @@
 // A primary's voluntary transfer of its shard to an in-sync replica: on an operator's request, before a
-// planned stop, because the node is being removed, or because its copy is damaged. It drains all requests
-// before it asks the register (R16).
+// planned stop, back to the node that stopped, because the node is being removed, or because its copy is
+// damaged. It drains all requests before it asks the register (R16).
 #pragma once
 
 #include <optional>
@@ -28,6 +28,8 @@ class Handover {
   void tick(const InSyncSet& in_sync, TimePoint now, Effects& out);
   /// The proposal has settled, and the view shows the result. The term may have ended before.
   void on_settled(Effects& out);
+  /// Call in every role, after each change of the view. `before` is null for the first topology.
+  void on_topology(const ShardInfo* before);
   /// Abandons a handover that has not been proposed yet.
   void cancel(const std::string& reason, Effects& out);
 
@@ -36,12 +38,14 @@ class Handover {
     std::optional<Requester> requester;
     NodeId to;
     TimePoint deadline;  // for proposing
+    bool lends = false;  // see is_loan()
   };
 
   bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }
   void start_for_stop(const InSyncSet& in_sync, TimePoint now);
   void start_for_removal(const InSyncSet& in_sync, TimePoint now);
   void start_for_damage(const InSyncSet& in_sync, TimePoint now);
+  void start_for_return(const InSyncSet& in_sync, TimePoint now);
   void propose(Effects& out);
   void finish(Errc code, std::string text, Effects& out);
 
@@ -51,6 +55,9 @@ class Handover {
   std::optional<Attempt> attempt_;
   TimePoint removal_retry_at_{};
   TimePoint damage_retry_at_{};
+  NodeId lender_;  // it handed the shard over at a planned stop, and gets it back; 0: nobody
+  unsigned return_attempts_ = 0;
+  TimePoint return_retry_at_{};
 };
 
 }  // namespace dkv

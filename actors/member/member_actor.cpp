@@ -193,6 +193,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   const bool was_member = before != nullptr && is_member(*before, self.node);
   if (!was_member && is_member(*shard, self.node)) out.send({self.node, Role::router, {}}, MemberStarted{});
   election_.on_topology(before, now);
+  handover_.on_topology(before);
   repair_.on_topology();
   if (store_ == nullptr) return;
   if (role() == nullptr)

@@ -6,11 +6,12 @@
 
 namespace dkv {
 
-void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out,
-                       TopologyChange change) {
+void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change,
+                       bool lends) {
   // The id must differ from those of other processes and other shards.
   const std::uint64_t number = ++proposals_ << 16 ^ std::uint64_t{view_.self.shard.value} << 48;
   change.id = SplitMix64(view_.process ^ number).next() | 1;
+  if (lends) change.id = (change.id | 2) - 1;
   pending_ = Proposal{kind, change.id, node};
   const bool begins_epoch =
       kind != Proposal::Kind::drop && kind != Proposal::Kind::admit && kind != Proposal::Kind::resume_slots;

@@ -29,13 +29,18 @@ struct Proposal {
   NodeId node;  // the replica to drop, admit or hand over to; otherwise the proposer
 };
 
+/// Whether a change is the handover of a stopping primary, which wants its shard back. Only those have even
+/// ids. Older releases make odd ones, and compare ids only for equality.
+constexpr bool is_loan(std::uint64_t change) { return change != 0 && change % 2 == 0; }
+
 class Proposer {
  public:
   explicit Proposer(const ShardView& view) : view_(view) {}
 
   /// Proposes `next` as the successor of the shard state in the view, atomically with the edits already in
-  /// `change`. Requires that nothing is pending.
-  void propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change = {});
+  /// `change`. `lends`: see is_loan(). Requires that nothing is pending.
+  void propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change = {},
+               bool lends = false);
   /// Clears and returns the pending proposal if it has this id.
   std::optional<Proposal> settle(std::uint64_t id);
 

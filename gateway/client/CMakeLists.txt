@@ -7,6 +7,11 @@ dkv_library(dkv_client
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 add_library(distrikv::client ALIAS dkv_client)
+# Users link these into shared libraries too. Without the option, that would prevent inlining.
+foreach(library dkv_client dkv_topology dkv_messages)
+  set_target_properties(${library} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+  target_compile_options(${library} PRIVATE -fno-semantic-interposition)
+endforeach()
 
 # A project that has taken this one in installs its own things.
 if(NOT PROJECT_IS_TOP_LEVEL)

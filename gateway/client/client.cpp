@@ -9,6 +9,7 @@
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/identity.hpp"
+#include "topology/inner.hpp"
 
 namespace dkv {
 
@@ -309,7 +310,9 @@ Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
 Result<Topology> Client::whole_topology_of(const std::string& endpoint) {
   const auto reported = ask_for_whole_topology(endpoint, false);
   if (!reported) return reported.error();
-  return *reported->topology;
+  Topology whole = *reported->topology;
+  locate_sole_node(whole, endpoint);
+  return whole;
 }
 
 Result<ReportedTopology> Client::reported_topology_of(const std::string& endpoint) {

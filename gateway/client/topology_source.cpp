@@ -74,8 +74,11 @@ Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, std::op
     const bool is_newer = decoded->version > ours.version || (ours.change == 0 && decoded->change != 0);
     if (membership != Membership::confirmed || !is_newer) return membership;
   }
+  if (sender) last_sender_ = sender;
   if (is_among_nodes) {
     for (NodeInfo& node : decoded->nodes) node = inner_addresses(std::move(node));
+  } else if (last_sender_) {
+    locate_sole_node(*decoded, transport_.endpoint(*last_sender_));
   }
   auto routes = RouteTable::make(std::make_shared<const Topology>(std::move(*decoded)), transport_);
   if (!routes) return routes.error();

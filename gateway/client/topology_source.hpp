@@ -52,6 +52,7 @@ class TopologySource {
   std::vector<Peer> seeds_;
   std::unique_ptr<RouteTable> routes_;
   std::string encoded_;  // the topology of routes_: most replies repeat it
+  std::optional<Peer> last_sender_;  // of a topology that was adopted
   std::uint64_t rotation_;
   std::size_t asks_left_ = 0;      // nodes still to be asked
   std::optional<Peer> ask_first_;  // it spoke of a newer one

@@ -1,6 +1,8 @@
 #include "gateway/diagnosis/cluster_view.hpp"
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "messages/compat.hpp"
 #include "topology/inner.hpp"
@@ -78,6 +80,29 @@ std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {
   std::vector<NodeInfo> nodes = topology.nodes;
   if (options_.is_among_nodes) std::transform(nodes.begin(), nodes.end(), nodes.begin(), inner_addresses);
   return nodes;
+}
+
+void Observer::try_detours(const std::vector<NodeInfo>& nodes, std::vector<std::string>& endpoints,
+                           std::vector<Result<NodeStatus>>& statuses) const {
+  if (!allows_detours_) return;
+  std::set<std::string> candidates;
+  std::map<std::string, std::size_t> silent;  // indexes by name
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (statuses[i] || statuses[i].error().code != Errc::unavailable) continue;
+    silent[nodes[i].name] = i;
+    candidates.insert(inner_addresses(nodes[i]).rpc);
+  }
+  candidates.insert(options_.seeds.begin(), options_.seeds.end());
+  for (const std::string& asked : endpoints) candidates.erase(asked);
+  if (silent.empty() || candidates.empty()) return;
+  const std::vector<std::string> others(candidates.begin(), candidates.end());
+  auto answers = client_of(others.front()).status_with_usage(others);
+  for (std::size_t i = 0; i < others.size(); ++i) {
+    const auto found = answers[i] ? silent.find(answers[i]->node) : silent.end();
+    if (found == silent.end()) continue;
+    endpoints[found->second] = others[i];
+    statuses[found->second] = std::move(answers[i]);
+  }
 }
 
 std::string list(const std::vector<std::string>& names) {
@@ -223,6 +248,7 @@ Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
     for (const NodeInfo& node : nodes) endpoints.push_back(node.rpc);
     auto statuses = detail == StatusDetail::usage ? client.status_with_usage(endpoints)
                                                   : client.status_with_disk(endpoints);
+    client.try_detours(nodes, endpoints, statuses);
     if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
     reject_foreign_nodes(client, **known, endpoints, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
@@ -231,7 +257,8 @@ Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
     if (!are_its_nodes) continue;  // a command has changed them: who is new is to be asked, too
     ClusterView view{*known, {}};
     for (std::size_t i = 0; i < endpoints.size(); ++i)
-      view.answers.push_back({&view.topology->nodes[i], std::move(statuses[i])});
+      view.answers.push_back({&view.topology->nodes[i], std::move(statuses[i]),
+                              endpoints[i] == nodes[i].rpc ? "" : endpoints[i]});
     return view;
   }
 }

@@ -22,18 +22,26 @@ class Observer : public Client {
   Result<ClusterIdentity> identity_at(const std::string& endpoint) const;
   /// The nodes, with the addresses at which this client reaches them.
   std::vector<NodeInfo> nodes_of(const Topology& topology) const;
+  /// From now on, look_at_cluster() also looks for silent nodes at the seeds, and at their addresses for
+  /// other nodes. Only for callers that send nothing else to the nodes of the view.
+  void allow_detours() { allows_detours_ = true; }
+  /// Replaces the endpoint and the status of each silent node that answers elsewhere.
+  void try_detours(const std::vector<NodeInfo>& nodes, std::vector<std::string>& endpoints,
+                   std::vector<Result<NodeStatus>>& statuses) const;
 
  private:
   /// A client that knows its cluster would not return a foreign topology.
   Client client_of(const std::string& endpoint) const;
 
   ClientOptions options_;
+  bool allows_detours_ = false;
 };
 
 /// A node of the topology and what it answered.
 struct Answer {
   const NodeInfo* node;
   Result<NodeStatus> status;
+  std::string detour{};  // where it answered, if not at its rpc address
 };
 
 /// `joining`: the primary waits for the replica, which is not registered as in sync yet.

@@ -4,6 +4,7 @@
 
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
@@ -20,6 +21,15 @@ namespace {
 std::string text_of(std::uint64_t number) { return std::to_string(number); }
 
 using Findings = std::vector<std::string>;
+
+/// Also true for about a second after the node has died.
+bool is_heard_by_others(const ClusterView& view, const NodeInfo& node) {
+  return view.reached_by(node.name) > 0 ||
+         std::ranges::any_of(view.topology->shards, [&](const ShardInfo& shard) {
+           return view.server_of(shard.id) != nullptr &&
+                  view.sync_state(shard, node.id) == SyncState::in_sync;
+         });
+}
 
 // ---- nodes and their copies
 
@@ -69,6 +79,10 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
         name + " is unreachable at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
         (has_host_name ? ": " + answer.status.error().message : "") +
         ". Start it if it is down (distrikvd --node " + name + " ...), or check its log and the network." +
+        (is_heard_by_others(view, *answer.node)
+             ? " Other nodes still hear from it. If it runs behind NAT, name its published rpc port with "
+               "--node, or run this command on a node."
+             : "") +
         given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;
   }
@@ -468,6 +482,19 @@ void add_capacity_notices(const Answer& node, Findings& notices) {
   }
 }
 
+/// Behind NAT, this machine may not reach the addresses that the topology gives to clients.
+Findings address_warnings(const ClusterView& view) {
+  Findings warnings;
+  for (const Answer& answer : view.answers) {
+    const NodeInfo& node = *answer.node;
+    if (answer.status && !answer.detour.empty()) {
+      warnings.push_back(node.name + " answers at " + answer.detour + ", but not at its client address " +
+                         node.rpc + ". Other commands and the client libraries cannot use it from here.");
+    }
+  }
+  return warnings;
+}
+
 Findings notices_of(const ClusterView& view) {
   const Topology& topology = *view.topology;
   Findings notices;
@@ -499,8 +526,10 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
     return view.takes_writes(shard.id) || view.slots_of(shard.id) == 0;
   });
   Findings warnings = zone_warnings(view);
+  for (std::string& warning : address_warnings(view)) warnings.push_back(std::move(warning));
   for (std::string& warning : scrub_warnings(view, now_ms)) warnings.push_back(std::move(warning));
   Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
+  add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
   return diagnosis;
 }

@@ -4,6 +4,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
@@ -111,6 +112,11 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const Se
   for (const Answer& answer : view.answers) json["nodes"].push_back(report_node(answer));
   for (const Move& move : moves_of(view)) json["moves"].push_back(report_move(move));
   for (const NodeId node : topology.leaving) json["leaving"].push_back(view.name_of(node));
+  json["primary_moves"] = Report::array();
+  for (const auto& [shard, to] : primary_moves(view)) {
+    json["primary_moves"].push_back(
+        {{"shard", shard->name}, {"from", view.name_of(shard->primary)}, {"to", view.name_of(to)}});
+  }
   json["writable"] = diagnosis.is_writable;
   json["problems"] = diagnosis.problems;
   json["warnings"] = security.warnings;

@@ -22,6 +22,15 @@ Result<void> admit_key(const AuthorizedBackend& backend, const Request& request,
   return asked ? backend.admit(asked->operation(), asked->once) : Result<void>();
 }
 
+/// A browser's address bar cannot send a token. The dashboard asks for one.
+void lead_to_dashboard(const Request& request, Answer& refusal, const Error& why) {
+  const Fields& fields = request.fields;
+  if (request.target != "/" || !request.is_read() || fields.authorization) return;
+  refusal = fields.fetch_site && !fields.origin
+                ? Answer{307, "", "", {{"Location", "ui/"}}}
+                : answer_to(Error{why.code, why.message + ", or open the dashboard at /ui/"});
+}
+
 }  // namespace
 
 std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_body) const {
@@ -31,7 +40,10 @@ std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_bod
     refusal = error_answer(400, "https_required", "this port requires TLS: use https:// instead of http://");
   } else if (const auto allowed = check_caller(request, login, awaits_body); !allowed) {
     refusal = answer_to(allowed.error());
-    if (refusal->status == 401) challenge_for_file(request, *refusal);
+    if (refusal->status == 401) {
+      challenge_for_file(request, *refusal);
+      lead_to_dashboard(request, *refusal, allowed.error());
+    }
   }
   if (refusal) add_cors_headers(request, *refusal);
   return refusal;

@@ -48,6 +48,12 @@ Result<std::string> own_address_of(const std::string& host, std::chrono::seconds
   }
 }
 
+bool has_only_ipv6(const std::string& host) {
+  const auto all = resolve_host(host, std::chrono::steady_clock::now() + kOwnNameGlance).addresses;
+  return !all.empty() &&
+         std::ranges::all_of(all, [](const std::string& one) { return one.find(':') != std::string::npos; });
+}
+
 bool has_other_machines(const Topology& topology, const std::string& host) {
   return std::any_of(topology.nodes.begin(), topology.nodes.end(), [&](const NodeInfo& node) {
     return peer_host_of(node) != host && !is_loopback_host(peer_host_of(node));
@@ -66,12 +72,16 @@ Result<std::string> parse_listen_host(std::string_view text) {
 }
 
 std::string listen_host(const NodeInfo& self, const std::string& listen) {
+  if (listen == "0.0.0.0" && has_only_ipv6(peer_host_of(self))) return "::";
   return listen.empty() ? peer_host_of(self) : listen;
 }
 
 Result<std::string> listen_address(const Topology& topology, const NodeInfo& self,
                                    const ListenOptions& options) {
   const std::string host = listen_host(self, options.host);
+  if (host == "::" && options.host != host)
+    options.warn(peer_host_of(self) +
+                 " is reachable only over IPv6, so this node listens on ::, not 0.0.0.0");
   const auto fallback = parse_host(options.fallback_host);
   const bool may_fall_back = options.host.empty() && fallback && *fallback != host &&
                              topology.keepers.size() == 1 && topology.keepers.front().node == self.id;

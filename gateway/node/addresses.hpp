@@ -26,7 +26,8 @@ struct ListenOptions {
 Result<std::string> listen_address(const Topology& topology, const NodeInfo& self,
                                    const ListenOptions& options);
 
-/// The host that listen_address() starts from. `listen` is ListenOptions::host.
+/// The host that listen_address() starts from. `listen` is ListenOptions::host. 0.0.0.0 becomes :: if the
+/// node's host has only IPv6 addresses. Waits 50 ms at most.
 std::string listen_host(const NodeInfo& self, const std::string& listen);
 
 /// Whether `host` is a name that has left `address` for another address of this machine. Waits 50 ms at most.

@@ -365,8 +365,11 @@ class RunningNode final : public Node {
     resolves_own_name_at_ = now + kOwnNameInterval;
     const std::string host = listen_host(self_, setup_.options.listen);
     if (!has_name_moved_here(host, setup_.first.address)) return false;
-    setup_.log(LogLevel::warning,
-               host + " no longer resolves to " + setup_.first.address + "; restarting at its new address");
+    setup_.log(
+        LogLevel::warning,
+        host == "::" || host == "0.0.0.0"
+            ? "this node's name resolves to another IP version; restarting to listen on " + host
+            : host + " no longer resolves to " + setup_.first.address + "; restarting at its new address");
     return true;
   }
 

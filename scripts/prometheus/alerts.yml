@@ -27,6 +27,13 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} has no replica in sync and cannot fail over."
 
+      - alert: DistrikvTooFewCopies
+        expr: max by (job, shard) (distrikv_below_min_in_sync) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."
+
       - alert: DistrikvNoKeeperMajority
         expr: distrikv_keepers_reached * 2 <= distrikv_keepers
         for: 1m

@@ -1,5 +1,6 @@
 """After the faults: the cluster heals, by itself or by a command that `status` names, and its health is real."""
 
+import collections
 import random
 import re
 import time
@@ -60,6 +61,16 @@ def check_removed_nodes(cluster: Machines) -> None:
     for node in removed:
         eventually(lambda: node not in cluster.running() or any(entry["name"] == node for entry in cluster.look()["nodes"]),
                    f"the removed node {node} exits")
+
+
+def check_spread(cluster: Machines, commands: Commands) -> None:
+    """After `rebalance`, no in-sync replica's node leads at least two shards fewer than the primary's."""
+    eventually(lambda: is_settled(cluster), "status reports no problem")
+    assert commands.run("rebalance --resume", HEAL_S) and commands.run("rebalance", HEAL_S), "rebalance fails in a healthy cluster"
+    shards = cluster.status()["shards"]
+    led = collections.Counter(shard["primary"] for shard in shards)
+    uneven = [shard["name"] for shard in shards if any(led[node] + 2 <= led[shard["primary"]] for node in shard["in_sync"])]
+    assert not uneven, f"rebalance has left {uneven} on busy nodes: {led}"
 
 
 def check_failover(cluster: Machines, choice: random.Random) -> None:

@@ -81,6 +81,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
+        recovery.check_spread(cluster, commands)
         recovery.check_failover(cluster, choice("failover"))
     finally:
         cluster.check_exits()

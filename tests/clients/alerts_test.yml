@@ -51,6 +51,19 @@ tests:
           - exp_labels: {job: distrikv, shard: behind, severity: critical}
             exp_annotations: {summary: "Shard behind has no replica in sync and cannot fail over."}
 
+  - name: min_in_sync is not met, unless a replica only restarts
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_below_min_in_sync{job="distrikv", instance="a", shard="short"}', values: 0 0 1x8}
+      - {series: 'distrikv_below_min_in_sync{job="distrikv", instance="b", shard="short"}', values: 0x10}
+      - {series: 'distrikv_below_min_in_sync{job="distrikv", instance="a", shard="restarts"}', values: 0 0 0 1 0x6}
+    alert_rule_test:
+      - alertname: DistrikvTooFewCopies
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: short, severity: critical}
+            exp_annotations: {summary: "Shard short refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."}
+
   - name: keys stay locked, unless their home only fails over
     interval: 1m
     input_series:

@@ -154,6 +154,96 @@ void rolling_restart(FailoverCluster& cluster) {
     cluster.violated("a planned stop left a write's outcome unknown");
 }
 
+/// Starts a stopped node, and waits until it is in sync or leads.
+void rejoin(FailoverCluster& cluster, NodeId node) {
+  cluster.world().start(node);
+  cluster.run_until("it is in sync again", 5s,
+                    [&] { return in_sync(cluster, node) || cluster.leader(kShard) == node; });
+}
+
+void expect_lasting_primary(FailoverCluster& cluster, NodeId node) {
+  wait_for_leader(cluster, node);
+  const Epoch epoch = cluster.newest_of(kShard).epoch;
+  cluster.run_for(12s);  // longer than the pause between attempts to return a shard
+  if (cluster.newest_of(kShard).epoch != epoch) cluster.violated("the primary has changed again");
+}
+
+/// In every order, and also if the next node stops before the shard has returned.
+void rolling_restart_keeps_the_primary(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.start_clients(2, 10, cluster.world().now() + 20s);
+  std::vector order{kA, kB, kC};
+  do {
+    for (const NodeId node : order) {
+      stop_as_planned(cluster, {node});
+      cluster.run_for(20ms);
+      rejoin(cluster, node);
+    }
+    wait_for_leader(cluster, kA);
+    cluster.run_for(300ms);
+  } while (std::next_permutation(order.begin(), order.end()));
+  expect_lasting_primary(cluster, kA);
+  if (cluster.result().unknown_outcomes > 0) cluster.violated("a handover left a write's outcome unknown");
+}
+
+void shard_returns_after_its_successor_has_stopped(FailoverCluster& cluster) {
+  settle(cluster);
+  stop_as_planned(cluster, {kA});
+  cluster.run_for(500ms);
+  const NodeId successor = cluster.leader(kShard);
+  stop_as_planned(cluster, {successor});
+  rejoin(cluster, successor);
+  rejoin(cluster, kA);
+  expect_lasting_primary(cluster, kA);
+}
+
+/// Neither before the old primary restarts, nor while it is down.
+void failover_is_not_undone(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.hand_over(kShard, kA, kB);
+  wait_for_leader(cluster, kB);
+  stop_as_planned(cluster, {kA});
+  rejoin(cluster, kA);
+  expect_lasting_primary(cluster, kB);
+
+  stop_as_planned(cluster, {kB});
+  cluster.run_for(500ms);
+  const NodeId successor = cluster.leader(kShard);
+  const NodeId chosen = successor == kA ? kC : kA;
+  cluster.hand_over(kShard, successor, chosen);
+  wait_for_leader(cluster, chosen);
+  rejoin(cluster, kB);
+  expect_lasting_primary(cluster, chosen);
+}
+
+/// It may crash again.
+void crashed_primary_stays_a_replica(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kA);
+  wait_for_leader(cluster, kB);
+  rejoin(cluster, kA);
+  expect_lasting_primary(cluster, kB);
+}
+
+/// The stopped node returns, once with an empty folder, and dies at any moment of the handover back.
+void lender_dies_during_the_return(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.start_clients(2, 10, cluster.world().now() + 30s);
+  for (int step = 0; step < 8; ++step) {
+    const NodeId lender = cluster.leader(kShard);
+    stop_as_planned(cluster, {lender});
+    cluster.run_for(500ms);
+    if (step == 0) cluster.world().wipe(lender);
+    rejoin(cluster, lender);
+    cluster.run_for(step * 3ms);
+    cluster.crash(lender);
+    cluster.run_for(4s);
+    if (cluster.leader(kShard) == NodeId{}) return cluster.violated("the shard waits for a dead node");
+    rejoin(cluster, lender);
+    cluster.run_for(11s);
+  }
+}
+
 /// The replica has died, but its lease still runs when the primary is stopped.
 void stop_beside_a_dead_replica(FailoverCluster& cluster) {
   settle(cluster);
@@ -181,7 +271,7 @@ void heir_ends_during_a_stop(FailoverCluster& cluster) {
     wait_for_leader(cluster, last, 8s);
     const NodeId other = last == kA ? kB : kA;
     cluster.world().start(other);
-    cluster.run_until("both are in sync", 5s, [&] { return in_sync(cluster, other); });
+    cluster.run_until("both are in sync", 5s, [&] { return !cluster.newest_of(kShard).in_sync.empty(); });
     cluster.run_for(300ms);
   }
 }
@@ -528,6 +618,11 @@ const std::vector<Scenario>& scenarios() {
       {"crash-loop-alone", crash_loop_alone},
       {"power-failure", power_failure},
       {"planned-stops", planned_stops},
+      {"rolling-restart-keeps-the-primary", rolling_restart_keeps_the_primary, 3},
+      {"shard-returns-after-its-successor-has-stopped", shard_returns_after_its_successor_has_stopped, 3},
+      {"failover-is-not-undone", failover_is_not_undone, 3},
+      {"crashed-primary-stays-a-replica", crashed_primary_stays_a_replica},
+      {"lender-dies-during-the-return", lender_dies_during_the_return, 3},
       {"wiped-primary", wiped_primary},
       {"slow-answers", slow_answers},
       {"late-answer-to-a-pull", late_answer_to_a_pull},

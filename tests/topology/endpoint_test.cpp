@@ -10,6 +10,8 @@ TEST(Endpoint, HasOneSpellingPerAddress) {
   EXPECT_EQ(*parse_host("0:0:0:0:0:0:0:1"), "::1");
   EXPECT_EQ(*parse_host("FE80::0A"), "fe80::a");
   EXPECT_EQ(*parse_host("Delhi.Example.com"), "delhi.example.com");
+  EXPECT_EQ(*parse_host("shop_kv_1"), "shop_kv_1");
+  EXPECT_EQ(*parse_host("kv.example.com."), "kv.example.com");
   EXPECT_EQ(*parse_host("localhost"), "localhost");
   EXPECT_EQ(*parse_host("10gb-host.rack7"), "10gb-host.rack7");
 }
@@ -17,8 +19,8 @@ TEST(Endpoint, HasOneSpellingPerAddress) {
 TEST(Endpoint, RefusesHostsThatNobodyCanReach) {
   for (const std::string_view host :
        {"",   "256.0.0.1", "1.2.3", "127.0.0.1 ",   "0.0.0.0", "0.1.2.3", "224.0.0.1", "255.255.255.255",
-        "::", "ff02::1",   "[::1]", "fe80::1%eth0", "a..b",    ".a",      "a.",        "-a",
-        "a-", "a_b",       "a b",   "tcp://a",      "a:1",     "a/b",     "日本",      "*"}) {
+        "::", "ff02::1",   "[::1]", "fe80::1%eth0", "a..b",    ".a",      "a..",       "-a",
+        "a-", ".",         "a b",   "tcp://a",      "a:1",     "a/b",     "日本",      "*"}) {
     EXPECT_FALSE(parse_host(host)) << host;
   }
   EXPECT_FALSE(parse_host(std::string_view("127.0.0.1\0x", 11)));

@@ -9,6 +9,7 @@
 #include <thread>
 #include <tuple>
 
+#include "gateway/cli/cluster/spread_primaries.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
@@ -244,12 +245,17 @@ Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
     last = std::move(text);
   };
   LayoutProgress progress;
+  const bool is_rebalance = command.action == rpc::ControlAction::rebalance;
   while (true) {
     const auto done = sender.send(observer, command);
     if (done && !sender.warning().empty()) warn(sender.warning());
     if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
       await_keepers(observer, patience);
-    if (done) return print_message(*done, options.json);
+    if (done) {
+      const auto result = is_rebalance ? spread_primaries(*made, command.only_tells, *done) : done;
+      if (!result) return result.error();
+      return print_message(*result, options.json);
+    }
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (const auto step = compat::step_in_progress(why)) {

@@ -188,7 +188,7 @@ constexpr LayoutKind kLayoutKinds[] = {
     {&kShardGroup, "remove-copy", rpc::ControlAction::remove_copy, declare_remove_copy,
      "Remove a replica of a shard from a node", "distrikv shard remove-copy delhi pune --copies 2\n"},
     {nullptr, "rebalance", rpc::ControlAction::rebalance, declare_rebalance,
-     "Migrate slots to match shard weights, or control migration",
+     "Spread slots by weight and primaries evenly, or control migration",
      "distrikv rebalance --dry-run\n"
      "distrikv rebalance --limit 10\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,

@@ -174,6 +174,7 @@ class StatusCommand final : public Command {
     auto made = client_options(options);
     if (!made) return made.error();
     Observer client(*made);
+    client.allow_detours();
     const auto view = look_at_cluster(client, StatusDetail::usage);
     if (!view) return view.error();
     const std::time_t now = std::time(nullptr);
