@@ -47,6 +47,8 @@ class BackupSource {
   /// After the commit: sets marks and reads one chunk. Requires that the head ends a frame.
   void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return has_chunk_to_read() ? TimePoint{} : pauses_.wake_at(); }
+  /// The next tick() names the head in a mark or a chunk.
+  bool reads_head() const { return !marks_.empty() || has_chunk_to_read(); }
 
   void on_checkpoint(Seq applied);
   /// The log after this event is about to be read. A slow backup holds back only a few checkpoints' worth.

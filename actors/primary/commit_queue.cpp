@@ -80,9 +80,35 @@ void CommitQueue::seal(Effects& out) {
   FrameBytes bytes = open_frame_.finish(state_.self.shard, state_.epoch, sealed_, commit_);
   in_flight_bytes_ += bytes->size();
   out.send(state_.log_address(), AppendFrame{bytes, state_.head});
-  frames_.push_back({sealed_, state_.head, std::move(bytes), std::exchange(open_waiters_, {})});
+  frames_.push_back({sealed_, state_.head, std::move(bytes), std::exchange(open_waiters_, {}),
+                     std::exchange(open_writes_, 0)});
+  holdable_events_ = 0;
+  held_until_ = kNever;
   sealed_ = state_.head;
   if (!options_.sync_first) durable_ = sealed_;
+}
+
+// ---- group commit
+
+void CommitQueue::allow_hold(Seq after) {
+  const std::uint64_t events = state_.head.seq.value - std::max(after, sealed_.seq).value;
+  if (events == 0) return;
+  holdable_events_ += events;
+  ++open_writes_;
+  ++uncommitted_writes_;
+}
+
+/// Every copy has synced the events up to `synced`. A write with ack=local must not wait for a replica.
+bool CommitQueue::should_hold(Seq synced, TimePoint now) const {
+  const bool is_plain =
+      holdable_events_ != 0 && holdable_events_ == open_frame_.count() && open_waiters_.for_durable.empty();
+  return is_plain && synced < sealed_.seq && uncommitted_writes_ >= kMinWritesToHold &&
+         open_frame_.size() < kMaxHeldBytes && now < held_until_;
+}
+
+void CommitQueue::flush(TimePoint now, Effects& out) {
+  seal(out);
+  publish(now, out);
 }
 
 // ---- committing
@@ -102,13 +128,19 @@ void CommitQueue::enqueue(PendingReply&& reply) {
 }
 
 void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out) {
-  seal(out);
+  const Seq before = commit_;
+  const Seq synced = std::min(durable_.seq, replicated);
+  if (should_hold(synced, now)) {
+    held_until_ = std::min(held_until_, now + kMaxHoldTime);
+  } else {
+    // A held frame announces the commit that it has waited for.
+    if (held_until_ != kNever) commit_ = std::max(commit_, std::min(synced, limit));
+    seal(out);
+  }
   const Seq local = std::min(durable_.seq, limit);
-  const Seq before = std::exchange(commit_, std::max(commit_, std::min(local, replicated)));
+  commit_ = std::max(commit_, std::min(local, replicated));
   if (!frames_.empty()) {
-    for (auto frame = frames_.rbegin(); frame != frames_.rend() && frame->sealed_at == TimePoint{}; ++frame)
-      frame->sealed_at = now;
-    publish(out);
+    publish(now, out);
     release_durable(local, now);
     release_committed(now);
   }
@@ -118,8 +150,9 @@ void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out
 
 /// Replicas sync a frame at the same time as this node. If this node crashes first, the next epoch decides
 /// whether the frame is kept.
-void CommitQueue::publish(Effects& out) {
+void CommitQueue::publish(TimePoint now, Effects& out) {
   for (auto frame = frame_after(frames_, published_.seq); frame != frames_.end(); ++frame) {
+    frame->sealed_at = now;
     out.publish(frame->bytes);
     published_ = frame->last;
   }
@@ -139,6 +172,7 @@ void CommitQueue::release_committed(TimePoint now) {
     Frame& frame = frames_.front();
     replies_.push_all(frame.waiters.for_commit);
     in_flight_bytes_ -= frame.bytes->size();
+    uncommitted_writes_ -= frame.writes;
     state_.copy.measures().committed.add(now - frame.sealed_at);
     if (options_.committed_only) changes_.committed(frame.bytes, frame.last);
   }
@@ -169,6 +203,7 @@ void CommitQueue::on_log_blocked(const Error& error) {
 // ---- messages
 
 void CommitQueue::post(PendingMessage&& message) {
+  if (message.depends_on > sealed_.seq) end_hold();
   message_bytes_ += message.bytes;
   messages_.push_back(std::move(message));
 }

@@ -4,6 +4,9 @@
 // when it is full, and the same bytes go to the log and to the replicas. A frame is committed once the local
 // log and every counted replica have synced it (R1). Then its replies move to the ReplyQueue, and the frame
 // to the ChangeFeed.
+//
+// Group commit: while several plain writes wait and an earlier frame is not synced everywhere, the open frame
+// is held over several turns, so that its writes share one sync on each copy.
 #pragma once
 
 #include <algorithm>
@@ -27,6 +30,13 @@ namespace dkv {
 
 class CommitQueue final : public Journal, public Outbox {
  public:
+  /// With fewer uncommitted writes, a second frame in flight saves more time than a shared sync.
+  static constexpr std::size_t kMinWritesToHold = 4;
+  /// What a slow disk or replica can add to a write's latency.
+  static constexpr Duration kMaxHoldTime = 4ms;
+  /// A frame of this size is worth a sync of its own.
+  static constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
+
   /// The log has been given all events up to state.head, and has synced those up to `durable`. All references
   /// must outlive the queue.
   CommitQueue(PrimaryState& state, const PrimaryOptions& options, ReplyQueue& replies, ChangeFeed& changes,
@@ -45,11 +55,20 @@ class CommitQueue final : public Journal, public Outbox {
   void begin_epoch(Epoch epoch, std::string_view value, Effects& out);
   /// Sends the open frame, if there is one, to the log.
   void seal(Effects& out);
+  /// The events that follow `after` are from one plain request. Only a frame of such events is held.
+  void allow_hold(Seq after);
+  /// The events that are now in the open frame leave with the next advance().
+  void end_hold() { holdable_events_ = 0; }
+  /// Seals and publishes the open frame, even if it is held. For use after advance().
+  void flush(TimePoint now, Effects& out);
+  /// When a held frame is due.
+  TimePoint wake_at() const { return held_until_; }
 
   /// Holds the reply until the event that it depends on is committed, or synced locally for ack=local.
   void enqueue(PendingReply&& reply);
-  /// Ends a turn: seals and publishes the new frames, then commits. Every counted replica has synced the
-  /// events up to `replicated`. No event after `limit` is committed or answered.
+  /// Ends a turn: seals the open frame unless it is held, publishes the new frames, then commits. Every
+  /// counted replica has synced the events up to `replicated`. No event after `limit` is committed or
+  /// answered.
   void advance(Seq replicated, Seq limit, TimePoint now, Effects& out);
   /// Fails every unsent reply and message, and drops the frames. Nobody here can tell whether they will be
   /// committed.
@@ -102,11 +121,13 @@ class CommitQueue final : public Journal, public Outbox {
     Position last;
     FrameBytes bytes;
     Waiters waiters;
+    std::size_t writes = 0;  // plain requests
     TimePoint sealed_at{};
   };
 
   void add(const Event& event);
-  void publish(Effects& out);
+  bool should_hold(Seq synced, TimePoint now) const;
+  void publish(TimePoint now, Effects& out);
   void release_durable(Seq upto, TimePoint now);
   void release_committed(TimePoint now);
   template <class Predicate>
@@ -122,6 +143,10 @@ class CommitQueue final : public Journal, public Outbox {
 
   FramePacker open_frame_;
   Waiters open_waiters_;
+  std::size_t open_writes_ = 0;         // plain requests in the open frame
+  std::uint64_t holdable_events_ = 0;   // their events
+  std::size_t uncommitted_writes_ = 0;  // plain requests in all frames
+  TimePoint held_until_ = kNever;
   std::deque<Frame> frames_;
   std::size_t in_flight_bytes_ = 0;
   std::vector<PendingMessage> messages_;

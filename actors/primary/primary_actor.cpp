@@ -49,6 +49,11 @@ Response verify_range(PrimaryState& state, const rpc::Request& request, DiskWait
           .bytes = bytes};
 }
 
+/// Its writes may be held for group commit. Leases and locks are not: their holders count the time.
+bool is_plain(const rpc::Request& request) {
+  return !request.wait && std::ranges::none_of(request.operations, &Operation::uses_lease);
+}
+
 /// See ChangesReply::clock_ms.
 std::uint64_t clock_for_watches(const PrimaryState& state, TimePoint now) {
   return state.topology->transactions ? state.copy.wall_ms(now) : 0;
@@ -172,6 +177,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (is_leading()) {
     const Seq limit =
         backups_.check_cuts({commits_.visible(), commits_.answered_locally(), now < lease_until_}, now, out);
+    if (needs_sealed_head()) commits_.end_hold();
     commits_.advance(replicas_.replicated(), limit, now, out);
     if (phase_ == Phase::starting && commits_.commit() >= state_.epoch_start) {
       phase_ = Phase::serving;
@@ -191,7 +197,10 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (phase_ == Phase::deposed) {
     state_.copy.store().end_batch();
   } else {
+    const bool was_frozen = state_.copy.is_frozen();
     state_.copy.end_turn(commits_.commit(), now, out);
+    // A checkpoint must end where a frame ends.
+    if (is_leading() && !was_frozen && state_.copy.is_frozen()) commits_.flush(now, out);
     if (is_serving() && state_.copy.settle_if_idle(now, out))
       trim_log(state_.copy.disk_is_tight(), out, true);
   }
@@ -208,7 +217,13 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
 
-/// Transactions, snapshots, backups, watches and migration. Requires that the head ends a frame.
+/// A reader is about to name the head, which must then end a frame, or something waits for the last commit.
+bool PrimaryActor::needs_sealed_head() const {
+  return snapshots_.has_chunk_to_read() || backups_.reads_head() || migration_source_.has_chunk_to_read() ||
+         migration_source_.is_holding() || handing_over_ || is_leaving_;
+}
+
+/// Transactions, snapshots, backups, watches and migration. See needs_sealed_head().
 void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
   commits_.send_committed(Topic::transaction, has_lease, now, out);
@@ -226,7 +241,7 @@ void PrimaryActor::feed_readers(TimePoint now, Effects& out) {
 
 TimePoint PrimaryActor::wake_at() const {
   TimePoint wake = std::min(state_.copy.wake_at(), replies_.wake_at());
-  if (is_leading()) wake = std::min(wake, heartbeats_.wake_at());
+  if (is_leading()) wake = std::min({wake, heartbeats_.wake_at(), commits_.wake_at()});
   if (!is_serving()) return wake;
   // Chunks are read one per turn, so the next turn is due at once.
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
@@ -308,8 +323,12 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
     }
   }
   if (request.maintenance) return reply_later(call, verify_range(state_, request, call.disk));
-  if (transactions_.locks().empty())
-    return reply_later(call, executor_.execute(request, now, out, &call.disk));
+  if (transactions_.locks().empty()) {
+    const Seq before = state_.head.seq;
+    Response response = executor_.execute(request, now, out, &call.disk);
+    if (state_.head.seq != before && is_plain(request)) commits_.allow_hold(before);
+    return reply_later(call, std::move(response));
+  }
   auto response = transactions_.execute(call, now, out);
   return response ? reply_later(call, std::move(*response)) : Transactions::wait_for_lock(call);
 }
@@ -380,6 +399,7 @@ bool PrimaryActor::is_held(std::optional<SlotId> slot) const {
 
 void PrimaryActor::answer(Asker&& asker, Response&& response) {
   invite_retry(response.reply);
+  commits_.end_hold();
   commits_.enqueue({std::move(asker), std::move(response)});
 }
 

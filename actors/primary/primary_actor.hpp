@@ -149,6 +149,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   bool accepts_renewals(TimePoint now) const;
 
   void write_in_background(TimePoint now, Effects& out);
+  bool needs_sealed_head() const;
   void feed_readers(TimePoint now, Effects& out);
   /// The last event that the local log and every counted replica have synced.
   Seq synced_everywhere() const { return std::min(commits_.durable().seq, replicas_.replicated()); }
