@@ -458,7 +458,8 @@ Result<void> Log::append(const std::vector<FrameBytes>& frames, Position last) {
   const std::uint64_t ahead = zeros_.size() / kShareLeft;
   const bool grows = bytes < kLargeTurnBytes && segment.end + bytes + ahead > segment.file->size();
   if (grows) parts.push_back(zeros_);
-  auto written = segment.file->write(segment.end, parts);
+  auto written =
+      grows ? segment.file->write(segment.end, parts) : segment.file->write_tail(segment.end, parts);
   if (!written && written.error().code == Errc::disk_full && grows) {
     parts.pop_back();
     written = segment.file->write(segment.end, parts);

@@ -20,6 +20,11 @@ class File {
   /// Writes all parts, one after the other, from `offset` on, over what is there; at most size(), so that
   /// no file has a hole. On error any of it may have been written. Errors: also disk_full.
   virtual Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) = 0;
+  /// The same for a log's end, and cheaper if sync() follows. The rest of the last 4 KiB block may become
+  /// zeros. The file grows no more than by write().
+  virtual Result<void> write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) {
+    return write(offset, parts);
+  }
   /// After success everything written is durable (fdatasync). After an error nothing may be assumed.
   virtual Result<void> sync() = 0;
   /// Up to `count` bytes from `offset`; fewer only at the end of the file.

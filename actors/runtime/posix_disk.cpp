@@ -1,11 +1,13 @@
 #include "actors/runtime/posix_disk.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <climits>
 #include <dirent.h>
 #include <fcntl.h>
 #include <memory>
+#include <optional>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <system_error>
@@ -16,6 +18,23 @@
 namespace dkv {
 
 namespace {
+
+// The unit in which the page cache writes, too. So write_tail() rewrites no more old bytes than write().
+constexpr std::size_t kBlockBytes = 4096;
+// Larger writes gain little from O_DIRECT, and replicas that catch up find them in the page cache.
+constexpr std::size_t kMaxDirectBytes = std::size_t{64} << 10;
+constexpr std::array<char, kBlockBytes> kZeros{};
+
+/// The last `count` bytes of the parts, which have at least so many.
+std::string last_bytes(const std::vector<std::string_view>& parts, std::size_t count) {
+  std::string bytes(count, '\0');
+  for (auto part = parts.rbegin(); count > 0; ++part) {
+    const std::size_t taken = std::min(count, part->size());
+    count -= taken;
+    part->copy(bytes.data() + count, taken, part->size() - taken);
+  }
+  return bytes;
+}
 
 /// Never disk_full, whatever the reason: that would mean that one may try again.
 Error not_synced(int code, const std::string& path) {
@@ -29,18 +48,80 @@ class PosixFile final : public File {
 
   std::uint64_t size() const override { return size_; }
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
+  Result<void> write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
   Result<void> sync() override;
   Result<std::string> read(std::uint64_t offset, std::size_t count) const override;
 
  private:
+  Result<void> write_direct(std::uint64_t offset, const std::vector<std::string_view>& blocks);
+  bool set_direct(bool is_direct) const;
+
   Descriptor descriptor_;
   std::string path_;
   std::uint64_t size_;
   std::vector<iovec> vectors_;  // kept for its memory
+  bool supports_direct_ = true;  // until the file system refuses it
+  mutable bool is_direct_ = false;
+  std::optional<std::uint64_t> tail_end_;  // of the last write, if that was a write_tail()
+  std::string tail_;                       // the bytes before it in its block
 };
+
+/// Switches the one descriptor, because a second one for each segment would count against the process's
+/// limit.
+bool PosixFile::set_direct(bool is_direct) const {
+  if (is_direct != is_direct_ && ::fcntl(descriptor_.get(), F_SETFL, is_direct ? O_DIRECT : 0) != 0)
+    return false;
+  is_direct_ = is_direct;
+  return true;
+}
+
+/// Writes whole blocks, so that the kernel need not read any.
+Result<void> PosixFile::write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) {
+  DKV_ASSERT(offset <= size_);
+  const std::uint64_t start = offset - offset % kBlockBytes;
+  if (tail_end_ != offset) {
+    auto before = read(start, offset - start);
+    if (!before) return before.error();
+    if (before->size() != offset - start) return system_error(EIO, "cannot read", path_);
+    tail_ = std::move(*before);
+  }
+  tail_end_.reset();
+  std::vector<std::string_view> blocks;
+  blocks.reserve(parts.size() + 2);
+  blocks.emplace_back(tail_);
+  blocks.insert(blocks.end(), parts.begin(), parts.end());
+  std::uint64_t end = offset;
+  for (const std::string_view part : parts) end += part.size();
+  std::string tail = last_bytes(blocks, end % kBlockBytes);
+  const std::size_t padding = (kBlockBytes - tail.size()) % kBlockBytes;
+  const bool fits = end + padding <= size_;
+  if (fits) blocks.emplace_back(kZeros.data(), padding);
+  const bool is_direct = fits && end - offset <= kMaxDirectBytes && supports_direct_;
+  if (auto written = is_direct ? write_direct(start, blocks) : write(start, blocks); !written) return written;
+  tail_ = std::move(tail);
+  tail_end_ = end;
+  return {};
+}
+
+/// Falls back to the page cache for good if the file system refuses O_DIRECT, or this alignment.
+Result<void> PosixFile::write_direct(std::uint64_t offset, const std::vector<std::string_view>& blocks) {
+  alignas(kBlockBytes) std::array<char, kMaxDirectBytes + 2 * kBlockBytes> buffer;
+  std::size_t size = 0;
+  for (const std::string_view part : blocks) size += part.copy(buffer.data() + size, part.size());
+  supports_direct_ = set_direct(true);
+  if (supports_direct_) {
+    const ssize_t done = ::pwrite(descriptor_.get(), buffer.data(), size, static_cast<off_t>(offset));
+    if (done == static_cast<ssize_t>(size)) return {};
+    if (done < 0 && errno != EINVAL && errno != EINTR) return system_error(errno, "cannot write to", path_);
+    supports_direct_ = done >= 0 || errno != EINVAL;
+  }
+  return write(offset, blocks);
+}
 
 Result<void> PosixFile::write(std::uint64_t offset, const std::vector<std::string_view>& parts) {
   DKV_ASSERT(offset <= size_);
+  tail_end_.reset();
+  if (!set_direct(false)) return system_error(errno, "cannot write to", path_);
   vectors_.clear();
   for (const std::string_view part : parts) {
     // writev does not change what it is given; iovec has no const.
@@ -74,6 +155,7 @@ Result<void> PosixFile::sync() {
 
 Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t count) const {
   if (offset >= size_) return std::string();
+  if (!set_direct(false)) return system_error(errno, "cannot read", path_);
   std::string bytes(static_cast<std::size_t>(std::min<std::uint64_t>(count, size_ - offset)), '\0');
   std::size_t filled = 0;
   while (filled < bytes.size()) {

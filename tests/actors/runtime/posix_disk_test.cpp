@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <climits>
 #include <csignal>
+#include <fcntl.h>
 #include <filesystem>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -13,6 +14,16 @@
 
 namespace {
 std::atomic<int> folder_syncs{0};
+std::atomic<bool> refuses_direct_writes{false};
+}  // namespace
+
+/// Instead of the C library's, to act as a file system that needs another alignment.
+extern "C" ssize_t pwrite(int descriptor, const void* bytes, std::size_t size, off_t offset) {
+  if (refuses_direct_writes && (::fcntl(descriptor, F_GETFL) & O_DIRECT) != 0) {
+    errno = EINVAL;
+    return -1;
+  }
+  return ::syscall(SYS_pwrite64, descriptor, bytes, size, offset);
 }
 
 /// Instead of the C library's, to see who calls it: in all else the same.
@@ -72,6 +83,53 @@ TEST_F(PosixDiskTest, WritesMorePartsThanOneSystemCallTakes) {
   const std::string bytes = file->read(0, 1 << 20).value();
   ASSERT_EQ(bytes.size(), 2 * texts.size());
   EXPECT_EQ(bytes.substr(bytes.size() - 4), "abab");
+}
+
+/// Overwrites a file from its start with tails of many sizes: within a block,
+/// up to its end, too large for O_DIRECT, and past the file's end. Now and then the file is reopened.
+void expect_tails_to_keep_earlier_bytes(PosixDisk disk) {
+  constexpr std::size_t kBlock = 4096;
+  std::string expected(200'000, '?');
+  auto file = disk.open("log", true).value();
+  ASSERT_TRUE(file->write(0, {expected}));
+  std::size_t end = 0;
+  char letter = 'a';
+  for (const std::size_t size : {48U, 100U, 3948U, 1U, 65'536U, 65'537U, 5000U, 7U, 58'000U, 9000U, 10U}) {
+    const std::string bytes(size - 1, letter++);
+    ASSERT_TRUE(file->write_tail(end, {bytes, "", "."}));
+    expected.replace(end, size, bytes + ".");
+    end += size;
+    const std::string found = disk.open("log", false).value()->read(0, SIZE_MAX).value();
+    ASSERT_EQ(found.size(), expected.size());
+    ASSERT_EQ(file->size(), expected.size());
+    EXPECT_TRUE(found.starts_with(expected.substr(0, end))) << size;
+    EXPECT_TRUE(
+        found.ends_with(expected.substr(std::min(expected.size(), (end + kBlock - 1) / kBlock * kBlock))));
+    if (size == 100) {
+      EXPECT_EQ(file->read(47, 2).value(), ".b");
+    }
+    if (size == 5000) file = disk.open("log", false).value();
+  }
+}
+
+TEST_F(PosixDiskTest, ATailChangesNothingBeforeItOrAfterItsBlock) {
+  expect_tails_to_keep_earlier_bytes(PosixDisk(folder_));
+}
+
+TEST_F(PosixDiskTest, ATailIsWrittenWhereDirectWritesAreRefused) {
+  refuses_direct_writes = true;
+  expect_tails_to_keep_earlier_bytes(PosixDisk(folder_));
+  refuses_direct_writes = false;
+}
+
+TEST_F(PosixDiskTest, ATailKeepsWhatWasWrittenIntoItsBlockMeanwhile) {
+  const auto file = open("log", true);
+  ASSERT_TRUE(file->write(0, {std::string(8192, '?')}));
+  ASSERT_TRUE(file->write_tail(0, {"one"}));
+  ASSERT_TRUE(file->write(0, {"ON"}));
+  ASSERT_TRUE(file->write_tail(3, {"two"}));
+  ASSERT_TRUE(file->write_tail(4, {"en"}));
+  EXPECT_EQ(file->read(0, 6).value(), "ONeten");
 }
 
 TEST_F(PosixDiskTest, RenamesAFileThatStaysOpen) {
