@@ -1,4 +1,4 @@
-dkv_test(log_test LABEL unit SOURCES log_test.cpp log_actor_test.cpp log_damage_test.cpp epoch_history_test.cpp USES dkv_log dkv_runtime dkv_sim_base rapidcheck)
+dkv_test(log_test LABEL unit SOURCES log_test.cpp log_actor_test.cpp log_damage_test.cpp log_on_disk_test.cpp epoch_history_test.cpp USES dkv_log dkv_runtime dkv_sim_base rapidcheck)
 # Its shard is another than the others'.
 set_source_files_properties(log_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The log at every crash point. It takes minutes under a sanitizer, where log_test goes through the same code.
