@@ -2,11 +2,13 @@
 // its answer, through the same actors as in a node, with logs and stores in memory. Nothing waits and nothing
 // depends on time, so its instructions can be counted (scripts/bench --check).
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <deque>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <sys/socket.h>
 #include <sys/types.h>
@@ -27,7 +29,8 @@ namespace {
 constexpr ShardId kShard{1};
 constexpr NodeId kFirst{1};
 constexpr NodeId kSecond{2};
-constexpr int kKeys = 1000;
+constexpr std::size_t kKeys = 1000;
+constexpr std::size_t kBatchKeys = 64;
 constexpr std::size_t kValueBytes = 100;
 
 Address at(NodeId node, Role role) { return {node, role, role == Role::router ? ShardId{} : kShard}; }
@@ -182,31 +185,37 @@ class Door {
 };
 
 /// As the rpc port does it.
-bool is_done(Nodes& nodes, OpCode code, const std::string& key, const std::string& value) {
+bool is_done(Nodes& nodes, OpCode code, std::span<const std::string> keys, const std::string& value) {
   rpc::Request question;
-  question.operations.push_back({.code = code, .key = key, .value = value});
+  question.operations.reserve(keys.size());
+  for (const std::string& key : keys)
+    question.operations.push_back({.code = code, .key = key, .value = value});
   const auto bytes = std::make_shared<const std::string>(rpc::encode(question));
   std::uint64_t id = 0;
   auto request = rpc::decode_request(*bytes, id);
   DKV_ASSERT(request.has_value());
   request->owner = bytes;
-  const auto reply = rpc::decode_reply(rpc::encode(nodes.ask(std::move(*request))), {code});
+  const auto reply =
+      rpc::decode_reply(rpc::encode(nodes.ask(std::move(*request))), std::vector(keys.size(), code));
   const auto* results = reply ? std::get_if<std::vector<OperationResult>>(&reply->body) : nullptr;
-  return results != nullptr && results->size() == 1 && results->front().code == Errc::ok &&
-         (code == OpCode::put || results->front().value == value);
+  return results != nullptr && std::ranges::all_of(*results, [&](const OperationResult& result) {
+           return result.code == Errc::ok && (code == OpCode::put || result.value == value);
+         });
 }
 
-int run(const std::string& operation, int count) {
+int run(const std::string& operation, std::size_t count) {
   Nodes nodes(operation == "replicate");
   Door door(nodes);
   const std::string value(kValueBytes, 'v');
-  const auto key = [](int i) { return "key-" + std::to_string(100'000 + i % kKeys); };
-  bool all_done = true;
-  for (int i = 0; i < kKeys; ++i) all_done = is_done(nodes, OpCode::put, key(i), value) && all_done;
-  for (int i = 0; i < count; ++i) {
-    const bool done = operation == "http-get"
-                          ? door.get(key(i)).ends_with("\r\n\r\n" + value)
-                          : is_done(nodes, operation == "get" ? OpCode::get : OpCode::put, key(i), value);
+  std::vector<std::string> keys(kKeys);
+  for (std::size_t i = 0; i < kKeys; ++i) keys[i] = "key-" + std::to_string(100'000 + i);
+  bool all_done = is_done(nodes, OpCode::put, keys, value);
+  const OpCode code = operation.starts_with("get") ? OpCode::get : OpCode::put;
+  const std::size_t batch = operation.ends_with("-batch") ? kBatchKeys : 1;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto asked = std::span(keys).subspan(i % (kKeys / batch) * batch, batch);
+    const bool done = operation == "http-get" ? door.get(asked.front()).ends_with("\r\n\r\n" + value)
+                                              : is_done(nodes, code, asked, value);
     all_done = done && all_done;
   }
   if (!all_done) std::fprintf(stderr, "an operation failed\n");
@@ -219,10 +228,10 @@ int run(const std::string& operation, int count) {
 int main(int argc, char** argv) {
   CLI::App app("Runs operations of one kind in one thread, so that their instructions can be counted.");
   std::string operation;
-  int count = 0;
+  std::size_t count = 0;
   app.add_option("operation", operation, "Kind of operation")
       ->required()
-      ->check(CLI::IsMember({"get", "put", "replicate", "http-get"}));
+      ->check(CLI::IsMember({"get", "put", "replicate", "http-get", "get-batch", "put-batch"}));
   app.add_option("count", count, "Number of operations")->required()->check(CLI::Range(0, 1'000'000));
   CLI11_PARSE(app, argc, argv);
   return dkv::run(operation, count);
