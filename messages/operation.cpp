@@ -47,7 +47,7 @@ OperationResult too_large_for_one_reply() {
                                  "the values are too large for one reply: ask for fewer keys");
 }
 
-Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
+[[gnu::flatten]] Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
   if (operation.code > OpCode::lease_grant && !operation.attaches())
     return lease_in(operation.key) ? Result<void>() : malformed_lease();
   if (operation.key.empty() && !operation.is_prefix)

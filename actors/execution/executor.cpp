@@ -28,6 +28,11 @@ constexpr Duration kMaxPacing = 1s;
 
 bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
+// flatten: moving a result takes several calls otherwise.
+[[gnu::flatten]] void add_result(Executor::Results& results, OperationResult&& result) {
+  results.push_back(std::move(result));
+}
+
 OnceId batch_id(const rpc::Request& request) { return {request.client_id, request.number}; }
 OnceId operation_id(const rpc::Request& request, const Operation& operation) {
   return {request.client_id, operation.number};
@@ -131,7 +136,7 @@ void Executor::run_each(const rpc::Request& request, TimePoint now, Results& res
     } else if (id && writes(operation)) {
       run_atomically({&operation, 1}, id, now, results, out);
     } else {
-      results.push_back(run_operation(operation, records_, options_.max_value_bytes, room));
+      add_result(results, run_operation(operation, records_, options_.max_value_bytes, room));
       records_.flush(out);
     }
   }

@@ -151,7 +151,9 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
   if (request.caller) {
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
   }
-  if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
+  if (needs_transactions(operation)) {
+    if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
+  }
   return check_alone(operation, max_value_bytes_);
 }
 

@@ -14,7 +14,8 @@ void ReadSet::clear() {
   type_keys_.clear();
 }
 
-void ReadSet::add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers) {
+[[gnu::flatten]] void ReadSet::add(const rpc::Request& request, bool has_types,
+                                   const HighestNumbers& numbers) {
   const auto add_outcome = [&](const Operation& operation, OnceId id) {
     if (!id || !numbers.may_have(id)) return;
     const SlotId slot = request.home ? *request.home : slot_of(operation.key);

@@ -6,6 +6,7 @@
 #include "messages/limits.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
+#include "messages/value_buffers.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -121,8 +122,10 @@ Result<std::optional<StoredRecord>> ShardCopy::get(std::string_view key, std::si
     return stored;
   }
   if (record->removed) return std::optional<StoredRecord>{};
-  return std::optional(
-      StoredRecord::of({key, record->version, record->value, record->expires_ms}, most_bytes));
+  const std::size_t size = record->value.size();
+  return std::optional(StoredRecord{record->version, size,
+                                    size <= most_bytes ? copy_value(record->value) : std::string(),
+                                    record->expires_ms});
 }
 
 Result<std::optional<TypedRecord>> ShardCopy::get_typed(std::string_view key, std::size_t most_bytes) {
@@ -163,7 +166,9 @@ Result<std::shared_ptr<const std::string>> ShardCopy::type_of(std::string_view k
   return std::make_shared<const std::string>(std::move((*found)->value));
 }
 
-OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, TimePoint now, bool* expired) {
+// flatten: the value would be moved by a call at each step.
+[[gnu::flatten]] OperationResult ShardCopy::read(const Operation& operation, std::size_t& room, TimePoint now,
+                                                 bool* expired) {
   if (operation.code != OpCode::get)
     return OperationResult::failed(Errc::bad_request,
                                    "a replica serves only reads; send writes to the primary");

@@ -139,7 +139,8 @@ void list_moved(auto& io, Is<Moved> auto& m) {
 
 }  // namespace
 
-Operation read_operation(Unpacker& in) {
+// flatten: these run once for each key of a batch, and would make several calls for each field.
+[[gnu::flatten]] Operation read_operation(Unpacker& in) {
   Operation operation;
   const std::size_t fields = in.array();
   operation.code = static_cast<OpCode>(in.uint(UINT8_MAX));
@@ -169,7 +170,7 @@ Operation read_operation(Unpacker& in) {
   return operation;
 }
 
-void pack_operation(Packer& out, const Operation& operation) {
+[[gnu::flatten]] void pack_operation(Packer& out, const Operation& operation) {
   if (operation.code == OpCode::put) return pack_put(out, operation);
   if (operation.code == OpCode::increment) return pack_increment(out, operation);
   if (is_on_lease(operation.code)) return pack_lease_operation(out, operation);
@@ -190,7 +191,7 @@ void pack_moved(Packer& out, const std::shared_ptr<const Moved>& to) {
   list_moved(writer, *to);
 }
 
-void pack_result(Packer& out, const OperationResult& result) {
+[[gnu::flatten]] void pack_result(Packer& out, const OperationResult& result) {
   const auto code = static_cast<std::uint64_t>(result.code);
   if (result.code == Errc::moved) {
     pack_moved(out, result.moved);
@@ -215,7 +216,7 @@ std::shared_ptr<const Moved> read_moved(Unpacker& in) {
   return moved;
 }
 
-OperationResult read_result(Unpacker& in, OpCode asked) {
+[[gnu::flatten]] OperationResult read_result(Unpacker& in, OpCode asked) {
   const std::size_t fields = in.array();
   const auto code = static_cast<Errc>(in.uint(UINT16_MAX));
   OperationResult result;

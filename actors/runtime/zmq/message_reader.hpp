@@ -24,7 +24,12 @@ class MessageReader {
   /// Calls `on_message(MessageParts)` for each message of one burst. It may move the parts. Does not wait.
   template <class OnMessage>
   void read_burst(const OnMessage& on_message) {
-    for (std::size_t cost = 0; cost < kBurstBytes && awaited_.receive(parts_[next_]);) {
+    read_burst(on_message, [] { return true; });
+  }
+  /// The burst also ends once `wants_more` returns false.
+  template <class OnMessage, class WantsMore>
+  void read_burst(const OnMessage& on_message, const WantsMore& wants_more) {
+    for (std::size_t cost = 0; cost < kBurstBytes && wants_more() && awaited_.receive(parts_[next_]);) {
       cost += kPartCostBytes + parts_[next_].size();
       if (!parts_[next_].more()) {
         const MessageParts message(parts_.data(), std::exchange(next_, 0) + 1);

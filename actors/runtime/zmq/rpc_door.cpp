@@ -9,6 +9,7 @@
 #include "actors/runtime/zmq/sockets.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/limits.hpp"
+#include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::runtime {
@@ -26,6 +27,10 @@ constexpr SocketOptions kRpcSocket{
 
 /// A smaller message shares libzmq's receive buffer, and would keep all of it allocated.
 constexpr std::size_t kReceiveBufferBytes = 8'192;
+
+/// Replies leave at the end of a turn. In short turns, libzmq and the clients work on the first replies while
+/// this thread executes the next requests.
+constexpr std::size_t kOperationsPerTurn = 512;
 
 constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
 constexpr const char* kClientGone = "dropped an rpc reply: the client disconnected";
@@ -68,7 +73,14 @@ void RpcDoor::learn(const Topology& topology) {
 
 void RpcDoor::drain(std::vector<Envelope>& arrived) {
   const TimePoint now = boot_now();
-  reader_.read_burst([&](MessageParts parts) { take(parts, now, arrived); });
+  std::size_t operations = 0;
+  const auto take_and_count = [&](MessageParts parts) {
+    const std::size_t before = arrived.size();
+    take(parts, now, arrived);
+    if (arrived.size() > before)
+      operations += std::get<ClientRequest>(arrived.back().message).request.operations.size();
+  };
+  reader_.read_burst(take_and_count, [&] { return operations < kOperationsPerTurn; });
 }
 
 void RpcDoor::take(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived) {
@@ -161,6 +173,8 @@ void RpcDoor::reply(ClientReply reply) {
   if (auto refusal = scans_.check(routing_id_of(reply.origin.connection), reply.reply, reply.origin.came))
     reply.reply.body = std::move(*refusal);
   queue_reply(std::move(reply.origin.connection), reply.reply);
+  results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
+  if (results != nullptr) recycle_values(*results);
 }
 
 void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
