@@ -68,6 +68,7 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
     case rpc::Type::topology:
       return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
     case rpc::Type::status:
+    case rpc::Type::slow:
       return authorize(caller, UserRole::monitor);
     case rpc::Type::control:
     case rpc::Type::maintenance:

@@ -26,6 +26,7 @@ void list_fields(auto& io, Is<TopologyReply> auto& m) {
 
 void list_fields(auto& io, Is<ControlReply> auto& m) { io(text_of_at_most(m.text, kMaxRequestBytes)); }
 void list_fields(auto& io, Is<MaintenanceReply> auto& m) { io(at_most(m.answer, kMaxMessageBytes)); }
+void list_fields(auto& io, Is<SlowReply> auto& m) { io(at_most(m.report, kMaxMessageBytes)); }
 void list_fields(auto& io, Is<ReleaseReply> auto&) { io.array(0); }
 
 void list_fields(auto& io, Is<Wait> auto& m) {
@@ -117,6 +118,7 @@ Type type_of(const NodeStatus&) { return Type::status; }
 Type type_of(const ControlReply&) { return Type::control; }
 Type type_of(const ScanReply&) { return Type::scan; }
 Type type_of(const MaintenanceReply&) { return Type::maintenance; }
+Type type_of(const SlowReply&) { return Type::slow; }
 Type type_of(const ReleaseReply&) { return Type::release; }
 
 /// Version and, wherever possible, the id: the part that may never change between versions.
@@ -349,6 +351,8 @@ void list_body(auto& io, Is<Request> auto& m) {
       return list_scan(io, m.read, required_part(m.scan));
     case Type::maintenance:
       return list_maintenance(io, m.read, required_part(m.maintenance));
+    case Type::slow:
+      return io(m.whole);
     case Type::release: {
       auto& range = required_part(m.release);
       io(range.shard, range.end);
@@ -521,6 +525,9 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       break;
     case Type::maintenance:
       reply.body = read_fields<MaintenanceReply>(in);
+      break;
+    case Type::slow:
+      reply.body = read_fields<SlowReply>(in);
       break;
     case Type::release:
       reply.body = read_fields<ReleaseReply>(in);

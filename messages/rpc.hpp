@@ -17,7 +17,8 @@
 
 namespace dkv {
 class ReadCharge;
-}
+struct RequestTrace;
+}  // namespace dkv
 
 namespace dkv::rpc {
 
@@ -32,8 +33,9 @@ enum class Type : std::uint8_t {
   scan = 5,
   maintenance = 6,
   release = 7,
+  slow = 8,
 };
-inline constexpr Type kLastType = Type::release;
+inline constexpr Type kLastType = Type::slow;
 
 /// Keys that share everything up to the first delimiter, looked for from a byte on, are a group.
 struct Grouping {
@@ -177,6 +179,7 @@ struct Request {
   bool answers_early = false;
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
   /// Of the status: with its `security`. Older releases refuse such a status request.
+  /// Of `slow`: with the recorded requests.
   bool whole = false;
   /// Of the status: with its `usage`. Requires `whole`.
   bool with_usage = false;
@@ -232,6 +235,16 @@ struct ReleaseReply {
   bool operator==(const ReleaseReply&) const = default;
 };
 
+/// Each includes the one before it.
+enum class SlowDetail : std::uint8_t { copies, requests, keys };
+
+struct SlowReply {
+  std::string report;  // decode with messages/slow.hpp
+  /// Not on the wire: the router says what the caller gets, and the port fills in the report.
+  SlowDetail detail = SlowDetail::copies;
+  bool operator==(const SlowReply&) const = default;
+};
+
 struct ScanItem {
   std::string key;
   Position version;
@@ -260,9 +273,11 @@ struct ScanReply {
 struct Reply {
   std::uint64_t request_id = 0;
   std::variant<Error, std::vector<OperationResult>, TopologyReply, NodeStatus, ControlReply, ScanReply,
-               MaintenanceReply, ReleaseReply>
+               MaintenanceReply, ReleaseReply, SlowReply>
       body;
   std::shared_ptr<const Session> session{};  // where it was asked for: what this depends on
+  /// Not on the wire, and null unless the request has had to wait (actors/runtime/request_trace.hpp).
+  std::shared_ptr<const RequestTrace> trace{};
 };
 
 /// Requires request.wait. Errors: bad_request if the request is not one that can wait.

@@ -14,6 +14,7 @@ enum class ConnectionOrder : std::uint8_t {
 
 struct WaitPolicy {
   const char* awaited;  // in error messages
+  Stage stage;          // in the slow-request log
   ConnectionOrder order;
   std::optional<std::chrono::milliseconds> patience;
   std::size_t max_requests = SIZE_MAX;
@@ -24,17 +25,17 @@ struct WaitPolicy {
 /// By WaitReason.
 constexpr std::array<WaitPolicy, kWaitReasons> kWaitPolicies{{
     // The gateway gives up after 5 s, so the client may have moved on.
-    {"the disk", ConnectionOrder::blocks, 5s},
+    {"the disk", Stage::disk_read, ConnectionOrder::blocks, 5s},
     // The hold has its own time limit (M3).
-    {"a migration", ConnectionOrder::yields, std::nullopt},
+    {"a migration", Stage::migration, ConnectionOrder::yields, std::nullopt},
     // What a session has seen normally arrives with the next frame or heartbeat.
-    {"replication", ConnectionOrder::leaves, 200ms, 1024},
+    {"replication", Stage::session, ConnectionOrder::leaves, 200ms, 1024},
     // A key stays locked while its transaction's home is down, which must not stop a whole connection.
-    {"a key that a transaction has locked", ConnectionOrder::blocks, 2s, SIZE_MAX, 100ms},
+    {"a key that a transaction has locked", Stage::lock, ConnectionOrder::blocks, 2s, SIZE_MAX, 100ms},
     // The first attempt is answered within 4 s.
-    {"an earlier attempt with the same idempotency key", ConnectionOrder::leaves, 4s},
+    {"an earlier attempt with the same idempotency key", Stage::transaction, ConnectionOrder::leaves, 4s},
     // Clients repeat these for hours, so they must leave room for the others.
-    {"a key to change", ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
+    {"a key to change", Stage::queue, ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
 }};
 
 // A turn resumes about so many operations, because new requests wait until it ends.
@@ -42,6 +43,9 @@ constexpr std::size_t kResumedPerTurn = 2048;
 // An operation that has waited for the disk counts as so many. Those that only stood behind it must drain
 // fast, or a pipelining client would keep its line filled for ever after a single miss.
 constexpr std::size_t kColdOperationCost = 32;
+
+// A shorter wait is not worth a trace.
+constexpr Duration kLeastTracedWait = 1ms;
 
 const WaitPolicy& policy_of(WaitReason reason) { return kWaitPolicies.at(static_cast<std::size_t>(reason)); }
 
@@ -87,6 +91,7 @@ void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, 
   if (wait.reason != WaitReason::disk) call.disk = {};
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
                 since,           policy.patience ? now + *policy.patience : wait.until, bytes};
+  waiter.traced_until = now;
   if (policy.order == ConnectionOrder::blocks) {
     const std::string_view connection = arrival == 0 ? std::string_view() : waiter.call.connection();
     waiter.line.emplace(connection, connection.empty() || !keeps_order_ ? ticket : 0);
@@ -213,15 +218,26 @@ void AdmissionQueue::resume_parked(TimePoint now, Effects& out) {
   while (!woken_.empty()) retry(woken_.extract(woken_.begin()).value(), now, out);
 }
 
+/// A request that has only stood behind another one gets no trace, and neither does one that asked to wait.
+void AdmissionQueue::trace_wait(Waiter& waiter, TimePoint now) {
+  const Stage stage = policy_of(waiter.wait.reason).stage;
+  if (now - waiter.traced_until < kLeastTracedWait || stage == Stage::queue) return;
+  const Duration waited = now - std::exchange(waiter.traced_until, now);
+  if (stage != Stage::disk_read || waiter.call.disk.has_waited()) amend(waiter.call.trace)[stage] += waited;
+}
+
 /// A request that waits again for the same reason keeps its ticket and its deadline.
 void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
   Waiter& waiter = waiters_.at(ticket);
   ClientCall& call = waiter.call;
+  trace_wait(waiter, now);
   std::optional<WaitFor> wait;
   if (waiter.is_overdue) {
     const Error error{Errc::unavailable, std::string("the request waited too long for ") +
                                              policy_of(waiter.wait.reason).awaited + "; retry"};
-    send_reply(node_, std::move(call.asker), handler_.refusal(call.request, waiter.wait.reason, error), out);
+    rpc::Reply refusal = handler_.refusal(call.request, waiter.wait.reason, error);
+    refusal.trace = std::move(call.trace);
+    send_reply(node_, std::move(call.asker), std::move(refusal), out);
   } else {
     wait = attempt(call, waiter.arrival, now, out);
   }

@@ -43,6 +43,7 @@ struct ClientCall {
   rpc::Request request;
   std::string part_connection;
   DiskWait disk;
+  TracePtr trace;                 // of its waits in this queue; its reply takes it
   std::shared_ptr<KeyLock> lock;  // its position in the queue for locked keys, once it has met one
   // Of a request with rpc::Wait:
   TimePoint waits_since = kNever;           // on this primary
@@ -131,6 +132,7 @@ class AdmissionQueue {
     std::optional<LineName> line{};  // set if it blocks its connection
     bool is_asleep = false;
     bool is_overdue = false;
+    TimePoint traced_until{};
   };
 
   std::optional<WaitFor> attempt(ClientCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
@@ -140,6 +142,7 @@ class AdmissionQueue {
   void sleep(Ticket ticket);
   void rouse(Ticket ticket);
   void hurry_first(const std::map<std::uint64_t, Ticket>& line);
+  static void trace_wait(Waiter& waiter, TimePoint now);
   void retry(Ticket ticket, TimePoint now, Effects& out);
   void resume_lines(TimePoint now, Effects& out);
   void resume_parked(TimePoint now, Effects& out);

@@ -163,6 +163,8 @@ void CommitQueue::release_durable(Seq upto, TimePoint now) {
        ++frame) {
     if (!options_.committed_only) changes_.committed(frame->bytes, frame->last);
     state_.copy.measures().on_disk.add(now - frame->sealed_at);
+    frame->synced_at = now;
+    trace(*frame, frame->waiters.for_durable, now);
     replies_.push_all(frame->waiters.for_durable);
   }
 }
@@ -170,11 +172,26 @@ void CommitQueue::release_durable(Seq upto, TimePoint now) {
 void CommitQueue::release_committed(TimePoint now) {
   for (; !frames_.empty() && frames_.front().last.seq <= commit_; frames_.pop_front()) {
     Frame& frame = frames_.front();
+    trace(frame, frame.waiters.for_commit, now);
     replies_.push_all(frame.waiters.for_commit);
     in_flight_bytes_ -= frame.bytes->size();
     uncommitted_writes_ -= frame.writes;
     state_.copy.measures().committed.add(now - frame.sealed_at);
     if (options_.committed_only) changes_.committed(frame.bytes, frame.last);
+  }
+}
+
+void CommitQueue::trace(const Frame& frame, std::vector<PendingReply>& replies, TimePoint now) const {
+  if (replies.empty() || now - frame.sealed_at < least_traced(options_.slow_request)) return;
+  const RequestTrace::Commit commit{frame.sealed_at, frame.synced_at, now, awaited_};
+  const TracePtr shared = std::make_shared<const RequestTrace>(RequestTrace{.commit = commit});
+  for (PendingReply& pending : replies) {
+    TracePtr& own = pending.response.reply.trace;
+    if (own) {
+      amend(own).commit = commit;
+    } else {
+      own = shared;
+    }
   }
 }
 

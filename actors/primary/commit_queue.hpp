@@ -70,6 +70,8 @@ class CommitQueue final : public Journal, public Outbox {
   /// counted replica has synced the events up to `replicated`. No event after `limit` is committed or
   /// answered.
   void advance(Seq replicated, Seq limit, TimePoint now, Effects& out);
+  /// The replica that the next commit has waited for, for the traces of slow replies.
+  void set_awaited(NodeId replica) { awaited_ = replica; }
   /// Fails every unsent reply and message, and drops the frames. Nobody here can tell whether they will be
   /// committed.
   void abandon(const std::string& reason, Effects& out);
@@ -123,6 +125,7 @@ class CommitQueue final : public Journal, public Outbox {
     Waiters waiters;
     std::size_t writes = 0;  // plain requests
     TimePoint sealed_at{};
+    TimePoint synced_at{};
   };
 
   void add(const Event& event);
@@ -130,6 +133,7 @@ class CommitQueue final : public Journal, public Outbox {
   void publish(TimePoint now, Effects& out);
   void release_durable(Seq upto, TimePoint now);
   void release_committed(TimePoint now);
+  void trace(const Frame& frame, std::vector<PendingReply>& replies, TimePoint now) const;
   template <class Predicate>
   std::vector<PendingMessage> take_messages(const Predicate& is_taken);
 
@@ -159,6 +163,7 @@ class CommitQueue final : public Journal, public Outbox {
   Seq commit_;
   Epoch previous_epoch_;  // if this primary led it too; otherwise 0
   TimePoint progressed_at_{};
+  NodeId awaited_;
   std::string log_problem_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
+#include "messages/no_reply.hpp"
 #include "messages/release.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/reserved/values.hpp"
@@ -65,7 +66,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
     : options_(options),
       state_(inherit_state(self, from, options)),
       remark_(std::move(from.remark)),
-      replies_(self.node),
+      replies_(self.node, least_traced(options.slow_request)),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
                std::max(from.commit, state_.copy.store_reached().seq)),
@@ -178,6 +179,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     const Seq limit =
         backups_.check_cuts({commits_.visible(), commits_.answered_locally(), now < lease_until_}, now, out);
     if (needs_sealed_head()) commits_.end_hold();
+    if (commits_.has_frames()) commits_.set_awaited(replica_waits_.tick(commits_.durable().seq, now));
     commits_.advance(replicas_.replicated(), limit, now, out);
     if (phase_ == Phase::starting && commits_.commit() >= state_.epoch_start) {
       phase_ = Phase::serving;
@@ -192,7 +194,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (now < lease_until_) {  // R7
     replies_.send(now, state_.copy.is_frozen(), out);
   } else {
-    replies_.suspend();
+    replies_.await_lease(now);
   }
   if (phase_ == Phase::deposed) {
     state_.copy.store().end_batch();
@@ -287,6 +289,7 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
   rpc::Request& request = call.request;
   const auto reply_now = [&](rpc::Reply reply) {
     invite_retry(reply);
+    reply.trace = std::move(call.trace);
     send_reply(state_.self.node, std::move(asker), std::move(reply), out);
     return std::nullopt;
   };
@@ -318,6 +321,7 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
       return wait;
     if (auto refused = executor_.refuse_batch(request, now)) return reply_now(std::move(*refused));
     if (!is_within(*state_.topology, state_.self.shard, request.operations)) {
+      count_operations(request, rpc::has_writes(request));
       transactions_.begin(std::move(call), now, out);
       return std::nullopt;
     }
@@ -343,8 +347,15 @@ std::optional<WaitFor> PrimaryActor::reply_later(ClientCall& call, Response&& re
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
   if (!call.request.maintenance) invite_retry(response.reply);
   if (!options_.waits.answer_waits && call.request.wait && !response.has_writes) response.depends_on = {};
+  if (!call.request.maintenance) count_operations(call.request, response.has_writes);
+  response.reply.trace = std::move(call.trace);
   commits_.enqueue({std::move(call.asker), std::move(response)});
   return std::nullopt;
+}
+
+void PrimaryActor::count_operations(const rpc::Request& request, bool has_writes) {
+  ShardMeasures& measures = state_.copy.measures();
+  (has_writes ? measures.writes : measures.reads).add(std::max<std::size_t>(request.operations.size(), 1));
 }
 
 /// The earlier attempt that a retry has waited for may still commit.
@@ -400,6 +411,7 @@ bool PrimaryActor::is_held(std::optional<SlotId> slot) const {
 void PrimaryActor::answer(Asker&& asker, Response&& response) {
   invite_retry(response.reply);
   commits_.end_hold();
+  response.reply.trace = transaction_trace();
   commits_.enqueue({std::move(asker), std::move(response)});
 }
 

@@ -25,6 +25,7 @@
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/pull_server.hpp"
 #include "actors/primary/replica_tracker.hpp"
+#include "actors/primary/replica_waits.hpp"
 #include "actors/primary/reply_queue.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/snapshot/snapshot_source.hpp"
@@ -135,6 +136,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   KeyWaits::Decision decide_wait(ClientCall& call, TimePoint now);
   std::optional<WaitFor> reply_later(ClientCall& call, Response&& response);
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
+  void count_operations(const rpc::Request& request, bool has_writes);
   void invite_retry(rpc::Reply& reply) const;
   void release_hold(TimePoint now, Effects& out);
   /// Unsent replies and messages have reached their memory limit. Transactions may take half of it.
@@ -172,6 +174,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   ChangeFeed changes_;
   CommitQueue commits_;
   ReplicaTracker replicas_;
+  ReplicaWaits replica_waits_{state_, replicas_, options_.slow_request};
   HeartbeatPublisher heartbeats_;
   PullServer pulls_;
   Executor executor_;

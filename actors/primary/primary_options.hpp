@@ -10,6 +10,7 @@
 #include "actors/key_lease/key_lease_rules.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/primary/wait_rules.hpp"
+#include "actors/runtime/request_trace.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/transaction/transaction_rules.hpp"
@@ -27,6 +28,8 @@ struct PrimaryOptions {
   std::size_t max_recent_bytes = std::size_t{8} << 20;
   /// How long retries of an idempotent write are recognized.
   Duration keep_outcomes = 10min;
+  /// --slow-request; 0: off. It changes no decision.
+  Duration slow_request = kSlowRequestTime;
   /// The size of the chunks that a migration's destination requests.
   std::uint64_t slots_chunk_bytes = kSnapshotChunkBytes;
   /// Its member adds to it, also while it is a replica.

@@ -20,6 +20,7 @@ class ReplicaTracker {
       : state_(state), counted_(std::move(counted)), ack_of_process_(ack_of_process) {}
 
   void set_counted(std::vector<NodeId> nodes) { counted_ = std::move(nodes); }
+  const std::vector<NodeId>& counted() const { return counted_; }
   /// The position is ignored if it is from another epoch, from a process that has ended, or beyond
   /// `published`.
   void on_ack(NodeId node, const peer::ReplicaAck& ack, Position published, TimePoint now);

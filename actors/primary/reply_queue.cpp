@@ -5,6 +5,18 @@
 
 namespace dkv {
 
+namespace {
+/// False if the reply has been held before.
+bool trace_hold(PendingReply& pending, Stage reason, TimePoint now) {
+  TracePtr& trace = pending.response.reply.trace;
+  if (trace && trace->held_since != kNever) return false;
+  RequestTrace& held = amend(trace);
+  held.held_since = now;
+  held.hold = reason;
+  return true;
+}
+}  // namespace
+
 void ReplyQueue::push_all(std::vector<PendingReply>& replies) {
   for (PendingReply& reply : replies) ready_.push_back(std::move(reply));
   replies.clear();
@@ -28,10 +40,17 @@ void ReplyQueue::pace(TimePoint now, bool is_checkpointing) {
     if (is_due(reply) && !would_overtake) {
       due.push_back(std::move(reply));
     } else {
+      if (reply.response.not_before - now >= least_traced_) trace_hold(reply, Stage::throttle, now);
       paced_.push_back(std::move(reply));
     }
   }
   ready_ = std::move(due);
+}
+
+void ReplyQueue::await_lease(TimePoint now) {
+  suspend();
+  auto newest = ready_.rbegin();
+  while (newest != ready_.rend() && trace_hold(*newest, Stage::lease, now)) ++newest;
 }
 
 void ReplyQueue::suspend() {

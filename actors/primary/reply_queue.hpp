@@ -19,7 +19,9 @@ struct PendingReply {
 
 class ReplyQueue {
  public:
-  explicit ReplyQueue(NodeId node) : node_(node) {}
+  /// A pacing delay from `least_traced` on goes into the trace of the reply.
+  explicit ReplyQueue(NodeId node, Duration least_traced = Duration::max())
+      : node_(node), least_traced_(least_traced) {}
 
   /// Counts a new reply in bytes() until it is sent or failed. Call it once for each reply.
   void charge(const PendingReply& reply) { bytes_ += reply.response.bytes; }
@@ -31,7 +33,7 @@ class ReplyQueue {
   /// order. Requires a valid lease.
   void send(TimePoint now, bool is_checkpointing, Effects& out);
   /// Call instead of send() while there is no lease, so that wake_at() asks for no useless turns.
-  void suspend();
+  void await_lease(TimePoint now);
   TimePoint wake_at() const { return paced_.empty() ? kNever : paced_.front().response.not_before; }
 
   /// Answers the queued replies with an error: unknown_outcome for writes, unavailable for reads.
@@ -45,10 +47,12 @@ class ReplyQueue {
   std::size_t bytes() const { return bytes_; }
 
  private:
+  void suspend();
   void pace(TimePoint now, bool is_checkpointing);
   void send_all(std::vector<PendingReply>& replies, Effects& out);
 
   NodeId node_;
+  Duration least_traced_;
   std::vector<PendingReply> ready_;
   std::deque<PendingReply> paced_;
   std::size_t bytes_ = 0;

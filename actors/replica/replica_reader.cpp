@@ -1,5 +1,6 @@
 #include "actors/replica/replica_reader.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -49,6 +50,9 @@ std::optional<WaitFor> ReplicaReader::run(ClientCall& call, TimePoint now, Effec
     reply = answer(request, call.disk, now);
   }
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
+  if (!request.maintenance)
+    state_.copy.measures().reads.add(std::max<std::size_t>(request.operations.size(), 1));
+  reply.trace = std::move(call.trace);
   send_reply(state_.self.node, std::move(call.asker), std::move(reply), out);
   return std::nullopt;
 }

@@ -123,6 +123,12 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     }
     case rpc::Type::status:
       return query_status(std::move(message), out);
+    case rpc::Type::slow: {
+      const bool is_admin = authorize(message.request.caller, UserRole::admin).has_value();
+      const auto requests = is_admin ? rpc::SlowDetail::keys : rpc::SlowDetail::requests;
+      const rpc::SlowReply body{{}, message.request.whole ? requests : rpc::SlowDetail::copies};
+      return reply(std::move(message.origin), {id, body}, out);
+    }
     case rpc::Type::control:
       return control(std::move(message), out);
     case rpc::Type::error:
@@ -172,7 +178,12 @@ void RouterActor::route(ClientRequest&& message, Effects& out) {
     const std::uint64_t id = message.request.request_id;
     return reply(std::move(message.origin), {id, std::vector<OperationResult>{}}, out);
   }
-  out.send(member(only->moved->shard), std::move(message));
+  forward(only->moved->shard, std::move(message), out);
+}
+
+void RouterActor::forward(ShardId shard, ClientRequest&& message, Effects& out) {
+  message.origin.summary.shard = shard;
+  out.send(member(shard), std::move(message));
 }
 
 /// Whole to the primary of its home, or not at all.
@@ -189,7 +200,7 @@ void RouterActor::route_atomic(ClientRequest message, Effects& out) {
     const SlotId home = home_slot(*topology_, request.operations);
     message.request.home = home;
     const Place& place = *place_of_slot_[home];
-    if (place.local == Place::Local::primary) return out.send(member(place.moved->shard), std::move(message));
+    if (place.local == Place::Local::primary) return forward(place.moved->shard, std::move(message), out);
     return reply(std::move(message.origin), moved_reply(request, place.moved), out);
   }
   reply(std::move(message.origin), {request.request_id, std::move(results)}, out);
@@ -206,7 +217,7 @@ void RouterActor::route_scan(ClientRequest message, Effects& out) {
   const Place& place = found->second;
   const bool is_here = place.local == Place::Local::primary ||
                        (place.local == Place::Local::replica && request.read == ReadMode::replica);
-  if (is_here) return out.send(member(found->first), std::move(message));
+  if (is_here) return forward(found->first, std::move(message), out);
   reply(std::move(message.origin), moved_reply(request, place.moved), out);
 }
 
@@ -255,7 +266,7 @@ void RouterActor::split(ClientRequest message, Effects& out) {
       PartRequest part{next_token_++, request, gathering.origin.connection};
       for (const std::size_t index : indexes) part.request.operations.push_back(operations[index]);
       const bool must_wait = takes_turns(indexes.front());
-      parts_.emplace(part.token, Part{token, std::move(indexes)});
+      parts_.emplace(part.token, Part{token, std::move(indexes), shard});
       ++gathering.open_parts;
       if (must_wait) {
         gathering.unsent.emplace_back(shard, std::move(part));
@@ -294,6 +305,8 @@ void RouterActor::handle(PartReply message, Effects& out) {
       result = OperationResult::failed(error.code, error.message);
     }
   }
+  gathering->second.origin.summary.shard = part->second.shard;
+  if (message.reply.trace) gathering->second.trace = std::move(message.reply.trace);
   parts_.erase(part);
   if (message.reply.session && gathering->second.session)
     gathering->second.session->take(*message.reply.session);
@@ -301,7 +314,7 @@ void RouterActor::handle(PartReply message, Effects& out) {
   if (!gathering->second.unsent.empty()) return send_next_part(gathering->second, out);
   reply(std::move(gathering->second.origin),
         {gathering->second.request_id, std::move(gathering->second.results),
-         std::move(gathering->second.session)},
+         std::move(gathering->second.session), std::move(gathering->second.trace)},
         out);
   gatherings_.erase(gathering);
 }

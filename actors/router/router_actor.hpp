@@ -43,10 +43,12 @@ class RouterActor : public Actor {
     std::size_t room = kMaxReplyValueBytes;  // for values, of all parts together
     std::shared_ptr<Session> session;        // where it was asked for: what the parts have shown
     std::list<std::pair<ShardId, PartRequest>> unsent{};  // each waits for the replies to all sent parts
+    TracePtr trace{};                                     // of the last part that has one
   };
   struct Part {
     std::uint64_t gathering = 0;
     std::vector<std::size_t> indexes;  // of its operations in the whole request
+    ShardId shard;
   };
   struct StatusGathering {
     Origin origin;
@@ -77,6 +79,7 @@ class RouterActor : public Actor {
   void route(ClientRequest&& message, Effects& out);
   void route_atomic(ClientRequest message, Effects& out);
   void route_scan(ClientRequest message, Effects& out);
+  void forward(ShardId shard, ClientRequest&& message, Effects& out);
   void route_to(ShardId shard, ClientRequest& message, Effects& out);
   void split(ClientRequest message, Effects& out);
   void send_next_part(Gathering& gathering, Effects& out);

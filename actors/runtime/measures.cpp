@@ -40,6 +40,22 @@ void RequestMeasures::add(const rpc::Reply& reply, Duration took_now) {
   }
 }
 
+void ShardMeasures::show_latency(const std::string& replica,
+                                 const std::shared_ptr<const CopyLatency>& latency) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(latencies_, [](const auto& entry) { return entry.second.expired(); });
+  latencies_[replica] = latency;
+}
+
+std::map<std::string, std::shared_ptr<const CopyLatency>> ShardMeasures::latencies() const {
+  const std::lock_guard lock(mutex_);
+  std::map<std::string, std::shared_ptr<const CopyLatency>> shown;
+  for (const auto& [replica, latency] : latencies_) {
+    if (auto kept = latency.lock()) shown.emplace(replica, std::move(kept));
+  }
+  return shown;
+}
+
 std::shared_ptr<ShardMeasures> Measures::of(const std::string& shard) {
   const std::lock_guard lock(mutex_);
   auto& found = shards_[shard];

@@ -60,6 +60,8 @@ struct RequestMeasures {
   void add(const rpc::Reply& reply, Duration took);
 };
 
+class CopyLatency;
+
 /// Of one copy of a shard.
 struct ShardMeasures {
   Times on_disk;       // a primary's frames of events, until they are on its disk
@@ -84,6 +86,17 @@ struct ShardMeasures {
   Tally attached_keys;
   Tally leases_expired;
   Tally waiting_requests;  // parked until a key changes
+  Tally reads;             // operations and scan pages that this copy has run
+  Tally writes;            // operations in requests that write
+
+  /// Adds the waits for a replica, or with an empty name the syncs of this copy's log, for as long as the
+  /// caller keeps `latency`.
+  void show_latency(const std::string& replica, const std::shared_ptr<const CopyLatency>& latency);
+  std::map<std::string, std::shared_ptr<const CopyLatency>> latencies() const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::string, std::weak_ptr<const CopyLatency>> latencies_;
 };
 
 struct Measures {

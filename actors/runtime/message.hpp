@@ -15,6 +15,8 @@
 #include "actors/runtime/cached_file.hpp"
 #include "actors/runtime/import.hpp"
 #include "actors/runtime/measures.hpp"
+#include "actors/runtime/request_summary.hpp"
+#include "actors/runtime/request_trace.hpp"
 #include "actors/runtime/time.hpp"
 #include "messages/content_type.hpp"
 #include "messages/frame.hpp"
@@ -37,6 +39,7 @@ struct Origin {
   Asked asked = Asked::node;
   TimePoint came{};
   TypedPlaces typed{};  // of its operations
+  RequestSummary summary{};
 };
 
 /// world -> router, before all else: the topology that the node begins with; registrar -> its listeners, of

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/runtime/slow_log.hpp"
 #include "messages/rpc.hpp"
 #include "topology/identity.hpp"
 #include "topology/topology.hpp"
@@ -81,6 +82,7 @@ struct ZmqWorldOptions {
   ClusterIdentity identity{};
   /// Takes the identity whenever it may have changed, on the main thread: it must not wait.
   std::function<void(const ClusterIdentity&)> on_identity{};
+  std::shared_ptr<SlowLog> slow_log = std::make_shared<SlowLog>();
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

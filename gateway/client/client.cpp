@@ -300,6 +300,21 @@ std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::s
                         status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
 }
 
+std::vector<Result<std::string>> Client::slow_reports(std::span<const std::string> endpoints,
+                                                      bool with_requests) {
+  rpc::Request request;
+  request.type = rpc::Type::slow;
+  request.whole = with_requests;
+  std::vector<client::Question> questions;
+  for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
+  std::vector<Result<std::string>> reports;
+  for (auto& answer : dispatcher_->ask_each(std::move(questions), Clock::now() + deadline_)) {
+    auto reply = body_of<rpc::SlowReply>(std::move(answer));
+    reports.push_back(reply ? Result<std::string>(std::move(reply->report)) : reply.error());
+  }
+  return reports;
+}
+
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
   auto reply = body_of<rpc::TopologyReply>(ask(endpoint, rpc::Type::topology));
   if (!reply) return reply.error();

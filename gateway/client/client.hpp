@@ -223,6 +223,9 @@ class Client {
   std::vector<Result<NodeStatus>> status_with_disk(std::span<const std::string> endpoints);
   /// Like status_with_disk(), with `usage` too, and with `trust` if the client has credentials.
   std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
+  /// Each node's report of slow disks and replicas, in the encoding of messages/README.md. Errors: as
+  /// maintain().
+  std::vector<Result<std::string>> slow_reports(std::span<const std::string> endpoints, bool with_requests);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);

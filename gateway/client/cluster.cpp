@@ -8,7 +8,8 @@ namespace {
 
 /// Any node may describe itself, and operators repair nodes that cannot join their cluster.
 Membership required_for(rpc::Type type) {
-  if (type == rpc::Type::topology || type == rpc::Type::status) return Membership::foreign;
+  if (type == rpc::Type::topology || type == rpc::Type::status || type == rpc::Type::slow)
+    return Membership::foreign;
   return type == rpc::Type::control ? Membership::unconfirmed : Membership::confirmed;
 }
 

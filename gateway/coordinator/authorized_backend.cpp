@@ -91,6 +91,11 @@ Result<std::string> AuthorizedBackend::cluster_report() const {
   return backend_.cluster_report();
 }
 
+Result<std::string> AuthorizedBackend::slow_requests() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.slow_requests(authorize(caller_, UserRole::admin).has_value());
+}
+
 Result<std::vector<User>> AuthorizedBackend::users() const {
   if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
   if (access_ == nullptr)

@@ -43,6 +43,8 @@ class AuthorizedBackend {
   Result<ScanResult> scan(const ScanOptions& options) const;
   Result<std::string> metrics() const;
   Result<std::string> cluster_report() const;
+  /// With keys only for an admin.
+  Result<std::string> slow_requests() const;
   /// As far as this node knows them. Errors: also bad_request on an open node.
   Result<std::vector<User>> users() const;
   /// The only call that needs no rights. It reveals one bit.

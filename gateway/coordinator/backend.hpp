@@ -57,6 +57,8 @@ class Backend {
   virtual std::string metrics() = 0;
   /// The whole cluster's state and diagnosis as JSON. Errors: unavailable, overloaded.
   virtual Result<std::string> cluster_report() = 0;
+  /// The slow and large requests of all nodes as JSON. Errors: the same.
+  virtual Result<std::string> slow_requests(bool with_keys) = 0;
   /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };

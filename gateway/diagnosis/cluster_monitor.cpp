@@ -5,6 +5,7 @@
 
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
+#include "gateway/diagnosis/slow_findings.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv {
@@ -60,6 +61,15 @@ Result<std::string> ClusterMonitor::report() {
   return report_;
 }
 
+Result<std::string> ClusterMonitor::slow_requests(bool with_keys) {
+  if (auto refreshed = report(); !refreshed) return refreshed;
+  std::unique_lock lock(mutex_);
+  const auto nodes = slowness_;
+  lock.unlock();
+  const auto json = slow_json(*nodes, with_keys);
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
 void ClusterMonitor::publish(Result<std::string> report) {
   const std::lock_guard lock(mutex_);
   report_ = std::move(report);
@@ -80,6 +90,12 @@ Result<std::string> ClusterMonitor::query() {
                                                      CaOwner::node, std::time(nullptr));
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
   add_unfinished_restore(*client_, *view, diagnosis);
+  auto slowness = std::make_shared<const ClusterSlowness>(ask_for_slowness(*client_, *view, true));
+  add_slow_findings(*slowness, diagnosis);
+  {
+    const std::lock_guard lock(mutex_);
+    slowness_ = std::move(slowness);
+  }
   auto json = report_json(*view, diagnosis, security);
   json["seen_by"] = node_;
   json["time_ms"] = report_clock_ms();

@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "gateway/client/options.hpp"
 #include "gateway/diagnosis/failover_log.hpp"
@@ -16,6 +17,7 @@ namespace dkv {
 
 class AccessControl;
 class Observer;
+struct NodeSlowness;
 
 /// Thread-safe.
 class ClusterMonitor {
@@ -34,6 +36,8 @@ class ClusterMonitor {
   /// Meanwhile, others get the previous report if it is recent. Otherwise a few wait, and the rest get
   /// `overloaded`. Other errors: unavailable.
   Result<std::string> report();
+  /// The answer to GET /v1/slow, which is refreshed with the report. Errors: as report().
+  Result<std::string> slow_requests(bool with_keys);
 
  private:
   Result<std::string> query();
@@ -48,6 +52,7 @@ class ClusterMonitor {
   std::mutex mutex_;
   std::condition_variable published_;
   Result<std::string> report_ = Error{};
+  std::shared_ptr<const std::vector<NodeSlowness>> slowness_;  // set if a report has succeeded
   std::chrono::steady_clock::time_point reported_at_;
   std::uint64_t reports_ = 0;
   bool is_refreshing_ = false;

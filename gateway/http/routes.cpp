@@ -69,6 +69,7 @@ const std::vector<Route>& routes() {
       {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},
       {"/v1/status", {"GET", "HEAD"}, kMonitors, handle_status, ThreadKind::monitor},
       {"/v1/cluster", {"GET", "HEAD"}, kMonitors, handle_cluster_report},
+      {"/v1/slow", {"GET", "HEAD"}, kMonitors, handle_slow_requests},
       {"/v1/whoami", {"GET", "HEAD"}, kUsers, handle_whoami, ThreadKind::monitor},
       {"/v1/topology", {"GET", "HEAD"}, kUsers, handle_topology},
       {"/v1/openapi.json", {"GET", "HEAD"}, kUsers, handle_openapi},

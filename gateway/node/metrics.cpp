@@ -11,6 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
 #include "gateway/escaping.hpp"
 #include "messages/compat.hpp"
@@ -176,6 +177,34 @@ void add_measures(const Measures& measures, Page& page) {
   }
 }
 
+void add_slowness(const Measures& measures, const NodeLevels& levels, Page& page) {
+  const auto shards = measures.shards();
+  const auto family = [&](const char* name, const char* help, bool of_replicas) {
+    page.family(name, "histogram", help);
+    for (const auto& [shard, one] : shards) {
+      for (const auto& [replica, latency] : one->latencies()) {
+        if (replica.empty() == of_replicas) continue;
+        page.sample(shard_label(shard) + (of_replicas ? ",replica=\"" + replica + '"' : ""),
+                    latency->times());
+      }
+    }
+  };
+  family("distrikv_log_sync_duration_seconds", "Time of each sync of the log, on primaries and replicas.",
+         false);
+  family("distrikv_replica_wait_duration_seconds",
+         "Time that the primary waits for an in-sync replica after its own sync.", true);
+  page.family("distrikv_shard_operations_total", "counter",
+              "Operations that this copy of the shard has run.");
+  for (const auto& [shard, one] : shards) {
+    page.sample(shard_label(shard) + ",kind=\"read\"", one->reads.value());
+    page.sample(shard_label(shard) + ",kind=\"write\"", one->writes.value());
+  }
+  page.family("distrikv_slow_requests_total", "counter", "Requests that took --slow-request or longer.");
+  page.sample("", levels.slow_requests);
+  page.family("distrikv_large_requests_total", "counter", "Requests or replies of --large-request or more.");
+  page.sample("", levels.large_requests);
+}
+
 void add_members(const NodeStatus& status, Page& page) {
   const auto family = [&](const char* name, const char* help, const auto& value_of) {
     page.family(name, "gauge", help);
@@ -196,6 +225,8 @@ void add_members(const NodeStatus& status, Page& page) {
          [](const auto& one) { return one.head.value; });
   family("distrikv_copy_committed", "Sequence number of the last event known to be committed.",
          [](const auto& one) { return one.commit.value; });
+  family("distrikv_keys", "Estimated number of keys in this copy of the shard.",
+         [](const auto& one) { return one.usage.keys; });
   family("distrikv_copy_lag", "Replication lag in events.",
          [](const auto& one) { return compat::replication_lag(one); });
   page.family(
@@ -339,6 +370,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_replication(status, page);
   add_disk_health(status, page);
   add_measures(measures, page);
+  add_slowness(measures, levels, page);
   add_folders(levels, page);
   add_requests(measures, page);
   return page.take();

@@ -30,6 +30,8 @@ struct NodeLevels {
   double start_time = 0;  // in seconds since 1970
   SecurityStatus security{};
   std::uint64_t access_refusals = 0;
+  std::uint64_t slow_requests = 0;
+  std::uint64_t large_requests = 0;
 };
 
 /// Those of this process, and of the shards' folders in `data`.

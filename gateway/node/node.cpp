@@ -9,6 +9,7 @@
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/runtime/timed_disk.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "actors/store/lmdb/page_cache.hpp"
@@ -118,11 +119,13 @@ class RunningNode final : public Node {
                 .listen = setup.first.address,
                 .queues = port_shares(setup.options.memory.budget).zmq,
                 .identity = setup.first.identity,
-                .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); }}),
+                .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
+                .slow_log = slow_log_}),
         coordinator_(world_,
                      {.own_rpc_endpoint = inner_addresses(self_).rpc,
                       .metrics = [this] { return metrics(); },
                       .cluster_report = [this] { return monitor_.report(); },
+                      .slow_requests = [this](bool with_keys) { return monitor_.slow_requests(with_keys); },
                       .amend_status = [this](NodeStatus& status) { amend(status); },
                       .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                       .credentials = setup.security.folder(),
@@ -150,6 +153,7 @@ class RunningNode final : public Node {
           self_.id, [this] { return known(); }, identity_);
     HttpServerOptions http = http_options(self_, setup_, foreign_);
     http.run_loop = [this](HostedLoop* loop) { world_.host(loop); };
+    http.slow_log = slow_log_;
     http_.emplace(std::move(http), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();
@@ -438,10 +442,12 @@ class RunningNode final : public Node {
 
   /// Also while the actors are too busy to give a status.
   std::string metrics() {
-    auto status = this->status();
+    auto status = this->status(true);
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.start_time = began_;
+    levels.slow_requests = slow_log_->slow_count();
+    levels.large_requests = slow_log_->large_count();
     levels.security = setup_.security.status();
     if (const auto& access = setup_.security.access()) levels.access_refusals = access->refusals();
     levels.http_connections = http_->open().connections;
@@ -459,6 +465,11 @@ class RunningNode final : public Node {
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (storage) storage->clock = clocks_.open(clock_file(shard));
     if (storage) storage->history = histories_.open(data_.shard_paths(shard.name).log);
+    if (storage) {
+      const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
+      options_.measures->of(shard.name)->show_latency({}, syncs);
+      storage->log = with_timed_syncs(std::move(storage->log), syncs);
+    }
     return storage;
   }
 
@@ -518,6 +529,8 @@ class RunningNode final : public Node {
   ReportedTopology discovered_;
   std::atomic<bool> serves_http_ = false;
   std::atomic<bool> has_lost_new_hosts_ = false;
+  std::shared_ptr<SlowLog> slow_log_ = std::make_shared<SlowLog>(
+      setup_.options.slow, [this](const std::string& line) { setup_.log(LogLevel::info, line); });
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;

@@ -116,6 +116,23 @@ void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
       ->option_text("SIZE=" + std::to_string(scrub.bytes_per_second / kOptionMiB) + "MiB");
 }
 
+void add_slow_options(CLI::App& app, DaemonOptions& options) {
+  const auto take_time = [&options](const std::string& text) {
+    const auto time = text == "0" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
+    const bool has_unit = text == "0" || text.ends_with('s');
+    if (!time || !has_unit || time->kind != Ttl::Kind::limited || time->ms > 60'000)
+      throw CLI::ValidationError("--slow-request", "must be 1ms to 60s, with its unit, or 0 for none");
+    options.limits.primary.slow_request = options.slow.slow = std::chrono::milliseconds(time->ms);
+  };
+  app.add_option_function<std::string>("--slow-request", take_time,
+                                       "Record requests that take this long, for distrikv slow; 0 for none")
+      ->option_text("TIME=100ms");
+  app.add_option("--large-request", options.slow.large_bytes,
+                 "Record requests and replies of this size too; 0 for none")
+      ->transform(size_in_bytes())
+      ->option_text("SIZE=1MiB");
+}
+
 /// Fills in the defaults that depend on the machine and on other options.
 void choose_memory(const CLI::App& app, MemoryOptions& memory, CopyOptions& copy) {
   memory.is_explicit = app.count("--memory") > 0;
@@ -225,6 +242,7 @@ void add_options(CLI::App& app, DaemonOptions& options) {
       ->option_text("FORMAT");
   add_memory_options(app, options);
   add_scrub_options(app, options.limits.scrub);
+  add_slow_options(app, options);
   add_limits(app, options.limits);
   app.set_version_flag("--version", "distrikvd " DKV_VERSION);
   app.formatter(std::make_shared<HelpFormatter>());

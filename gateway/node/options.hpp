@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actors/assembly.hpp"
+#include "actors/runtime/slow_log.hpp"
 #include "gateway/node/memory_shares.hpp"
 #include "gateway/node/new_hosts.hpp"
 
@@ -26,6 +27,7 @@ struct DaemonOptions {
   std::string log_format = "text";
   NodeOptions limits;
   MemoryOptions memory;
+  SlowLimits slow;
   bool forwards = false;
   std::vector<std::string> allowed_origins;
   std::vector<std::string> warnings;  // about the settings, to be logged

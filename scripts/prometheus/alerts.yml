@@ -62,6 +62,21 @@ groups:
         annotations:
           summary: "Transactions keep {{ $value }} keys locked until shard {{ $labels.home }} answers. Run distrikv status."
 
+      # Most samples must be slow, so one long stall does not fire these two.
+      - alert: DistrikvSlowDisk
+        expr: histogram_quantile(0.5, sum by (job, instance, le) (rate(distrikv_log_sync_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Most syncs on {{ $labels.instance }} take over 100 ms, which delays writes. Check its disk."
+
+      - alert: DistrikvSlowReplica
+        expr: histogram_quantile(0.5, sum by (job, replica, le) (rate(distrikv_replica_wait_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes wait over 250 ms for the replicas on node {{ $labels.replica }}. Run distrikv status."
+
       - alert: DistrikvDiskAlmostFull
         expr: distrikv_disk_free_bytes / distrikv_disk_bytes < 0.1
         for: 5m

@@ -140,6 +140,7 @@ class Silent final : public Backend {
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
   std::string metrics() override { return {}; }
   Result<std::string> cluster_report() override { return Error{}; }
+  Result<std::string> slow_requests(bool) override { return Error{}; }
   void tell_watcher(WatchCommand) override {}
 };
 

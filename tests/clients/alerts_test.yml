@@ -207,3 +207,35 @@ tests:
             exp_annotations: {summary: "The scrub of shard old on a is overdue."}
           - exp_labels: {job: distrikv, instance: a, shard: never, severity: warning}
             exp_annotations: {summary: "The scrub of shard never on a is overdue."}
+
+  - name: a disk or a replica is slow if most of its samples are, and not for a few stalls
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="c", shard="s", le="0.1"}', values: 0x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="c", shard="s", le="0.25"}', values: 0x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="c", shard="s", le="0.5"}', values: 0+100x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="c", shard="s", le="+Inf"}', values: 0+100x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="b", shard="s", le="0.1"}', values: 0+100x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="b", shard="s", le="0.25"}', values: 0+100x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="b", shard="s", le="0.5"}', values: 0+100x30}
+      - {series: 'distrikv_log_sync_duration_seconds_bucket{job="distrikv", instance="b", shard="s", le="+Inf"}', values: 0+101x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="c", le="0.1"}', values: 0x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="c", le="0.25"}', values: 0x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="c", le="0.5"}', values: 0+100x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="c", le="+Inf"}', values: 0+100x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="b", le="0.1"}', values: 0+100x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="b", le="0.25"}', values: 0+100x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="b", le="0.5"}', values: 0+100x30}
+      - {series: 'distrikv_replica_wait_duration_seconds_bucket{job="distrikv", instance="a", shard="s", replica="b", le="+Inf"}', values: 0+101x30}
+    alert_rule_test:
+      - {alertname: DistrikvSlowDisk, eval_time: 5m, exp_alerts: []}
+      - alertname: DistrikvSlowDisk
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: c, severity: warning}
+            exp_annotations: {summary: "Most syncs on c take over 100 ms, which delays writes. Check its disk."}
+      - alertname: DistrikvSlowReplica
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: distrikv, replica: c, severity: warning}
+            exp_annotations: {summary: "Writes wait over 250 ms for the replicas on node c. Run distrikv status."}

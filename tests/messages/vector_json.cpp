@@ -454,6 +454,11 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
                   scan.value("with_types", false)});
     return request;
   }
+  if (type == "slow") {
+    request.type = rpc::Type::slow;
+    request.whole = meaning.at("with_requests");
+    return request;
+  }
   if (type == "release") {
     const json& range = meaning.at("release");
     request.type = rpc::Type::release;
@@ -502,6 +507,8 @@ rpc::Reply reply_of(const json& meaning) {
     reply.body = status_of(meaning.at("status"));
   } else if (meaning.contains("control")) {
     reply.body = rpc::ControlReply{meaning.at("control").at("text")};
+  } else if (meaning.contains("slow")) {
+    reply.body = rpc::SlowReply{from_hex(meaning.at("slow").at("report_hex"))};
   } else if (meaning.contains("release")) {
     reply.body = rpc::ReleaseReply{};
   } else if (meaning.contains("page")) {

@@ -31,10 +31,11 @@ void LocalDoor::close() {
 }
 
 Envelope LocalDoor::envelope_of(std::string connection, rpc::Request request) const {
+  Origin origin{kLocalDoor, std::move(connection), asked_by(request), boot_now()};
+  if (!origin.connection.empty()) origin.summary = RequestSummary(request);
   return {{shared_.options.self, Role::client, {}},
           {shared_.options.self, Role::router, {}},
-          ClientRequest{Origin{kLocalDoor, std::move(connection), asked_by(request), boot_now()},
-                        std::move(request)}};
+          ClientRequest{std::move(origin), std::move(request)}};
 }
 
 rpc::Reply LocalDoor::call(rpc::Request request, std::chrono::milliseconds timeout) {

@@ -68,7 +68,11 @@ void Ports::send(const Address& to, Message&& message) {
 void Ports::reply(ClientReply&& reply) {
   Measures& measures = *shared_.options.measures;
   auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
-  door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, boot_now() - reply.origin.came);
+  const TimePoint now = boot_now();
+  door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, now - reply.origin.came);
+  note_if_slow(reply, now);
+  if (auto* slow = std::get_if<rpc::SlowReply>(&reply.reply.body))
+    slow->report = encode(shared_.options.slow_log->report(measures, slow->detail, now));
   if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
     if (status->security && shared_.options.access) {
       const bool with_trust = status->security->trust.has_value();
@@ -90,7 +94,37 @@ void Ports::reply(ClientReply&& reply) {
   }
 }
 
+/// The HTTP server records its own requests, because it knows their clients. Their replies leave with a
+/// complete trace if they are slow, and otherwise with none.
+void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
+  SlowLog& log = *shared_.options.slow_log;
+  const Origin& origin = reply.origin;
+  const TracePtr partial = std::move(reply.reply.trace);
+  const bool is_rpc = origin.door == kRpcDoor;
+  const bool is_slow = log.is_slow(now - origin.came);
+  const bool is_large =
+      is_rpc && log.is_large(std::max<std::size_t>(origin.summary.bytes, value_bytes_of(reply.reply)));
+  if ((!is_slow && !is_large) || origin.asked == Asked::node) return;
+  const RequestTrace trace = attribute(partial.get(), origin.came, now, origin.asked == Asked::wait);
+  if (!is_large && !log.is_slow(trace.total())) return;
+  if (!is_rpc) reply.reply.trace = std::make_shared<const RequestTrace>(trace);
+  if (origin.connection.empty()) return;
+  log.add(trace, origin.summary.bytes, value_bytes_of(reply.reply), now, [&](SlowRequest& request) {
+    request.api = is_rpc ? "rpc" : "internal";
+    request.operation = label_of(origin.asked);
+    request.operations = origin.summary.operations;
+    request.outcome = outcome_of(reply.reply);
+    request.key = origin.summary.first_key();
+    if (const auto* client = is_rpc ? rpc_.client_of(origin) : nullptr) {
+      request.user = client->user;
+      request.client = client->address;
+    }
+    return origin.summary.shard;
+  });
+}
+
 void Ports::learn(const TopologyPtr& topology) {
+  shared_.options.slow_log->learn(topology);
   rpc_.learn(*topology);
   peer_.learn(*topology);
   events_.learn(topology);

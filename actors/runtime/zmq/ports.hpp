@@ -17,7 +17,9 @@ class Ports {
         local_(local),
         rpc_(context, shared),
         peer_(context, shared),
-        events_(context, shared, peer_.admission()) {}
+        events_(context, shared, peer_.admission()) {
+    shared.options.slow_log->learn(shared.options.topology);
+  }
 
   Result<void> bind();
 
@@ -46,6 +48,7 @@ class Ports {
 
  private:
   void reply(ClientReply&& reply);
+  void note_if_slow(ClientReply& reply, TimePoint now);
   void learn(const TopologyPtr& topology);
 
   Shared& shared_;

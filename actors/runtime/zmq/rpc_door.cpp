@@ -123,7 +123,9 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
   if (auto refusal = scans_.check(routing_id_of(address), *request))
     return refuse(std::move(address), request_id, std::move(*refusal));
   request->owner = std::move(owner);  // the operations are views into the bytes
-  Origin origin{kRpcDoor, std::move(address), asked_by(*request), now, std::move(typed)};
+  clients_.note(routing_id_of(address), body, request->caller);
+  Origin origin{kRpcDoor, std::move(address), asked_by(*request),
+                now,      std::move(typed),   RequestSummary(*request)};
   ++owed_;
   arrived.push_back({Address{shared_.options.self, Role::client, {}},
                      Address{shared_.options.self, Role::router, {}},

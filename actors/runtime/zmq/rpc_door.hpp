@@ -11,6 +11,7 @@
 #include "actors/runtime/zmq/message_reader.hpp"
 #include "actors/runtime/zmq/port_guard.hpp"
 #include "actors/runtime/zmq/range_deletes.hpp"
+#include "actors/runtime/zmq/recent_clients.hpp"
 #include "actors/runtime/zmq/reply_budget.hpp"
 #include "actors/runtime/zmq/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -31,6 +32,10 @@ class RpcDoor {
   void drain(std::vector<Envelope>& arrived);
   /// Queues the reply until flush().
   void reply(ClientReply reply);
+  /// The sender of a request, or null if it is no longer known.
+  const RecentClients::Client* client_of(const Origin& origin) const {
+    return clients_.find(routing_id_of(origin.connection));
+  }
   /// Passes the queued replies to libzmq together, so that its I/O thread wakes once.
   void flush();
   /// Requests that were handed in, less the replies that were handed out.
@@ -62,6 +67,7 @@ class RpcDoor {
   MessageReader reader_;
   std::map<ShardId, std::string> shard_names_;  // for the audit log
   RangeDeletes range_deletes_;                  // likewise
+  RecentClients clients_;
   ReplyBudget budget_;
   std::vector<QueuedReply> replies_;
   ScanGuard scans_;

@@ -13,6 +13,7 @@
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
+#include "gateway/diagnosis/slow_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/credentials.hpp"
@@ -185,6 +186,7 @@ class StatusCommand final : public Command {
         inspect_security(*view, credentials ? credentials->ca_pem : "", CaOwner::user, now);
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     add_unfinished_restore(client, *view, diagnosis);
+    add_slow_findings(ask_for_slowness(client, *view, false), diagnosis);
     if (options.json) {
       print(report_json(*view, diagnosis, security));
     } else {

@@ -45,6 +45,12 @@ Answer handle_cluster_report(const Context& context, const Request&, const Targe
   return report ? json_answer(std::move(*report)) : answer_to(report.error());
 }
 
+Answer handle_slow_requests(const Context& context, const Request&, const Target& target) {
+  if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
+  auto requests = context.backend.slow_requests();
+  return requests ? json_answer(std::move(*requests)) : answer_to(requests.error());
+}
+
 Answer handle_failover(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());
   Parameters parameters;

@@ -25,6 +25,7 @@ class BatchRequest {
   bool reserve();
   /// About what the parsed operations take.
   std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
+  const std::vector<Operation>& operations() const { return request_.operations; }
   bool has_writes() const { return has_writes_; }
 
   /// Null unless it waits for a prefix.

@@ -319,6 +319,7 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
   if (outcome.question || outcome.batch) {
     question_ = std::move(outcome.question);
     batch_ = std::move(outcome.batch);
+    pending_ = {body.size(), std::move(request.caller)};
     phase_ = Phase::reply;
     return false;
   }
@@ -331,6 +332,8 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
 
 /// Answers the request whose reply has come.
 void Connection::finish(Responder& responder) {
+  if (shared_.slow_log != nullptr)
+    note_if_slow(*shared_.slow_log, pending_, question_.get(), batch_.get(), *reply_, transport_);
   auto outcome = batch_ ? responder.finish(*batch_, *reply_, connection_header(), output_)
                         : responder.finish(*question_, *reply_, connection_header(), output_);
   large_body_ = std::move(outcome.body);

@@ -23,6 +23,7 @@
 #include "gateway/http/server/chunked_body.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
+#include "gateway/http/server/slow_requests.hpp"
 #include "gateway/http/server/transport.hpp"
 #include "messages/rpc.hpp"
 
@@ -60,6 +61,8 @@ struct Shared {
   AccessControl* access = nullptr;
   std::optional<TlsContext> tls{};
   std::atomic<std::size_t> strangers{0};  // see Connection::is_stranger()
+
+  SlowLog* slow_log = nullptr;
 };
 
 /// What a connection waits for.
@@ -137,6 +140,7 @@ class Connection {
   Waiting* waiting() const;
   /// The operation of such a request.
   Operation awaited() const;
+  PendingRequest& pending() { return pending_; }
   /// The reply to it: serve() goes on from there.
   void take(rpc::Reply reply) { reply_ = std::move(reply); }
 
@@ -195,6 +199,7 @@ class Connection {
   std::unique_ptr<KeyRequest>
       question_;  // its views are into the input, which stays as it is until the reply
   std::unique_ptr<BatchRequest> batch_;
+  PendingRequest pending_;
   std::optional<rpc::Reply> reply_;
   std::optional<ThreadKind> needed_thread_;  // set if the current thread cannot serve the request
   ByteBudget::Share answer_share_;

@@ -397,7 +397,8 @@ void EventLoop::ask(List::iterator held) {
     if (writes_.empty()) gathers_until_ = Clock::now() + kGatherTime;
     writes_.push_back(question_of(*held));
   }
-  await(held, Clock::now() + options_.call_timeout, false);
+  const auto now = held->connection->pending().asked_at = Clock::now();
+  await(held, now + options_.call_timeout, false);
 }
 
 void EventLoop::ask_batch(List::iterator held) {
@@ -434,6 +435,8 @@ void EventLoop::resume_batches() {
 void EventLoop::pass_on(List::iterator held, Clock::time_point timeout_from) {
   number(*held);
   held->is_passed_on = true;
+  held->connection->pending().asked_at = timeout_from;
+  held->connection->pending().is_forwarded = true;
   await(held, timeout_from + options_.call_timeout + kForwardSlack, false);
   add_forward(*held);
 }

@@ -61,6 +61,7 @@ class HttpServer::Impl {
               options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
              backend, shared_.answers) {
     shared_.access = options_.access.get();
+    shared_.slow_log = options_.slow_log.get();
   }
 
   ~Impl() {

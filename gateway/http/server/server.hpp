@@ -22,6 +22,7 @@ namespace dkv {
 
 class AccessControl;
 class HostedLoop;
+class SlowLog;
 
 struct HttpServerOptions {
   std::string host = "127.0.0.1";  // an address, or a name of this machine
@@ -57,6 +58,7 @@ struct HttpServerOptions {
   std::shared_ptr<AccessControl> access{};
   /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Empty: it gets its own thread.
   std::function<void(HostedLoop*)> run_loop{};
+  std::shared_ptr<SlowLog> slow_log{};  // optional
 };
 
 class HttpServer {

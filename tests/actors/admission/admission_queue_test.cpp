@@ -30,6 +30,7 @@ class Admission : public ::testing::Test, public RequestHandler {
   std::optional<WaitFor> run(ClientCall& call, TimePoint, Effects&) override {
     if (const auto wait = waits_.find(call.request.request_id); wait != waits_.end()) return wait->second;
     ran_.push_back(call.request.request_id);
+    traces_[call.request.request_id] = call.trace;
     return std::nullopt;
   }
 
@@ -71,6 +72,7 @@ class Admission : public ::testing::Test, public RequestHandler {
   Effects loads_;
   std::map<std::uint64_t, WaitFor> waits_;
   std::map<std::uint64_t, std::uint64_t> tokens_;
+  std::map<std::uint64_t, TracePtr> traces_;
   RequestIds ran_;
   int visits_ = 0;  // of requests, by the queue
 };
@@ -85,6 +87,37 @@ TEST_F(Admission, ARequestThatWaitsForTheDiskBlocksOnlyItsConnection) {  // R26
   EXPECT_LE(queue_.wake_at(), now_);
   EXPECT_EQ(end_turn(), (RequestIds{1, 2, 3}));
   EXPECT_EQ(queue_.wake_at(), kNever);
+}
+
+TEST_F(Admission, EachWaitIsTracedUnderItsOwnStage) {
+  submit(1, "a", kDisk);
+  submit(2, "a");
+  load(1, WaitFor{WaitReason::lock});
+  end_turn(30ms);
+  waits_[1] = kHold;
+  queue_.wake(WaitReason::lock, 0);
+  end_turn(50ms);
+  waits_[1] = kSession;
+  queue_.wake(WaitReason::slot_hold, 0);
+  end_turn(70ms);
+  waits_.erase(1);
+  queue_.wake(WaitReason::session, 0);
+  end_turn(90ms);
+  ASSERT_NE(traces_.at(1), nullptr);
+  const RequestTrace& trace = *traces_.at(1);
+  EXPECT_EQ(trace[Stage::disk_read], 30ms);
+  EXPECT_EQ(trace[Stage::lock], 50ms);
+  EXPECT_EQ(trace[Stage::migration], 70ms);
+  EXPECT_EQ(trace[Stage::session], 90ms);
+  EXPECT_EQ(traces_.at(2), nullptr) << "it has only stood behind the first";
+}
+
+TEST_F(Admission, TheRefusalOfALockedRequestHasItsTrace) {
+  submit(1, "a", WaitFor{WaitReason::lock});
+  end_turn(2s);
+  const TracePtr trace = std::get<ClientReply>(out_.sends.at(0).second).reply.trace;
+  ASSERT_NE(trace, nullptr);
+  EXPECT_EQ((*trace)[Stage::lock], 2s);
 }
 
 TEST_F(Admission, LockedRequestsDelayTheirConnectionOnlyOnce) {

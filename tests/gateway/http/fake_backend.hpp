@@ -29,6 +29,10 @@ class FakeBackend : public Backend {
   Result<ScanResult> scan(const ScanOptions& options) override;
   std::string metrics() override { return "up 1\n"; }
   Result<std::string> cluster_report() override;
+  Result<std::string> slow_requests(bool with_keys) override {
+    if (auto report = cluster_report(); !report) return report;
+    return std::string(with_keys ? R"({"requests":[{"key":"k"}]})" : R"({"requests":[{}]})");
+  }
   void tell_watcher(WatchCommand command) override;
 
   // Set before requests come.

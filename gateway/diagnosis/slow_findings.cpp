@@ -1,0 +1,123 @@
+#include "gateway/diagnosis/slow_findings.hpp"
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "gateway/json_bytes.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The slow copies of one node.
+struct SlowShards {
+  std::vector<std::string> names;
+  std::uint64_t takes_ms = 0;
+
+  void add(const SlowCopy& copy) {
+    names.push_back(copy.shard);
+    takes_ms = std::max(takes_ms, copy.takes_ms);
+  }
+  std::string text() const { return (names.size() == 1 ? "shard " : "shards ") + list(names); }
+};
+
+Result<SlowReport> slow_report_in(const Result<std::string>& answer) {
+  if (answer) return decode_slow_report(*answer);
+  if (answer.error().code != Errc::bad_request) return answer.error();
+  return Error{Errc::bad_request, "its release does not record slow requests"};
+}
+
+nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequest& request, bool with_key) {
+  const auto milliseconds = [](std::uint64_t us) { return static_cast<double>(us) / 1e3; };
+  nlohmann::ordered_json json = {{"time_ms", request.time_ms},
+                                 {"node", node},
+                                 {"api", request.api},
+                                 {"operation", request.operation},
+                                 {"operations", request.operations},
+                                 {"outcome", request.outcome},
+                                 {"shard", request.shard}};
+  if (with_key && !request.key.empty()) set_bytes(json, "key", request.key);
+  json["user"] = request.user;
+  json["client"] = request.client;
+  json["request_bytes"] = request.request_bytes;
+  json["reply_bytes"] = request.reply_bytes;
+  json["slow"] = request.is_slow;
+  json["large"] = request.is_large;
+  json["duration_ms"] = milliseconds(request.duration_us());
+  json["replica"] = request.replica;
+  auto& stages = json["stages_ms"] = nlohmann::ordered_json::object();
+  for (std::size_t i = 0; i < kStages; ++i) {
+    if (const std::uint64_t spent = request.stages_us.at(i); spent != 0)
+      stages[std::string(name_of(static_cast<Stage>(i)))] = milliseconds(spent);
+  }
+  return json;
+}
+
+}  // namespace
+
+ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests) {
+  const std::vector<NodeInfo> addresses = client.nodes_of(*view.topology);
+  std::vector<std::string> endpoints;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    if (view.answers[i].status) endpoints.push_back(addresses[i].rpc);
+  }
+  const auto reports = client.slow_reports(endpoints, with_requests);
+  auto next = reports.begin();
+  ClusterSlowness nodes;
+  for (const Answer& answer : view.answers)
+    nodes.push_back({answer.node->name, answer.status ? slow_report_in(*next++) : answer.status.error()});
+  return nodes;
+}
+
+void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {
+  std::map<std::string, SlowShards> disks;
+  std::map<std::string, SlowShards> replicas;
+  for (const auto& [node, report] : nodes) {
+    if (!report) continue;
+    for (const SlowCopy& copy : report->copies)
+      (copy.replica.empty() ? disks[node] : replicas[copy.replica]).add(copy);
+  }
+  for (const auto& [node, shards] : disks) {
+    diagnosis.problems.push_back("node " + node + " has a slow disk: a sync takes about " +
+                                 std::to_string(shards.takes_ms) + " ms, which delays writes to " +
+                                 shards.text() + ". Check the disk, and what else uses it.");
+  }
+  for (const auto& [node, shards] : replicas) {
+    if (disks.contains(node)) continue;
+    diagnosis.problems.push_back("node " + node + " is a slow replica: writes to " + shards.text() +
+                                 " wait about " + std::to_string(shards.takes_ms) +
+                                 " ms for it. Check its network, its load and its disk.");
+  }
+}
+
+std::vector<RecordedRequest> recorded_requests(const ClusterSlowness& nodes) {
+  std::vector<RecordedRequest> all;
+  for (const NodeSlowness& one : nodes) {
+    if (!one.report) continue;
+    for (const SlowRequest& request : one.report->requests) all.push_back({&one.node, &request});
+  }
+  std::ranges::stable_sort(all, std::greater(),
+                           [](const RecordedRequest& one) { return one.request->time_ms; });
+  return all;
+}
+
+nlohmann::ordered_json slow_json(const ClusterSlowness& nodes, bool with_keys) {
+  auto requests = nlohmann::ordered_json::array();
+  for (const auto& [node, request] : recorded_requests(nodes))
+    requests.push_back(slow_request_json(*node, *request, with_keys));
+  auto limits = nlohmann::ordered_json::array();
+  for (const auto& [node, report] : nodes) {
+    if (!report) {
+      limits.push_back({{"name", node}, {"error", report.error().message}});
+      continue;
+    }
+    limits.push_back({{"name", node},
+                      {"threshold_ms", report->threshold_ms},
+                      {"large_bytes", report->large_bytes},
+                      {"omitted", report->omitted}});
+  }
+  return {{"requests", std::move(requests)}, {"nodes", std::move(limits)}};
+}
+
+}  // namespace dkv
