@@ -11,4 +11,5 @@ dkv_program(distrikv-bench
   SOURCES engine/main.cpp engine/load.cpp engine/trickle.cpp engine/outcome.cpp engine/append_floor.cpp engine/round_trip.cpp
           engine/etcd.cpp engine/drive.cpp engine/grpc_connection.cpp engine/redis.cpp engine/stream.cpp engine/transfers.cpp
           engine/coordination.cpp engine/cluster_participant.cpp engine/etcd_participant.cpp
-  USES dkv_client dkv_runtime PkgConfig::zmq nlohmann_json::nlohmann_json CLI11::CLI11)
+          engine/http.cpp engine/poller.cpp raw_http.cpp tls.cpp
+  USES dkv_client dkv_runtime PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json CLI11::CLI11)

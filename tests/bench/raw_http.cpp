@@ -111,11 +111,22 @@ bool HttpConnection::fill() {
 Result<HttpAnswer> HttpConnection::request(std::string_view method, std::string_view path,
                                            std::string_view body) {
   std::string bytes;
+  format(bytes, method, path, body);
+  if (const auto started = start(bytes); !started) return started.error();
+  return finish(method == "HEAD");
+}
+
+void HttpConnection::format(std::string& bytes, std::string_view method, std::string_view path,
+                            std::string_view body) const {
+  bytes.clear();
   bytes.reserve(method.size() + path.size() + body.size() + 128);
   bytes.append(method).append(" ").append(path).append(" HTTP/1.1\r\nHost: ").append(endpoint_);
   if (login_ != nullptr) bytes.append("\r\nAuthorization: Bearer ").append(login_->token);
   if (method != "GET") bytes.append("\r\nContent-Length: ").append(std::to_string(body.size()));
   bytes.append("\r\n\r\n").append(body);
+}
+
+Result<void> HttpConnection::start(std::string_view bytes) {
   if (!open())
     return Error{Errc::unavailable, "cannot connect to " + endpoint_ + ": " + std::strerror(errno)};
   if (const auto started = start_tls(); !started) return started.error();
@@ -123,7 +134,11 @@ Result<HttpAnswer> HttpConnection::request(std::string_view method, std::string_
     close();
     return no_answer(endpoint_);
   }
-  auto answer = receive(method == "HEAD");
+  return {};
+}
+
+Result<HttpAnswer> HttpConnection::finish(bool head_only) {
+  auto answer = receive(head_only);
   if (!answer) close();
   return answer;
 }

@@ -35,6 +35,18 @@ class HttpConnection {
   /// Errors: unavailable when nothing was sent, unknown_outcome when there was no (whole) answer.
   Result<HttpAnswer> request(std::string_view method, std::string_view path, std::string_view body);
 
+  // The steps of request(), for a caller that waits for many connections.
+
+  /// Replaces `bytes` by the request, and reuses its memory.
+  void format(std::string& bytes, std::string_view method, std::string_view path,
+              std::string_view body) const;
+  /// Connects if needed, and sends what format() made.
+  Result<void> start(std::string_view bytes);
+  /// Readable when the answer begins to arrive. -1 while there is no connection.
+  int socket() const { return socket_; }
+  /// Waits for the whole answer. `head_only`: the request was a HEAD.
+  Result<HttpAnswer> finish(bool head_only = false);
+
  private:
   bool open();
   Result<void> start_tls();

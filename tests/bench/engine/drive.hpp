@@ -2,13 +2,14 @@
 // takes and reads what has come.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <poll.h>
 #include <string>
 #include <vector>
 
 #include "tests/bench/engine/outcome.hpp"
+#include "tests/bench/engine/poller.hpp"
 
 namespace dkv::bench {
 
@@ -36,30 +37,36 @@ struct Call {
 /// Keeps so many calls of `next()` under way on each until it gives an empty one, and waits for the rest.
 template <class Connection, class Next>
 Result<Outcome> drive(std::vector<Connection>& connections, std::size_t under_way, Next next) {
-  constexpr int kSilenceMs = 60'000;
   Outcome outcome;
   const Meter meter;
-  std::vector<pollfd> polled(connections.size());
-  for (bool more = true;;) {
-    std::size_t busy = 0;
-    for (std::size_t i = 0; i < connections.size(); ++i) {
-      Connection& connection = connections[i];
-      while (more && connection.under_way() < under_way && connection.has_room()) {
-        const Call call = next();
-        more = !call.message.empty();
-        if (more) connection.call(call.message, call.operations);
-      }
-      if (auto good = connection.flush(); !good) return good.error();
-      busy += connection.under_way();
-      const auto events = static_cast<short>(connection.has_unsent() ? POLLIN | POLLOUT : POLLIN);
-      polled[i] = {connection.socket(), events, 0};
+  Poller poller;
+  std::vector<bool> awaits_room(connections.size());
+  bool more = true;
+  const auto send = [&](std::size_t i) -> Result<void> {
+    Connection& connection = connections[i];
+    while (more && connection.under_way() < under_way && connection.has_room()) {
+      const Call call = next();
+      more = !call.message.empty();
+      if (more) connection.call(call.message, call.operations);
     }
-    if (busy == 0) break;
-    if (::poll(polled.data(), polled.size(), kSilenceMs) == 0)
-      return Error{Errc::unavailable, "no reply from the server for a minute"};
-    for (std::size_t i = 0; i < connections.size(); ++i) {
-      if ((polled[i].revents & ~POLLOUT) == 0) continue;
-      if (auto good = connections[i].receive(outcome); !good) return good.error();
+    if (auto good = connection.flush(); !good) return good;
+    if (awaits_room[i] == connection.has_unsent()) return {};
+    awaits_room[i] = connection.has_unsent();
+    return poller.watch(connection.socket(), i, awaits_room[i]);
+  };
+  for (std::size_t i = 0; i < connections.size(); ++i) {
+    if (auto good = poller.watch(connections[i].socket(), i); !good) return good.error();
+    if (auto good = send(i); !good) return good.error();
+  }
+  while (std::ranges::any_of(connections, [](const Connection& one) { return one.under_way() > 0; })) {
+    const auto events = poller.wait();
+    if (!events) return events.error();
+    for (const epoll_event& event : *events) {
+      const std::size_t i = event.data.u64;
+      if (event.events != EPOLLOUT) {
+        if (auto good = connections[i].receive(outcome); !good) return good.error();
+      }
+      if (auto good = send(i); !good) return good.error();
     }
   }
   meter.finish(outcome);

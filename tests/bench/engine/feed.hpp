@@ -58,7 +58,7 @@ class Zipfian {
 class Feed {
  public:
   Feed(const KeySpace& space, Mix mix, std::size_t batch, std::uint64_t seed)
-      : space_(space), mix_(mix), random_(seed), values_(~seed, space.value_bytes) {
+      : space_(space), mix_(mix), random_(seed), values_(~seed, space.value_bytes, space.text) {
     keys_.resize(batch * (kKeyBytes + 1));
     operations_.resize(batch);
     if (mix == Mix::both) zipfian_.emplace(space.keys);

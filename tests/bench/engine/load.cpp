@@ -126,29 +126,37 @@ Result<Outcome> run_shared(const Load& load, const std::atomic<bool>& stop) {
   });
 }
 
-/// A client for each caller, until `stop`. It waits for them in turn, as replies come in about that order.
-Result<Outcome> run_separate(const Load& load, const std::atomic<bool>& stop) {
-  struct Caller {
-    Client client;
-    Ticket ticket{};
-    Clock::time_point start{};
-  };
+struct SeparateCaller {
+  Client client;
+  Ticket ticket{};
+  Clock::time_point start{};
+};
+
+/// A client for each caller, which has fetched the topology.
+Result<std::vector<SeparateCaller>> connect_callers(const Load& load) {
+  std::vector<SeparateCaller> callers;
+  while (callers.size() < load.callers) {
+    callers.push_back({Client(options_for(load.endpoint, load.ack, load.exactly_once))});
+    if (const auto topology = callers.back().client.topology(); !topology) return topology.error();
+  }
+  return callers;
+}
+
+/// Until `stop`. It waits for the callers in turn, as replies come in about that order.
+Result<Outcome> run_separate(const Load& load, std::vector<SeparateCaller>& callers,
+                             const std::atomic<bool>& stop) {
   Feed feed(load.space, load.mix, load.batch, std::random_device{}());
-  const auto send = [&](Caller& caller) {
+  const auto send = [&](SeparateCaller& caller) {
     const std::span<const Operation> operations = feed.random();
     caller.start = Clock::now();
     caller.ticket = caller.client.submit(operations);
     caller.client.flush();
   };
-  std::vector<Caller> callers;
-  while (callers.size() < load.callers) {
-    callers.push_back({Client(options_for(load.endpoint, load.ack, load.exactly_once))});
-    send(callers.back());
-  }
+  for (SeparateCaller& caller : callers) send(caller);
   Outcome outcome;
   for (bool more = true; more;) {
     more = !stop && outcome.ops < load.operations;
-    for (Caller& caller : callers) {
+    for (SeparateCaller& caller : callers) {
       const auto done = caller.client.wait(caller.ticket);
       if (!done) return done.error();
       outcome.add(done->results.size(), Clock::now() - caller.start);
@@ -213,9 +221,12 @@ Result<Outcome> run_load(const Load& load) {
   std::atomic<bool> stop = false;
   std::atomic<bool> ended = false;
   Result<Outcome> outcome = Outcome{};
+  // As for the other loads, connecting is not measured.
+  auto separate = load.separate ? connect_callers(load) : std::vector<SeparateCaller>{};
+  if (!separate) return separate.error();
   const Meter meter;
   std::thread callers([&] {
-    outcome = load.separate ? run_separate(load, stop) : run_shared(load, stop);
+    outcome = load.separate ? run_separate(load, *separate, stop) : run_shared(load, stop);
     if (outcome) meter.finish(*outcome);
     ended = true;
   });

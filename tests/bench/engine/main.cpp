@@ -7,6 +7,7 @@
 #include "tests/bench/engine/append_floor.hpp"
 #include "tests/bench/engine/coordination.hpp"
 #include "tests/bench/engine/etcd.hpp"
+#include "tests/bench/engine/http.hpp"
 #include "tests/bench/engine/load.hpp"
 #include "tests/bench/engine/redis.hpp"
 #include "tests/bench/engine/round_trip.hpp"
@@ -46,6 +47,7 @@ int report(const Result<Outcome>& outcome) {
 struct Arguments {
   Load load;
   Trickle trickle;
+  HttpLoad http;
   EtcdLoad etcd;
   RedisLoad redis;
   Transfers transfers;
@@ -117,6 +119,7 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
 
   CLI::App& fills = add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space);
   fills.add_flag("--shuffled", given.shuffled, "In random order instead");
+  fills.add_flag("--text", load.space.text, "Values of letters, which a JSON batch returns without base64");
   fills.callback([&] { given.code = report(fill(load.endpoint, load.space, given.shuffled)); });
 
   CLI::App& trickles = *app.add_subcommand(
@@ -142,6 +145,21 @@ void add_round_trip_commands(CLI::App& app, Arguments& given) {
   add("echo", "Run bare libzmq round trips to echo-server", run_echo);
   add_command(app, "echo-server", "Answer every libzmq message with a value", load.endpoint, load.space)
       .callback([&] { given.code = report(serve_echo(load.endpoint, load.space.value_bytes)); });
+}
+
+void add_http_command(CLI::App& app, Arguments& given) {
+  HttpLoad& http = given.http;
+  CLI::App& command = add_command(app, "http", "Run random operations over HTTP; --endpoint is an rpc port",
+                                  http.endpoint, http.space);
+  command.add_option("--credentials", http.credentials, "A user's file, for a secure cluster")
+      ->envname("DISTRIKV_CREDENTIALS");
+  command.add_flag("--gets", http.gets, "Read instead of write");
+  add_count(command, "--callers", http.callers, "Concurrent callers, each with a connection to every node");
+  add_count(command, "--batch", http.batch, "Keys per call; more than one make it a JSON batch");
+  command.add_flag("--forward", http.forward, "Send each key to a node that has to forward it")
+      ->excludes("--batch");
+  add_seconds(command, http.seconds);
+  command.callback([&] { given.code = report(run_http_load(http)); });
 }
 
 void add_etcd_command(CLI::App& app, Arguments& given) {
@@ -234,6 +252,7 @@ int run(int argc, char** argv) {
   Arguments given;
   add_cluster_commands(app, given);
   add_round_trip_commands(app, given);
+  add_http_command(app, given);
   add_etcd_command(app, given);
   add_redis_command(app, given);
   add_transfers_command(app, given);

@@ -12,6 +12,7 @@ namespace dkv::bench {
 struct KeySpace {
   std::uint64_t keys = 1'000'000;
   std::size_t value_bytes = 100;
+  bool text = false;  // values have only characters that JSON need not escape
 };
 
 inline constexpr std::size_t kKeyBytes = 16;
@@ -43,11 +44,12 @@ inline void write_key(char* out, std::uint64_t number) {
   }
 }
 
-/// Values that do not compress: pieces of one pool of random bytes.
+/// Values that do not compress: pieces of one pool of random bytes, or with `text` of random letters.
 class Values {
  public:
-  Values(std::uint64_t seed, std::size_t bytes) : random_(seed), bytes_(bytes), pool_(bytes + kPieces, '\0') {
-    for (char& byte : pool_) byte = static_cast<char>(random_.next());
+  Values(std::uint64_t seed, std::size_t bytes, bool text = false)
+      : random_(seed), bytes_(bytes), pool_(bytes + kPieces, '\0') {
+    for (char& byte : pool_) byte = static_cast<char>(text ? 'a' + random_.below(26) : random_.next());
   }
   std::string_view next() { return std::string_view(pool_).substr(random_.below(kPieces), bytes_); }
 

@@ -1,0 +1,186 @@
+#include "tests/bench/engine/http.hpp"
+
+#include <cstring>
+#include <deque>
+#include <random>
+#include <vector>
+
+#include "gateway/client/client.hpp"
+#include "tests/bench/engine/feed.hpp"
+#include "tests/bench/engine/poller.hpp"
+#include "tests/bench/raw_http.hpp"
+
+namespace dkv::bench {
+
+namespace {
+
+constexpr int kSocketTimeoutMs = 60'000;
+constexpr auto kLongestRefusal = std::chrono::seconds(30);
+constexpr std::size_t kShownBodyBytes = 200;
+
+bool has_text(std::string_view body, std::string_view text) {
+  return ::memmem(body.data(), body.size(), text.data(), text.size()) != nullptr;
+}
+
+bool is_refused_for_now(const HttpAnswer& answer) {
+  return answer.status == 429 || answer.status == 503 || has_text(answer.body, R"("status":429)") ||
+         has_text(answer.body, R"("status":503)");
+}
+
+/// One caller's connection to one node.
+struct HttpLink {
+  HttpLink(const std::string& endpoint, const HttpsLogin* login)
+      : connection(endpoint, kSocketTimeoutMs, login) {}
+
+  HttpConnection connection;
+  std::string operations;  // of the batch being built, as JSON
+  std::string request;     // the last one, kept in case it is refused
+};
+
+class HttpDriver {
+ public:
+  HttpDriver(const HttpLoad& load, const Topology& topology, const HttpsLogin* login)
+      : load_(load),
+        nodes_(topology.nodes.size()),
+        feed_({load.space.keys, load.space.value_bytes, true}, load.gets ? Mix::gets : Mix::puts, load.batch,
+              std::random_device{}()),
+        callers_(load.callers) {
+    for (const ShardId shard : topology.slots) {
+      const NodeInfo* primary = topology.find_node(topology.find_shard(shard)->primary);
+      const auto node = static_cast<std::size_t>(primary - topology.nodes.data());
+      node_of_slot_.push_back(static_cast<std::uint16_t>((node + (load.forward ? 1 : 0)) % nodes_));
+    }
+    for (std::size_t id = 0; id < load.callers * nodes_; ++id)
+      links_.emplace_back(topology.nodes[id % nodes_].http, login);
+  }
+
+  Result<Outcome> run() {
+    // A first request opens each connection, and reads the session tickets that follow a TLS handshake.
+    for (std::size_t id = 0; id < links_.size(); ++id) {
+      HttpConnection& connection = links_[id].connection;
+      if (auto answer = connection.request("GET", "/healthz", {}); !answer) return answer.error();
+      if (auto good = poller_.watch(connection.socket(), id); !good) return good.error();
+    }
+    const Meter meter;
+    const auto start = Clock::now();
+    end_ = start + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(load_.seconds));
+    for (; busy_ < callers_.size(); ++busy_) {
+      if (auto good = call(busy_, start); !good) return good.error();
+    }
+    while (busy_ > 0) {
+      const auto events = poller_.wait();
+      if (!events) return events.error();
+      for (const epoll_event& event : *events) {
+        if (auto good = receive(event.data.u64); !good) return good.error();
+      }
+    }
+    meter.finish(outcome_);
+    return outcome_;
+  }
+
+ private:
+  struct Caller {
+    Clock::time_point start;
+    std::size_t unanswered = 0;  // requests
+  };
+
+  std::size_t link_of(std::size_t caller, std::string_view key) const {
+    return caller * nodes_ + (nodes_ == 1 ? 0 : node_of_slot_[slot_of(key).value]);
+  }
+
+  Result<void> call(std::size_t caller, Clock::time_point now) {
+    callers_[caller].start = now;
+    const std::span<const Operation> operations = feed_.random();
+    return load_.batch == 1 ? send_single(caller, operations.front()) : send_batch(caller, operations);
+  }
+
+  Result<void> send_single(std::size_t caller, const Operation& operation) {
+    const std::size_t id = link_of(caller, operation.key);
+    path_.assign("/v1/kv/").append(operation.key).append(load_.forward ? "?forward=true" : "");
+    links_[id].connection.format(links_[id].request, load_.gets ? "GET" : "PUT", path_, operation.value);
+    return send(id);
+  }
+
+  /// Neither keys nor values need escapes.
+  Result<void> send_batch(std::size_t caller, std::span<const Operation> operations) {
+    using namespace std::string_view_literals;
+    for (const Operation& operation : operations) {
+      std::string& json = links_[link_of(caller, operation.key)].operations;
+      json.append(json.empty() ? R"({"operations":[)"sv : ","sv);
+      json.append(load_.gets ? R"({"op":"get","key":")"sv : R"({"op":"put","key":")"sv).append(operation.key);
+      if (!load_.gets) json.append(R"(","value":")"sv).append(operation.value);
+      json.append(R"("})"sv);
+    }
+    for (std::size_t id = caller * nodes_; id < (caller + 1) * nodes_; ++id) {
+      HttpLink& link = links_[id];
+      if (link.operations.empty()) continue;
+      link.connection.format(link.request, "POST", "/v1/batch", link.operations.append("]}"));
+      link.operations.clear();
+      if (auto good = send(id); !good) return good;
+    }
+    return {};
+  }
+
+  Result<void> send(std::size_t id) {
+    HttpConnection& connection = links_[id].connection;
+    const bool reconnects = connection.socket() < 0;
+    if (auto good = connection.start(links_[id].request); !good) return good;
+    ++callers_[id / nodes_].unanswered;
+    return reconnects ? poller_.watch(connection.socket(), id) : Result<void>{};
+  }
+
+  bool is_success(const HttpAnswer& answer) const {
+    if (load_.batch > 1) {
+      // A missing key does not make `done` false.
+      return answer.status == 200 && answer.body.starts_with(R"({"done":true)") &&
+             !(load_.gets && has_text(answer.body, R"("status":404)"));
+    }
+    if (load_.gets) return answer.status == 200 && answer.body.size() == load_.space.value_bytes;
+    return answer.status == 200 || answer.status == 201;
+  }
+
+  Result<void> receive(std::size_t id) {
+    const auto answer = links_[id].connection.finish();
+    if (!answer) return answer.error();
+    const auto now = Clock::now();
+    Caller& caller = callers_[id / nodes_];
+    --caller.unanswered;
+    if (!is_success(*answer)) {
+      if (is_refused_for_now(*answer) && now - caller.start < kLongestRefusal) return send(id);
+      return Error{Errc::corrupt, "unexpected reply: HTTP " + std::to_string(answer->status) + " " +
+                                      answer->body.substr(0, kShownBodyBytes)};
+    }
+    if (caller.unanswered > 0) return {};
+    outcome_.add(load_.batch, now - caller.start);
+    if (now < end_) return call(id / nodes_, now);
+    --busy_;
+    return {};
+  }
+
+  const HttpLoad& load_;
+  std::size_t nodes_;
+  Feed feed_;
+  std::vector<Caller> callers_;
+  std::vector<std::uint16_t> node_of_slot_;
+  std::deque<HttpLink> links_;  // at caller * nodes_ + node
+  Poller poller_;
+  std::string path_;
+  Clock::time_point end_;
+  std::size_t busy_ = 0;  // callers
+  Outcome outcome_;
+};
+
+}  // namespace
+
+Result<Outcome> run_http_load(const HttpLoad& load) {
+  const auto topology = Client({.seeds = {load.endpoint}, .credentials = load.credentials}).topology();
+  if (!topology) return topology.error();
+  if (load.forward && (*topology)->nodes.size() < 2)
+    return Error{Errc::bad_request, "--forward needs a cluster of at least two nodes"};
+  if (load.credentials.empty()) return HttpDriver(load, **topology, nullptr).run();
+  const auto login = read_https_login(load.credentials);
+  if (!login) return login.error();
+  return HttpDriver(load, **topology, login->get()).run();
+}
+
+}  // namespace dkv::bench
