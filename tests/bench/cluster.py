@@ -15,6 +15,8 @@ NAMES = ("node-1", "node-2", "node-3")
 RING = {"shard-1": ("node-1", "node-2"), "shard-2": ("node-2", "node-3"), "shard-3": ("node-3", "node-1")}
 # Of scripts/bench replication: the third node is a keeper and nothing else.
 PAIR = {"shard-1": ("node-1", "node-2")}
+# Of the comparisons with three etcd members: three shards with a copy on every node.
+THREE_COPIES = {f"shard-{i + 1}": NAMES[i:] + NAMES[:i] for i in range(len(NAMES))}
 # Log lines of actors/member, for a failover and for the removal of a replica.
 TAKING_OVER, DROPPING = ": taking over", "dropping it from the in-sync set"
 

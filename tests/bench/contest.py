@@ -4,15 +4,19 @@ Each round starts every store with a new folder, fills it, and measures every fo
 they do not meet the background work that writes leave."""
 
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
-from engine_servers import PEERS, Ours, Peer, Redis, Work
+from engine_servers import PEERS, ZEROMQ, EtcdCluster, OurCluster, Ours, Peer, Redis, Work
 from rounds import RATE, Figures, in_turn, ratio, summarize
 from servers import measure_command
 from session import say
+from threads import with_threads
 
 OURS = "ours"
 NOT_INSTALLED = "not installed"
+CLUSTERS = {OURS: OurCluster, "etcd": EtcdCluster}
+CLUSTER_FOLDER = "cluster"
 
 
 @dataclass(frozen=True)
@@ -36,6 +40,7 @@ class Schedule:
     read_seconds: float
     checkpoints: int = 0  # that distri-kv is to finish during a run of writes
     cross_check: bool = False  # also run redis-benchmark or valkey-benchmark
+    apis: tuple[str, ...] = (ZEROMQ,)  # of distri-kv
     restart_keys: int = 0  # time a restart of distri-kv when it has this many keys
 
 
@@ -47,16 +52,19 @@ class Contest:
         self.restarts: list[Figures] = []
 
     def run_round(self, number: int) -> None:
-        for keys in sorted({row.work.keys for row in self.rows}):
+        for nodes, keys in sorted({(row.work.nodes, row.work.keys) for row in self.rows}):
             for system in in_turn([OURS, *self.peers], number):
                 works = dict.fromkeys(row.work_of(system) for row in self.rows
-                                      if row.work.keys == keys and system in (OURS, *row.peers))
+                                      if (row.work.nodes, row.work.keys) == (nodes, keys) and system in (OURS, *row.peers))
                 if works:
-                    self.run_turn(number, system, keys, sorted(works, key=lambda work: work.operation != "get"))
+                    self.run_turn(number, system, sorted(works, key=lambda work: work.operation != "get"))
 
-    def run_turn(self, number: int, system: str, keys: int, works: list[Work]) -> None:
-        say(f"[round {number} of {self.schedule.rounds}] {system}: writing {keys:,} keys")
-        with PEERS.get(system, Ours)(self.folder / system, self.programs) as server:
+    def run_turn(self, number: int, system: str, works: list[Work]) -> None:
+        """The works have the same nodes and keys."""
+        nodes, keys = works[0].nodes, works[0].keys
+        say(f"[round {number} of {self.schedule.rounds}] {system}{f', {nodes} nodes' if nodes > 1 else ''}: writing {keys:,} keys")
+        kind, folder = (CLUSTERS[system], self.folder / CLUSTER_FOLDER) if nodes > 1 else (PEERS.get(system, Ours), self.folder)
+        with kind(folder / system, self.programs) as server:
             server.fill(keys)
             for work in works:
                 for form, found in self.measure_forms(server, work, number).items():
@@ -65,20 +73,24 @@ class Contest:
             if system == OURS and keys == self.schedule.restart_keys:
                 self.restarts.append(server.size_and_restart())
 
-    def measure_forms(self, server: Ours | Peer, work: Work, number: int) -> dict[str, Figures]:
+    def measure_forms(self, server: Ours | Peer | OurCluster | EtcdCluster, work: Work, number: int) -> dict[str, Figures]:
         reads = work.operation == "get"
         seconds = self.schedule.read_seconds if reads else self.schedule.write_seconds
-        common = work.options(seconds)
-        if isinstance(server, Ours) and not reads:
-            common += ("--checkpoints", self.schedule.checkpoints)
-        found = {form: measure_command(server, server.load(*common, *options))
-                 for form, options in in_turn(server.forms(work).items(), number)}
+        if isinstance(server, Ours | OurCluster):
+            commands = {api: command for api, command in server.commands(work, seconds).items() if api in self.schedule.apis}
+            commands[ZEROMQ] += [] if reads else ["--checkpoints", str(self.schedule.checkpoints)]
+        else:
+            commands = {form: server.load(*work.options(seconds), *options) for form, options in server.forms(work).items()}
+        found = {}
+        for form, command in in_turn(commands.items(), number):
+            measure = partial(measure_command, server, command)
+            found[form] = with_threads(server, measure) if isinstance(server, Ours) else measure()
         if self.schedule.cross_check and isinstance(server, Redis):
             found[server.benchmark] = server.run_own_benchmark(work, seconds * min(one[RATE] for one in found.values()))
         return found
 
     def compare(self, row: Row) -> Figures:
-        """For each system the summary of every form, and the name of the fastest. A peer's form has the ratio of ours to it."""
+        """For each system the summary of every form, and the name of the fastest. A peer's form has the ratio of our fastest to it."""
         systems: Figures = {}
         for system in (OURS, *row.peers):
             forms = {form: summarize(rounds) for form, rounds in self.found.get((system, row.work_of(system)), {}).items()}

@@ -12,13 +12,13 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
-from cluster import NAMES, Cluster
-from engine_servers import Etcd, version_of
+from cluster import NAMES, THREE_COPIES, Cluster
+from engine_servers import Etcd, EtcdCluster, version_of
 from rounds import RATE, Figures, in_turn, ratio, ratio_text, summarize, turns
 from servers import Failed, Load, Server, machine, measure_command, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells, verdict
-from transactions import ETCD, OURS, SHARDS, EtcdCluster, started
+from transactions import ETCD, OURS, started
 
 Servers = Cluster | EtcdCluster
 ROWS = ["locks", "wakeups", "waiters", "leases"]
@@ -103,7 +103,7 @@ def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse
 
 def measure_leases(system: str, folder: Path, options: argparse.Namespace) -> Figures:
     count, ttl = LEASES[options.quick], TTL_SECONDS[options.quick]
-    servers = Cluster(folder, options.programs, SHARDS) if system == OURS else EtcdCluster(folder, options.programs)
+    servers = Cluster(folder, options.programs, THREE_COPIES) if system == OURS else EtcdCluster(folder, options.programs)
     with servers:
         members: list[Server] = [*servers.nodes.values()] if isinstance(servers, Cluster) else [*servers.members]
         empty, begin = sum(member.memory_bytes() for member in members), time.monotonic()

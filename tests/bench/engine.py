@@ -3,10 +3,12 @@
 import argparse
 import json
 import sys
+import time
 from pathlib import Path
 
 from contest import NOT_INSTALLED, OURS, Contest, Row, Schedule, fastest
 from engine_servers import PEERS, PIPELINE, RECORD_BYTES, Work, version_of
+from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize
 from servers import append_command, machine, run
 from session import add_only, conduct, parser_of
@@ -18,6 +20,7 @@ DISK_ROW, DISK_BATCH = "log-1000", 1000
 KEYS, QUICK_KEYS = (1_000_000, 10_000_000), (20_000, 100_000)
 MOST_READ_SECONDS = 5
 CHECKPOINTS = 3
+PART = Part("scripts/bench engine --write")
 
 
 def rows(few: int, many: int) -> list[Row]:
@@ -36,6 +39,7 @@ def rows(few: int, many: int) -> list[Row]:
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
+    PART.check(options.write)
     few, many = QUICK_KEYS if options.quick else KEYS
     wanted = [row for row in rows(few, many) if not options.only or row.name in options.only]
     schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS),
@@ -51,9 +55,35 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     if appends:
         disk = summarize(appends)
         compared[DISK_ROW]["append"] = disk | {"ratio": ratio(fastest(compared[DISK_ROW]["systems"][OURS]), disk)}
-    return {"bench": "engine", "rounds": options.rounds, "seconds": options.seconds, "quick": options.quick, "machine": machine(),
-            "versions": {name: version_of(PEERS[name].name) for name in contest.peers}, "many_keys": many,
-            "restart": summarize(contest.restarts) if contest.restarts else None, "rows": list(compared.values())}
+    report = {"bench": "engine", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
+              "quick": options.quick, "machine": machine(),
+              "versions": {name: version_of(PEERS[name].name) for name in contest.peers}, "many_keys": many,
+              "restart": summarize(contest.restarts) if contest.restarts else None, "rows": list(compared.values())}
+    if options.write:
+        write(report, version_of(str(options.programs / "distrikvd")), options.write)
+    return report
+
+
+def write(report: Figures, version: str, root: Path) -> None:
+    """A line for each row, with the ratio to each installed store's fastest form."""
+    stores = {name: f"{name.title()} {found}" for name, found in report["versions"].items()}
+    lines = [("", "Operations/s", *(f"Relative to {name.title()}" for name in stores))]
+    for row in report["rows"]:
+        systems = row["systems"]
+        lines.append((row["title"][0].upper() + row["title"][1:], spread_text(fastest(systems[OURS])),
+                      *(f"{ratio_text(fastest(systems[name])['ratio'])}, {systems[name]['fastest']}" if name in systems else ""
+                        for name in stores)))
+    summaries = (fastest(found) for row in report["rows"] for found in row["systems"].values() if found != NOT_INSTALLED)
+    PART.write(root, markdown(lines), *restart_text(report),
+               conditions(report, ", ".join([f"distri-kv {version}", *stores.values()]), summaries))
+
+
+def restart_text(report: Figures) -> list[str]:
+    if not (restart := report["restart"]):
+        return []
+    return [f"With {report['many_keys']:,} keys: {spread_text(restart, 'memory_bytes', 1e-9)} GB of memory besides the "
+            f"page cache, {spread_text(restart, 'disk_bytes', 1e-9)} GB on disk, ready "
+            f"{spread_text(restart, 'restart_seconds')} s after kill -9."]
 
 
 def lines_of(row: Figures) -> list[tuple[str, ...]]:
@@ -76,17 +106,15 @@ def lines_of(row: Figures) -> list[tuple[str, ...]]:
 
 def table(report: Figures) -> str:
     text = aligned([("", *LOAD_HEADINGS, "write amp.", "ours / this", "goal"), *(line for row in report["rows"] for line in lines_of(row))])
-    if restart := report["restart"]:
-        text.append(f"\nWith {report['many_keys']:,} keys: {spread_text(restart, 'memory_bytes', 1e-9)} GB of memory besides the "
-                    f"page cache, {spread_text(restart, 'disk_bytes', 1e-9)} GB on disk, ready "
-                    f"{spread_text(restart, 'restart_seconds')} s after kill -9.")
-    return "\n".join([*text, "", LOAD_NOTES, "Write amp.: bytes written to the block device per byte of keys and values."])
+    return "\n".join([*text, "", *restart_text(report), LOAD_NOTES,
+                      "Write amp.: bytes written to the block device per byte of keys and values."])
 
 
 def main(arguments: list[str]) -> int:
     names = [row.name for row in rows(*KEYS)]
     parser = parser_of("scripts/bench engine", arguments, rounds=(3, 1), seconds=(30, 0.2))
     add_only(parser, names, [])
+    add_write(parser)
     options = parser.parse_args(arguments)
     return conduct(options, (OURS, *STORES, "appended"), lambda run_dir: measure(options, run_dir), table)
 

@@ -1,7 +1,7 @@
-"""The single servers that the benchmarks compare, on 127.0.0.1.
+"""The servers that the benchmarks compare: single ones on 127.0.0.1, and clusters of three.
 
 A server may offer several forms of the same work, such as a pipeline and MSET. forms() maps the name of each to the
-options of distrikv-bench that select it."""
+options of distrikv-bench that select it. Our forms are the two APIs, and commands() gives their whole command lines."""
 
 import csv
 import http.client
@@ -11,16 +11,21 @@ import shutil
 import socket
 import time
 from collections.abc import Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
+from cluster import DROPPING, NAMES, TAKING_OVER, THREE_COPIES, Cluster
 from rounds import Figures
 from servers import PORTS, Failed, Meter, Node, Server, fetch, run
+from session import say
 
 HOST = "127.0.0.1"
 VALUE_BYTES = 100
 RECORD_BYTES = 16 + VALUE_BYTES  # keys look like "key:000000000042"
 PIPELINE = "pipeline"
+HTTP, ZEROMQ = "HTTP", "C++ client"  # our forms
+APIS = {HTTP: "HTTP", ZEROMQ: "ZeroMQ"}
 MIX_OPTIONS = {"set": (), "get": ("--gets",), "mixed": ("--mixed",)}
 
 Forms = dict[str, tuple[object, ...]]
@@ -33,6 +38,7 @@ class Work:
     batch: int  # operations that each caller sends together
     keys: int
     separate: bool = False  # each caller has its own client
+    nodes: int = 1  # or 3, for a cluster
 
     def options(self, seconds: float) -> tuple[object, ...]:
         return ("--keys", self.keys, "--seconds", seconds, *MIX_OPTIONS[self.operation])
@@ -54,18 +60,28 @@ def version_of(program: str) -> str:
     return found[0] if found else "unknown"
 
 
-class Ours(Node):
-    """One distrikvd with one shard."""
+def our_commands(node: Node, work: Work, seconds: float) -> dict[str, list[str]]:
+    """The load on the node's cluster by each API."""
+    each = (*work.options(seconds), "--callers", work.callers, "--batch", work.batch)
+    return {HTTP: node.bench("http", *each), ZEROMQ: node.bench("load", *each, *(["--separate"] if work.separate else []))}
 
-    def __init__(self, folder: Path, programs: Path):
+
+class Ours(Node):
+    """One distrikvd with all the shards."""
+
+    def __init__(self, folder: Path, programs: Path, shards: int = 1):
         super().__init__(folder, programs, "solo", HOST, dict(zip(PORTS, free_ports(len(PORTS)))))
+        self.shards = ["all"] if shards == 1 else [f"s{i + 1}" for i in range(shards)]
 
     def topology(self) -> str:
-        return f'[cluster]\nname = "bench"\n{self.table()}[[shard]]\nname = "all"\nprimary = "solo"\n'
+        shards = "".join(f'[[shard]]\nname = "{name}"\nprimary = "solo"\n' for name in self.shards)
+        return f'[cluster]\nname = "bench"\n{self.table()}{shards}'
 
-    @staticmethod
-    def forms(work: Work) -> Forms:
-        return {"C++ client": ("--callers", work.callers, "--batch", work.batch, *(["--separate"] if work.separate else []))}
+    def fill(self, keys: int) -> None:
+        run(self.bench("fill", "--keys", keys, "--text"))
+
+    def commands(self, work: Work, seconds: float) -> dict[str, list[str]]:
+        return our_commands(self, work, seconds)
 
     def load(self, *options: object) -> list[str]:
         return self.bench("load", *options)
@@ -78,6 +94,25 @@ class Ours(Node):
         begin = time.monotonic()
         self.start()
         return {"memory_bytes": memory, "disk_bytes": disk, "restart_seconds": time.monotonic() - begin}
+
+
+class OurCluster(Cluster):
+    """Three nodes, each the primary of one shard and a replica of the other two."""
+
+    def __init__(self, folder: Path, programs: Path):
+        super().__init__(folder, programs, THREE_COPIES)
+
+    def __exit__(self, *_: object) -> None:
+        if changes := self.log_lines(DROPPING) + self.log_lines(TAKING_OVER):
+            say(f"warning: the cluster changed during the measurements: {changes[0]}")
+        self.kill()
+        super().__exit__()
+
+    def fill(self, keys: int) -> None:
+        self.nodes[NAMES[0]].fill(keys)
+
+    def commands(self, work: Work, seconds: float) -> dict[str, list[str]]:
+        return our_commands(self.nodes[NAMES[0]], work, seconds)
 
 
 class Peer(Server):
@@ -194,6 +229,53 @@ class Etcd(Peer):
         each = ("--connections", work.callers)
         single = {"Range" if work.operation == "get" else "Put": (*each, "--in-flight", work.batch)}
         return single | ({"Txn": (*each, "--batch", work.batch)} if work.batch > 1 else {})
+
+
+class EtcdCluster:
+    """A context: three members, all healthy."""
+
+    def __init__(self, folder: Path, programs: Path):
+        self.folder = folder
+        self.members = [Etcd(folder / name, programs) for name in NAMES]
+        ports = iter(free_ports(2 * len(NAMES)))  # at once, so that they differ
+        for member in self.members:
+            member.members, member.port, member.peer_port = self.members, next(ports), next(ports)
+        self.running = ExitStack()
+
+    def __enter__(self) -> "EtcdCluster":
+        with ExitStack() as running:
+            for member in self.members:
+                member.folder.mkdir(parents=True)
+                running.callback(member.__exit__)
+                member.launch()  # none is ready without the others
+                running.callback(member.kill)  # a leader would wait for a successor
+            for member in self.members:
+                member.wait_until_ready()
+            self.running = running.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.running.close()
+
+    def cpu_seconds(self) -> float:
+        return sum(member.cpu_seconds() for member in self.members)
+
+    def endpoints(self) -> str:
+        return ",".join(f"{HOST}:{member.port}" for member in self.members)
+
+    def leader(self) -> Etcd:
+        for member in self.members:
+            if b"\netcd_server_is_leader 1\n" in fetch(f"http://{HOST}:{member.port}/metrics"):
+                return member
+        raise Failed("etcd has no leader")
+
+    forms = staticmethod(Etcd.forms)
+
+    def load(self, *options: object) -> list[str]:
+        return self.leader().load(*options)
+
+    def fill(self, keys: int) -> None:
+        run(self.load("--fill", "--keys", keys))
 
 
 PEERS = {"redis": Redis, "valkey": Valkey, "etcd": Etcd}

@@ -24,7 +24,7 @@ SCRIPT = Path(__file__).with_name("http_api.lua")
 PACED_READS_PER_SECOND = 2_000
 TOPOLOGY = """\
 cluster = {{ name = "bench", keepers = ["owner"] }}
-node = [{{ name = "owner", host = "{network}.1" }}, {{ name = "other", host = "{network}.2" }}]
+node = [{{ name = "owner", host = "{owner}" }}, {{ name = "other", host = "{other}" }}]
 shard = [{{ name = "all", primary = "owner" }}]
 """
 
@@ -117,7 +117,8 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     raise_file_limit()
     folder = run_dir / FOLDER
     with ExitStack() as running:
-        owner, other = running.enter_context(Swarm(folder, options.programs, TOPOLOGY.format(network=own_network()))).nodes
+        topology = TOPOLOGY.format(owner=f"{own_network()}.1", other=f"{own_network()}.2")
+        owner, other = running.enter_context(Swarm(folder, options.programs, topology)).nodes
         owner.fill(options.keys)
         plans = {"floor": Plan(running.enter_context(Floor(folder / "floor", options.programs)), "get"),
                  "get": Plan(owner, "get"), "get-1000": Plan(owner, "get", 1000), "forward": Plan(other, "forward"),

@@ -7,27 +7,35 @@ import time
 from pathlib import Path
 
 import race_report as report
-from contest import OURS, Contest, Row, Schedule
-from engine_servers import PEERS, VALUE_BYTES, Valkey, Work, version_of
+from contest import CLUSTER_FOLDER, OURS, Contest, Row, Schedule
+from engine_servers import APIS, PEERS, VALUE_BYTES, Valkey, Work, version_of
+from page import add_write
 from rounds import Figures
 from servers import append_command, machine, run
-from session import add_keys, conduct, parser_of, say
+from session import add_keys, add_only, conduct, parser_of, say
 
 MOST_READ_SECONDS = 5
+MOST_CLUSTER_KEYS = 100_000  # three etcd members take long to fill
 WORKS = {"1 client": (1, 1), "32 clients": (32, 1), "32 clients, batches of 64": (32, 64)}
 
 
 def rows(keys: int, peers: tuple[str, ...]) -> list[Row]:
-    return [Row(f"{operation}-{clients}" + (f"x{batch}" if batch > 1 else ""), title, Work(operation, clients, batch, keys, True), peers)
-            for operation in report.OPERATIONS for title, (clients, batch) in WORKS.items()]
+    def name(group: str, clients: int, batch: int) -> str:
+        return f"{group}-{clients}" + (f"x{batch}" if batch > 1 else "")
+
+    single = [Row(name(operation, clients, batch), title, Work(operation, clients, batch, keys, True), peers)
+              for operation in ("set", "get") for title, (clients, batch) in WORKS.items()]
+    return single + [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, min(keys, MOST_CLUSTER_KEYS), True, 3), ("etcd",))
+                     for title, (clients, batch) in WORKS.items() if clients > 1]
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
-    if options.write:
-        report.around_table(options.write)  # fails before the measurements, not after them
-    peers = ("valkey" if Valkey.is_installed() else "redis", "etcd")
-    wanted = rows(options.keys, peers)
-    schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True)
+    for part in report.PARTS:
+        part.check(options.write)
+    wanted = [row for row in rows(options.keys, ("valkey" if Valkey.is_installed() else "redis", "etcd"))
+              if not options.only or row.name in options.only]
+    peers = dict.fromkeys(name for row in wanted for name in row.peers)
+    schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True, apis=tuple(APIS))
     contest = Contest(run_dir, options.programs, wanted, schedule)
     for name in peers:
         if name not in contest.peers:
@@ -37,8 +45,8 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for number in range(1, options.rounds + 1):
         contest.run_round(number)
     found = {"bench": "race", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
-             "keys": options.keys, "value_bytes": VALUE_BYTES, "machine": machine() | {"sync_ms": sync_ms}, "versions": versions,
-             "rows": [contest.compare(row) for row in wanted]}
+             "keys": options.keys, "cluster_keys": min(options.keys, MOST_CLUSTER_KEYS), "value_bytes": VALUE_BYTES,
+             "machine": machine() | {"sync_ms": sync_ms}, "versions": versions, "rows": [contest.compare(row) for row in wanted]}
     if options.write:
         report.write(found, options.write)
     return found
@@ -47,9 +55,12 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/race", arguments, rounds=(3, 1), seconds=(15, 0.25))
     add_keys(parser, arguments)
-    parser.add_argument("--write", type=Path, help="root of the source tree whose table and picture are to be replaced")
+    add_only(parser, [row.name for row in rows(1, ())], [])
+    add_write(parser)
     options = parser.parse_args(arguments)
-    return conduct(options, (OURS, *PEERS, "appended"), lambda run_dir: measure(options, run_dir), report.details)
+    if options.write and options.only:
+        parser.error("--write cannot be combined with --only")
+    return conduct(options, (OURS, *PEERS, CLUSTER_FOLDER, "appended"), lambda run_dir: measure(options, run_dir), report.details)
 
 
 if __name__ == "__main__":

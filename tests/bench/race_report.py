@@ -1,83 +1,116 @@
-"""The output of scripts/race: a text table of every form, and a Markdown table and a picture of the fastest ones."""
+"""The output of scripts/race: text tables of every form, and Markdown tables and a picture of our APIs and each peer's fastest form."""
 
 from html import escape
 from pathlib import Path
 
+import page
 from contest import NOT_INSTALLED, OURS, fastest
-from rounds import RATE, Figures, number_text, ratio_text, spread_text
+from engine_servers import APIS
+from rounds import RATE, Figures, number_text, ratio, ratio_text, spread_text
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
+from threads import thread_lines
 
 SYSTEMS = {OURS: "distri-kv", "redis": "Redis", "valkey": "Valkey", "etcd": "etcd"}
-OPERATIONS = {"set": "Durable SET", "get": "GET"}
-PAGE, PICTURE = "gateway/docs/benchmarks.md", "tests/bench/race.svg"
-BEGIN, END = "<!-- written by scripts/race --write -->", "<!-- until here -->"
+API_NAMES = tuple(APIS.values())
+CLUSTER = "cluster"
+GROUPS = {"set": "Durable SET", "get": "GET", CLUSTER: "Three nodes, durable SET"}
+PICTURE = "tests/bench/race.svg"
+PARTS = RATES_PART, THREADS_PART = page.Part("scripts/race --write"), page.Part("scripts/race --write: threads")
 BATCH_FORMS = ("pipeline", "MSET", "MGET", "Txn")
-BUSY = 0.2  # a warning appears above this share
+
+Lines = list[tuple[str, ...]]
 
 
-def operation_of(row: Figures) -> str:
+def group_of(row: Figures) -> str:
     return row["name"].partition("-")[0]
 
 
 def title_of(row: Figures) -> str:
-    return f"{OPERATIONS[operation_of(row)]}, {row['title']}"
+    return f"{GROUPS[group_of(row)]}, {row['title']}"
 
 
-def details(report: Figures) -> str:
-    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "distri-kv / this")]
+def peers_of(report: Figures) -> list[str]:
+    """Those that are installed."""
+    return [system for system in report["versions"] if system != OURS]
+
+
+def entrants(row: Figures) -> Figures:
+    """The summary of each of our APIs, and of the fastest form of each peer that ran."""
+    systems = row["systems"]
+    return ({api: systems[OURS]["forms"][form] for form, api in APIS.items()}
+            | {system: fastest(found) for system, found in systems.items() if system != OURS and found != NOT_INSTALLED})
+
+
+def summaries(report: Figures) -> list[Figures]:
+    return [summary for row in report["rows"] for summary in entrants(row).values()]
+
+
+def form_lines(report: Figures) -> Lines:
+    lines: Lines = [("", *LOAD_HEADINGS, "our faster API / this")]
     for row in report["rows"]:
         lines.append((title_of(row),))
         for system, found in row["systems"].items():
             if found != NOT_INSTALLED:
-                lines += [(f"  {SYSTEMS[system]}, {form}", *load_cells(one), ratio_text(one["ratio"]) if "ratio" in one else "")
+                lines += [(f"  {SYSTEMS[system]}, {APIS.get(form, form)}", *load_cells(one), ratio_text(one["ratio"]) if "ratio" in one else "")
                           for form, one in found["forms"].items()]
-    return "\n".join([*aligned(lines), "", LOAD_NOTES, "", conditions(report)])
+    return lines
 
 
-def cell(found: Figures | str) -> str:
-    if isinstance(found, str):
-        return found
+def peer_cell(found: Figures | None) -> str:
+    if found is None:
+        return ""
     return spread_text(fastest(found)) + (f", {found['fastest']}" if found["fastest"] in BATCH_FORMS else "")
 
 
-def table(report: Figures) -> str:
-    names = [SYSTEMS[system] for system in report["rows"][0]["systems"]]
-    lines = [["Operations/s", *names], ["---", *["---:"] * len(names)],
-             *([title_of(row), *map(cell, row["systems"].values())] for row in report["rows"])]
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + "\n" + conditions(report)
+def rate_lines(report: Figures) -> Lines:
+    peers = peers_of(report)
+    return [("Operations/s", *(f"{SYSTEMS[OURS]}, {api}" for api in API_NAMES), *(SYSTEMS[peer] for peer in peers)),
+            *((title_of(row), *(spread_text(entrants(row)[api]) for api in API_NAMES), *(peer_cell(row["systems"].get(peer)) for peer in peers))
+              for row in report["rows"])]
 
 
-def warning(report: Figures) -> list[str]:
-    busy = max(fastest(found)["others_share"] for row in report["rows"] for found in row["systems"].values() if found != NOT_INSTALLED)
-    return [f"Other programs or the hypervisor took up to {busy:.0%} of the CPU time, so these figures are unreliable."] if busy > BUSY else []
+def ratio_lines(report: Figures) -> Lines:
+    pairs = [*((api, peer) for peer in peers_of(report) for api in API_NAMES), API_NAMES]
+    lines: Lines = [("Ratio of the medians", *(f"{api} / {SYSTEMS.get(other, other)}" for api, other in pairs))]
+    for row in report["rows"]:
+        found = entrants(row)
+        lines.append((title_of(row), *(f"{ratio(found[api], found[other])['median']:.2f}" if other in found else "" for api, other in pairs)))
+    return lines
+
+
+def cpu_lines(report: Figures) -> Lines:
+    """One client does not saturate the node."""
+    return thread_lines([(f"{title_of(row)}, {api}", entrants(row)[api], not row["name"].endswith("-1"))
+                         for row in report["rows"] if group_of(row) != CLUSTER for api in API_NAMES])
 
 
 def conditions(report: Figures) -> str:
-    machine = report["machine"]
     versions = ", ".join(f"{SYSTEMS[system]} {version}" for system, version in report["versions"].items())
-    return "\n".join([
-        f"Measured on {report['date']} with {versions}; {report['keys']:,} keys, rounds: {report['rounds']}.",
-        f"Hardware: {machine['processors']} cores ({machine['model'] or 'unknown model'}), Linux {machine['kernel'].split('-')[0]}, "
-        f"{machine['sync_ms']:.2g} ms for a small write and its sync.", *warning(report)])
+    return page.conditions(report, f"{versions}; {report['keys']:,} keys, and {report['cluster_keys']:,} on three nodes", summaries(report))
 
 
-# The picture: a column for each operation, in it a group for each work, in it a bar for each system.
+def details(report: Figures) -> str:
+    tables = ["\n".join(aligned(lines)) for lines in (form_lines(report), cpu_lines(report), ratio_lines(report)) if len(lines) > 1]
+    return "\n\n".join([*tables, LOAD_NOTES, conditions(report)])
+
+
+# The picture has two columns of groups. A group is a row of the report, with a bar for each of its entrants.
 WIDTH, MARGIN, COLUMN = 760, 20, 370
-NAME, BAR, THICK = 62, 200, 14  # of a bar: where it begins, its length at most, its height
-LINE, GROUP, TOP = 18, 88, 66
+NAME, BAR, THICK = 112, 165, 14  # of a bar: where it begins, its length at most, its height
+LINE, HEAD, GAP = 18, 26, 14  # heights: a bar or a line of text, a heading, the space below a group
 STYLE = """\
 text { font: 12px sans-serif; fill: #1f2328 }
 .head { font-size: 15px; font-weight: bold }
 .quiet { fill: #59636e }
 .range { stroke: #1f2328 }
 .paper { fill: #ffffff; stroke: #d1d9e0 }
-.ours { fill: #0969da } .redis, .valkey { fill: #a0a8b0 } .etcd { fill: #c4cad0 }
+.HTTP { fill: #0969da } .ZeroMQ { fill: #54aeff } .redis, .valkey { fill: #a0a8b0 } .etcd { fill: #c4cad0 }
 @media (prefers-color-scheme: dark) {
   text { fill: #f0f6fc }
   .quiet { fill: #9198a1 }
   .range { stroke: #f0f6fc }
   .paper { fill: #0d1117; stroke: #3d444d }
-  .ours { fill: #4493f8 } .redis, .valkey { fill: #6e7681 } .etcd { fill: #4f565e }
+  .HTTP { fill: #1f6feb } .ZeroMQ { fill: #79c0ff } .redis, .valkey { fill: #6e7681 } .etcd { fill: #4f565e }
 }"""
 
 
@@ -85,52 +118,51 @@ def text(x: int, y: int, words: str, kind: str = "") -> str:
     return f'<text x="{x}" y="{y}"' + (f' class="{kind}"' if kind else "") + f">{escape(words)}</text>"
 
 
-def bars(x: int, y: int, systems: Figures) -> list[str]:
-    """A bar for each system's median, and a line from its slowest round to its fastest."""
-    rates = {system: [one[RATE] for one in fastest(found)["rounds"]] for system, found in systems.items() if found != NOT_INSTALLED}
+def bars(x: int, y: int, found: Figures) -> list[str]:
+    """A bar for each entrant's median, and a line from its slowest round to its fastest."""
+    rates = {name: [one[RATE] for one in summary["rounds"]] for name, summary in found.items()}
     scale = BAR / max(map(max, rates.values()))
     parts = []
-    for place, (system, rounds) in enumerate(rates.items()):
-        top, left, median = y + place * LINE, x + NAME, fastest(systems[system])[RATE]
+    for place, (name, rounds) in enumerate(rates.items()):
+        top, left, median = y + place * LINE, x + NAME, found[name][RATE]
         low, high = (left + round(scale * rate) for rate in (min(rounds), max(rounds)))
-        parts += [text(x, top + 11, SYSTEMS[system]),
-                  f'<rect x="{left}" y="{top}" width="{max(round(scale * median), 1)}" height="{THICK}" class="{system}"/>',
+        parts += [text(x, top + 11, SYSTEMS.get(name, f"{SYSTEMS[OURS]}, {name}")),
+                  f'<rect x="{left}" y="{top}" width="{max(round(scale * median), 1)}" height="{THICK}" class="{name}"/>',
                   f'<path d="M{low} {top + THICK // 2}H{high}" class="range"/>',
                   text(high + 6, top + 11, number_text(median))]
     return parts
 
 
+def section(y: int, headings: tuple[str, ...], columns: list[list[Figures]]) -> tuple[list[str], int]:
+    """Headings at `y`, and below them the rows of each column. Also returns where the next section begins."""
+    parts = [text(MARGIN + column * COLUMN, y, heading, "head") for column, heading in enumerate(headings)]
+    y += HEAD
+    for rows in zip(*columns):
+        for column, row in enumerate(rows):
+            x = MARGIN + column * COLUMN
+            parts += [text(x, y, row["title"], "quiet"), *bars(x, y + 8, entrants(row))]
+        y += LINE * (1 + len(entrants(rows[0]))) + GAP
+    return parts, y + GAP // 2
+
+
 def picture(report: Figures) -> str:
-    groups = len(report["rows"]) // len(OPERATIONS)
-    notes = ["Bars are medians of each store's fastest form, lines the range of the rounds. Each group has its own scale.",
-             *warning(report)]
-    height = TOP + GROUP * groups - 8 + LINE * len(notes)
+    rows = {group: [row for row in report["rows"] if group_of(row) == group] for group in GROUPS}
+    single, y = section(32, ("One node: durable SETs per second", "One node: GETs per second"), [rows["set"], rows["get"]])
+    cluster, y = section(y, ("Three nodes, three copies: durable SETs per second",), [[row] for row in rows[CLUSTER]])
+    notes = ["Bars are medians, lines the range of the rounds. Other stores run their fastest form. Each group has its own scale.",
+             *page.warning(summaries(report))]
+    height = y - GAP // 2 + LINE * len(notes)
     title = "Operations per second on one machine: " + ", ".join(SYSTEMS[system] for system in report["versions"])
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" '
-             'role="img" aria-labelledby="title">',
-             f'<title id="title">{title}</title>', f"<style>\n{STYLE}\n</style>",
-             f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>']
-    for column, (operation, name) in enumerate(OPERATIONS.items()):
-        x = MARGIN + column * COLUMN
-        parts.append(text(x, 32, f"{name}s per second", "head"))
-        for place, row in enumerate(row for row in report["rows"] if operation_of(row) == operation):
-            y = TOP + place * GROUP
-            parts += [text(x, y - 8, row["title"], "quiet"), *bars(x, y, row["systems"])]
-    parts += [text(MARGIN, TOP + GROUP * groups - 4 + place * LINE, words, "quiet") for place, words in enumerate(notes)]
-    return "\n".join([*parts, "</svg>", ""])
-
-
-def around_table(root: Path) -> tuple[str, str]:
-    """The page's text before the table and after it."""
-    before, begin, rest = (root / PAGE).read_text(encoding="utf-8").partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not end:
-        raise OSError(f"{root / PAGE} lacks the lines {BEGIN} and {END}")
-    return before + begin, end + after
+    return "\n".join([
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" '
+        'role="img" aria-labelledby="title">',
+        f'<title id="title">{title}</title>', f"<style>\n{STYLE}\n</style>",
+        f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>', *single, *cluster,
+        *(text(MARGIN, y - GAP // 2 + place * LINE, words, "quiet") for place, words in enumerate(notes)), "</svg>", ""])
 
 
 def write(report: Figures, root: Path) -> None:
-    """Replaces the page's table and the picture in the source tree."""
-    before, after = around_table(root)
-    (root / PAGE).write_text(f"{before}\n{table(report)}\n{after}", encoding="utf-8")
+    """Replaces the page's tables and the picture in the source tree."""
+    RATES_PART.write(root, page.markdown(rate_lines(report)), page.markdown(ratio_lines(report)), conditions(report))
+    THREADS_PART.write(root, page.markdown(cpu_lines(report)))
     (root / PICTURE).write_text(picture(report), encoding="utf-8")

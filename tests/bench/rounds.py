@@ -23,10 +23,18 @@ def turns(items: Iterable[Item], rounds: int) -> Iterator[tuple[str, Item]]:
             yield f"[round {number} of {rounds}]", item
 
 
+def median_of(values: list[Any]) -> Any:
+    """None if a value is None. Of dictionaries, the median under each name, where a missing one counts as 0."""
+    if None in values:
+        return None
+    if isinstance(values[0], dict):
+        return {name: statistics.median(one.get(name, 0) for one in values) for each in values for name in each}
+    return statistics.median(values)
+
+
 def summarize(rounds: list[Figures]) -> Figures:
     """The median of each figure, and the rounds themselves under "rounds". A figure that a round lacks is None."""
-    columns = {name: [one[name] for one in rounds] for name in rounds[0]}
-    return {name: None if None in values else statistics.median(values) for name, values in columns.items()} | {"rounds": rounds}
+    return {name: median_of([one[name] for one in rounds]) for name in rounds[0]} | {"rounds": rounds}
 
 
 def ratio(summary: Figures, reference: Figures, figure: str = RATE) -> Figures:

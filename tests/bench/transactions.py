@@ -7,19 +7,18 @@ import argparse
 import json
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import DROPPING, NAMES, TAKING_OVER, Cluster
-from engine_servers import HOST, Etcd, free_ports, version_of
+from cluster import NAMES, Cluster
+from engine_servers import HOST, Etcd, EtcdCluster, OurCluster, version_of
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
-from servers import Failed, Meter, fetch, machine, run
+from servers import Meter, machine, run
 from session import add_baseline, conduct, is_quick, parser_of, positive, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
 
 OURS, BASELINE, ETCD = "ours", "baseline", "etcd"
-SHARDS = {f"shard-{i + 1}": NAMES[i:] + NAMES[:i] for i in range(len(NAMES))}
 HOT_ACCOUNTS = 10
 PLAIN_GOAL = 0.97
 NOTES = """\
@@ -63,45 +62,6 @@ def transfer_rows(accounts: int) -> list[Row]:
             {OURS: {"batch": hot, "transact": (*hot, "--transact")}, ETCD: {"compare and retry": (*hot, "--etcd")}})]
 
 
-class EtcdCluster:
-    """A context: three members, all healthy."""
-
-    def __init__(self, folder: Path, programs: Path):
-        self.folder = folder
-        self.members = [Etcd(folder / name, programs) for name in NAMES]
-        ports = iter(free_ports(2 * len(NAMES)))  # at once, so that they differ
-        for member in self.members:
-            member.members, member.port, member.peer_port = self.members, next(ports), next(ports)
-        self.running = ExitStack()
-
-    def __enter__(self) -> "EtcdCluster":
-        with ExitStack() as running:
-            for member in self.members:
-                member.folder.mkdir(parents=True)
-                running.callback(member.__exit__)
-                member.launch()  # none is ready without the others
-                running.callback(member.kill)  # a leader would wait for a successor
-            for member in self.members:
-                member.wait_until_ready()
-            self.running = running.pop_all()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.running.close()
-
-    def cpu_seconds(self) -> float:
-        return sum(member.cpu_seconds() for member in self.members)
-
-    def endpoints(self) -> str:
-        return ",".join(f"{HOST}:{member.port}" for member in self.members)
-
-    def leader(self) -> Etcd:
-        for member in self.members:
-            if b"\netcd_server_is_leader 1\n" in fetch(f"http://{HOST}:{member.port}/metrics"):
-                return member
-        raise Failed("etcd has no leader")
-
-
 @contextmanager
 def started(system: str, folder: Path, options: argparse.Namespace) -> Iterator[tuple[Cluster | EtcdCluster, str]]:
     """The system's servers, and the endpoint to load."""
@@ -109,11 +69,8 @@ def started(system: str, folder: Path, options: argparse.Namespace) -> Iterator[
         with EtcdCluster(folder, options.programs) as etcd:
             yield etcd, f"{HOST}:{etcd.leader().port}"
         return
-    with Cluster(folder, options.baseline if system == BASELINE else options.programs, SHARDS) as cluster:
+    with OurCluster(folder, options.baseline if system == BASELINE else options.programs) as cluster:
         yield cluster, cluster.nodes[NAMES[0]].endpoint
-        if changes := cluster.log_lines(DROPPING) + cluster.log_lines(TAKING_OVER):
-            say(f"warning: the cluster changed during the measurements: {changes[0]}")
-        cluster.kill()
 
 
 def measure_form(servers: Cluster | EtcdCluster, endpoint: str, command: Command, options: argparse.Namespace) -> Figures:

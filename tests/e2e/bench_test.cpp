@@ -14,6 +14,17 @@ namespace {
 using Json = nlohmann::json;
 using Names = std::set<std::string>;
 
+/// The page with each generated part replaced by `replace(part)`.
+template <class Replace>
+std::string with_parts(std::string page, Replace replace) {
+  for (std::size_t at = 0; (at = page.find("<!-- written by ", at)) != std::string::npos;) {
+    at = page.find('\n', at) + 1;
+    const std::size_t size = page.find("<!-- until here -->", at) - at;
+    page.replace(at, size, replace(page.substr(at, size)));
+  }
+  return page;
+}
+
 class Bench : public testing::Test {
  protected:
   std::string run_dir() const { return (folder_.path() / "run").string(); }
@@ -34,6 +45,31 @@ class Bench : public testing::Test {
     const Finished done = script(std::move(command));
     EXPECT_FALSE(std::filesystem::exists(run_dir()));
     return done;
+  }
+
+  /// Runs the quick form of a program of tests/bench with --write, on a copy of the manual's page whose
+  /// generated parts are stale. Returns those that it replaced, after checking that the rest is unchanged.
+  std::string written_by(const std::string& program, std::vector<std::string> options) const {
+    const std::filesystem::path source = DKV_SOURCE;
+    const std::filesystem::path page = "gateway/docs/benchmarks.md";
+    for (const char* name : {"gateway/docs", "tests/bench"})
+      std::filesystem::create_directories(folder_.path() / name);
+    const std::string stale =
+        with_parts(read_file(source / page), [](const std::string&) { return "stale\n"; });
+    std::ofstream(folder_.path() / page) << stale;
+    options.insert(options.begin(), {"/usr/bin/python3", "-B", (source / "tests/bench" / program).string(),
+                                     "--programs", DKV_PROGRAMS, "--run-dir", run_dir(), "--quick", "--json",
+                                     json_file(), "--write", folder_.path().string()});
+    const Finished done = run(options, {.input = "", .environment = {}, .timeout = 250s});
+    EXPECT_EQ(done.code, 0) << done.out << done.err;
+    EXPECT_FALSE(std::filesystem::exists(run_dir()));
+    std::string written;
+    const auto collect = [&](const std::string& part) {
+      if (part != "stale\n") written += part;
+      return "stale\n";
+    };
+    EXPECT_EQ(with_parts(read_file(folder_.path() / page), collect), stale);
+    return written;
   }
 
   TemporaryFolder folder_;
@@ -71,7 +107,8 @@ void expect_ratio(const Json& ratio, const Json& summary, const Json& reference,
 std::map<std::string, Json> checked_rows(const Json& report) {
   std::map<std::string, Json> rows;
   for (const Json& row : report.at("rows")) {
-    const Json& ours = row.at("systems").at("ours").at("forms").at("C++ client");
+    const Json& our_forms = row.at("systems").at("ours");
+    const Json& ours = our_forms.at("forms").at(our_forms.at("fastest").get<std::string>());
     for (const auto& [system, figures] : row.at("systems").items()) {
       if (figures == "not installed") continue;
       const Json& fastest = figures.at("forms").at(figures.at("fastest").get<std::string>());
@@ -379,47 +416,105 @@ TEST_F(Bench, NodesMeasuresIdleClusters) {
     EXPECT_GT(rows[0].at(figure).get<double>(), 0.0) << figure;
 }
 
-TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
-  const std::string page = "gateway/docs/benchmarks.md";
-  const std::string picture = "tests/bench/race.svg";
-  const std::filesystem::path source = DKV_SOURCE;
-  const std::string published = read_file(source / page) + read_file(source / picture);
-  const Finished done = quick({"race"});
+TEST_F(Bench, ManyShardsComparesBothApisWithOneShard) {
+  const std::string written = written_by("many_shards.py", {});
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 4U);
+  for (const Json& row : rows) {
+    expect_ratio(row["ratio"], row["16 shards"], row["1 shard"]);
+    EXPECT_NE(written.find("| " + row["title"].get<std::string>() + " |"), std::string::npos) << written;
+  }
+}
+
+TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
+  const std::string written = written_by("gateway.py", {"--baseline", DKV_PROGRAMS});
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 3U);
+  for (const Json& row : rows) {
+    expect_load_figures(row["this build"]);
+    expect_ratio(row["ratio"], row["this build"], row["baseline"]);
+  }
+  EXPECT_NE(written.find("| Forwarded |"), std::string::npos) << written;
+}
+
+TEST_F(Bench, EngineWritesItsTable) {
+  const std::string written = written_by("engine.py", {"--only", "sustained"});
+  EXPECT_NE(written.find("| Durable SET, 100,000 keys"), std::string::npos) << written;
+  EXPECT_NE(written.find("after kill -9"), std::string::npos) << written;
+}
+
+TEST_F(Bench, TheHttpLoadDoesNotCountMissingKeys) {
+  const Finished done =
+      run({"/usr/bin/python3", "-B", "-c",
+           "import pathlib, subprocess, sys; sys.path.insert(0, sys.argv[1]); import engine_servers\n"
+           "with engine_servers.Ours(*map(pathlib.Path, sys.argv[2:])) as node:\n"
+           "  node.fill(100)\n"
+           "  for keys, batch in (100, 1), (100, 64), (200, 1), (200, 64):\n"
+           "    load = node.bench('http', '--gets', '--keys', keys, '--batch', batch, '--seconds', 0.01)\n"
+           "    print(subprocess.run(load, stdout=subprocess.DEVNULL).returncode, end='')",
+           std::string(DKV_SOURCE) + "/tests/bench", run_dir(), DKV_PROGRAMS});
+  EXPECT_EQ(done.out, "0011") << done.err;
+  EXPECT_NE(done.err.find("unexpected reply: HTTP 404"), std::string::npos) << done.err;
+}
+
+TEST_F(Bench, TheCeilingIsThatOfTheBusiestThread) {
+  const Finished done = run(
+      {"/usr/bin/python3", "-B", "-c",
+       "import sys; sys.path.insert(0, sys.argv[1]); import threads\n"
+       "one = {'thread_us': {'main': 4, 'log': 6, 'zap': 0.1}, 'busiest_thread_us': 4, 'server_cpu_us': 10}\n"
+       "for line in threads.thread_lines([('', one, True), ('', one, False)]): print(*line[1:], sep='|')",
+       std::string(DKV_SOURCE) + "/tests/bench"});
+  EXPECT_EQ(done.out, "log|main|other|Ceiling, keys/s\n6.0|4.0|0.10|250,000\n6.0|4.0|0.10|\n") << done.err;
+}
+
+TEST_F(Bench, RaceWithoutWriteChangesNoFile) {
+  const auto published = [] {
+    const std::filesystem::path source = DKV_SOURCE;
+    return read_file(source / "gateway/docs/benchmarks.md") + read_file(source / "tests/bench/race.svg");
+  };
+  const std::string before = published();
+  const Finished done = quick({"race", "--only", "get-1", "--keys", "100"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
-  EXPECT_EQ(read_file(source / page) + read_file(source / picture), published);
-  EXPECT_NE(done.out.find("Durable SET, 32 clients, batches of 64"), std::string::npos) << done.out;
+  EXPECT_EQ(published(), before);
+  EXPECT_EQ(keys_of(checked_rows(found())), Names{"get-1"});
+  EXPECT_NE(done.out.find("HTTP / ZeroMQ"), std::string::npos) << done.out;
+}
+
+TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
+  const std::string written = written_by("race.py", {});
   const Json report = found();
   const auto rows = checked_rows(report);
-  ASSERT_EQ(keys_of(rows), (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64"}));
+  ASSERT_EQ(keys_of(rows), (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64",
+                                  "cluster-32", "cluster-32x64"}));
   const std::string redis = report["versions"].contains("valkey") ? "valkey" : "redis";
   expect_forms(rows.at("set-32x64"), redis, {"pipeline", "MSET", redis + "-benchmark"});
   expect_forms(rows.at("get-32x64"), redis, {"pipeline", "MGET", redis + "-benchmark"});
   expect_forms(rows.at("set-32x64"), "etcd", {"Put", "Txn"});
   expect_forms(rows.at("get-32x64"), "etcd", {"Range", "Txn"});
+  expect_forms(rows.at("cluster-32x64"), "etcd", {"Put", "Txn"});
+  EXPECT_GT(rows.at("get-32x64")["systems"]["ours"]["forms"]["C++ client"]["busiest_thread_us"], 0.0);
+  for (const char* line : {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |"})
+    EXPECT_NE(written.find(line), std::string::npos) << written;
 
-  // What --write does, in another tree.
-  for (const std::string& file : {page, picture})
-    std::filesystem::create_directories((folder_.path() / file).parent_path());
-  std::ofstream(folder_.path() / page)
-      << "before\n<!-- written by scripts/race --write -->\nstale\n<!-- until here -->\nafter\n";
-  const Finished written =
-      run({"/usr/bin/python3", "-B", "-c",
-           "import json, pathlib, sys, xml.dom.minidom as xml\n"
-           "sys.path.insert(0, sys.argv[1]); import race_report\n"
-           "root = pathlib.Path(sys.argv[2]); race_report.write(json.load(open(root / 'found.json')), root)\n"
-           "print(len(xml.parse(str(root / sys.argv[3])).getElementsByTagName('rect')))",
-           (source / "tests/bench").string(), folder_.path().string(), picture});
-  EXPECT_EQ(written.out, std::to_string(1 + rows.size() * report["versions"].size()) + "\n")
-      << "the background and a bar per row and store: " << written.err;
-  const std::string text = read_file(folder_.path() / page);
-  EXPECT_TRUE(text.starts_with("before\n<!-- written by scripts/race --write -->\n| Operations/s |")) << text;
-  EXPECT_TRUE(text.ends_with("\n<!-- until here -->\nafter\n")) << text;
-  EXPECT_EQ(text.find("stale"), std::string::npos) << text;
+  std::size_t bars = 0;
+  for (const auto& [name, row] : rows) {
+    expect_forms(row, "ours", {"HTTP", "C++ client"});
+    for (const auto& [system, figures] : row["systems"].items())
+      bars += system == "ours" ? 2U : figures.is_object() ? 1U : 0U;
+  }
+  const Finished drawn = run({"/usr/bin/python3", "-B", "-c",
+                              "import sys, xml.dom.minidom as xml\n"
+                              "print(len(xml.parse(sys.argv[1]).getElementsByTagName('rect')))",
+                              (folder_.path() / "tests/bench/race.svg").string()});
+  EXPECT_EQ(drawn.out, std::to_string(1 + bars) + "\n") << "the background and the bars: " << drawn.err;
 }
 
 TEST_F(Bench, RefusesWrongUsageAndNamesTheCause) {
   const std::map<std::string, std::vector<std::string>> commands = {
       {"--write cannot be combined with --quick", {"race", "--quick", "--write"}},
+      {"--write cannot be combined with --only", {"race", "--only", "get-1", "--write"}},
+      {"cannot be combined with --quick", {"bench", "many-shards", "--quick", "--write"}},
+      {"needs --baseline", {"bench", "gateway"}},
       {"unknown row set-33", {"bench", "engine", "--only", "set-33"}},
       {"engine has no option --fast", {"bench", "engine", "--fast"}},
       {"--rounds: must be a number above 0", {"bench", "shards", "--rounds", "0"}},
