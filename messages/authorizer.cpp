@@ -69,6 +69,7 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
       return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
     case rpc::Type::status:
     case rpc::Type::slow:
+    case rpc::Type::top:
       return authorize(caller, UserRole::monitor);
     case rpc::Type::control:
     case rpc::Type::maintenance:

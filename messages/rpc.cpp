@@ -27,6 +27,7 @@ void list_fields(auto& io, Is<TopologyReply> auto& m) {
 void list_fields(auto& io, Is<ControlReply> auto& m) { io(text_of_at_most(m.text, kMaxRequestBytes)); }
 void list_fields(auto& io, Is<MaintenanceReply> auto& m) { io(at_most(m.answer, kMaxMessageBytes)); }
 void list_fields(auto& io, Is<SlowReply> auto& m) { io(at_most(m.report, kMaxMessageBytes)); }
+void list_fields(auto& io, Is<TopReply> auto& m) { io(at_most(m.report, kMaxMessageBytes)); }
 void list_fields(auto& io, Is<ReleaseReply> auto&) { io.array(0); }
 
 void list_fields(auto& io, Is<Wait> auto& m) {
@@ -119,6 +120,7 @@ Type type_of(const ControlReply&) { return Type::control; }
 Type type_of(const ScanReply&) { return Type::scan; }
 Type type_of(const MaintenanceReply&) { return Type::maintenance; }
 Type type_of(const SlowReply&) { return Type::slow; }
+Type type_of(const TopReply&) { return Type::top; }
 Type type_of(const ReleaseReply&) { return Type::release; }
 
 /// Version and, wherever possible, the id: the part that may never change between versions.
@@ -288,15 +290,20 @@ void list_control(auto& io, Is<Control> auto& m) {
 }
 
 void list_scan(auto& io, Is<ReadMode> auto& read, Is<Scan> auto& m) {
-  const std::size_t count = io.varying_array(m.checks_coverage ? 10 : m.grouping.delimiter.empty() ? 7 : 9);
-  io.require(count == 7 || count == 9 || count == 10);
+  const std::size_t checked = m.with_sizes ? 11 : 10;
+  const std::size_t count = io.varying_array(m.checks_coverage              ? checked
+                                             : m.grouping.delimiter.empty() ? 7
+                                                                            : 9);
+  io.require(count == 7 || (count >= 9 && count <= 11));
   // One byte more than a key: the next one of the longest.
   io.elements(at_most(read, ReadMode::replica), m.shard, at_most(m.from, kMaxKeyBytes + 1),
               at_most(m.to, kMaxKeyBytes + 1), m.down, m.keys_only, at_most(m.limit, kMaxScanItems));
   if (count >= 9)
     io.elements(at_most(m.grouping.from, kMaxKeyBytes), at_most(m.grouping.delimiter, kMaxKeyBytes));
-  if (count == 10) io.elements(m.with_types);
-  if constexpr (std::is_same_v<decltype(io), FieldReader&>) m.checks_coverage = count == 10;
+  if (count >= 10) io.elements(m.with_types);
+  if (count == 11) io.elements(m.with_sizes);
+  io.require(count != 11 || (m.with_sizes && m.keys_only));
+  if constexpr (std::is_same_v<decltype(io), FieldReader&>) m.checks_coverage = count >= 10;
   io.require(m.limit != 0 && (count != 9 || !m.grouping.delimiter.empty()));
 }
 
@@ -352,6 +359,7 @@ void list_body(auto& io, Is<Request> auto& m) {
     case Type::maintenance:
       return list_maintenance(io, m.read, required_part(m.maintenance));
     case Type::slow:
+    case Type::top:
       return io(m.whole);
     case Type::release: {
       auto& range = required_part(m.release);
@@ -528,6 +536,9 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       break;
     case Type::slow:
       reply.body = read_fields<SlowReply>(in);
+      break;
+    case Type::top:
+      reply.body = read_fields<TopReply>(in);
       break;
     case Type::release:
       reply.body = read_fields<ReleaseReply>(in);

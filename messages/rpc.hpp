@@ -34,8 +34,14 @@ enum class Type : std::uint8_t {
   maintenance = 6,
   release = 7,
   slow = 8,
+  top = 9,
 };
-inline constexpr Type kLastType = Type::slow;
+inline constexpr Type kLastType = Type::top;
+
+/// The clients inside a node count their request ids up from here. The node has already sampled the
+/// operations that they forward, so the receiver does not.
+inline constexpr std::uint64_t kFirstNodeRequestId = std::uint64_t{0x6e6f} << 48;
+constexpr bool is_node_request_id(std::uint64_t id) { return id >> 48 == kFirstNodeRequestId >> 48; }
 
 /// Keys that share everything up to the first delimiter, looked for from a byte on, are a group.
 struct Grouping {
@@ -64,6 +70,9 @@ struct Scan {
   /// The client verifies that its pages cover every slot once. Older releases refuse such a request.
   bool checks_coverage = false;
   bool with_types = false;  // items carry their content types; requires checks_coverage
+  /// Each item's value is the size of the record's value, in decimal. Requires keys_only and checks_coverage.
+  /// Older releases refuse such a request.
+  bool with_sizes = false;
   bool operator==(const Scan&) const = default;
 };
 
@@ -179,7 +188,7 @@ struct Request {
   bool answers_early = false;
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
   /// Of the status: with its `security`. Older releases refuse such a status request.
-  /// Of `slow`: with the recorded requests.
+  /// Of `slow`: with the recorded requests. Of `top`: with samples, which it starts.
   bool whole = false;
   /// Of the status: with its `usage`. Requires `whole`.
   bool with_usage = false;
@@ -245,6 +254,16 @@ struct SlowReply {
   bool operator==(const SlowReply&) const = default;
 };
 
+/// Each includes the one before it.
+enum class TopDetail : std::uint8_t { resources, samples, keys };
+
+struct TopReply {
+  std::string report;  // decode with messages/top.hpp
+  /// Not on the wire: the router says what the caller gets, and the port fills in the report.
+  TopDetail detail = TopDetail::resources;
+  bool operator==(const TopReply&) const = default;
+};
+
 struct ScanItem {
   std::string key;
   Position version;
@@ -273,7 +292,7 @@ struct ScanReply {
 struct Reply {
   std::uint64_t request_id = 0;
   std::variant<Error, std::vector<OperationResult>, TopologyReply, NodeStatus, ControlReply, ScanReply,
-               MaintenanceReply, ReleaseReply, SlowReply>
+               MaintenanceReply, ReleaseReply, SlowReply, TopReply>
       body;
   std::shared_ptr<const Session> session{};  // where it was asked for: what this depends on
   /// Not on the wire, and null unless the request has had to wait (actors/runtime/request_trace.hpp).

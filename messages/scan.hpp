@@ -28,6 +28,9 @@ struct ScanOptions {
   /// prefix are one item, ScanItem::is_group().
   std::string delimiter{};
   bool count_only = false;  ///< no items, but how many there are; `limit` does not matter
+  /// With keys_only: each item's value is the size of the record's value, in decimal. It is empty if the node
+  /// that has the record is of an older release.
+  bool with_sizes = false;
 };
 
 struct ScanResult {

@@ -129,6 +129,12 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
       const rpc::SlowReply body{{}, message.request.whole ? requests : rpc::SlowDetail::copies};
       return reply(std::move(message.origin), {id, body}, out);
     }
+    case rpc::Type::top: {
+      const bool is_admin = authorize(message.request.caller, UserRole::admin).has_value();
+      const auto samples = is_admin ? rpc::TopDetail::keys : rpc::TopDetail::samples;
+      const rpc::TopReply body{{}, message.request.whole ? samples : rpc::TopDetail::resources};
+      return reply(std::move(message.origin), {id, body}, out);
+    }
     case rpc::Type::control:
       return control(std::move(message), out);
     case rpc::Type::error:

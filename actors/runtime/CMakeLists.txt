@@ -5,6 +5,6 @@ dkv_library(dkv_runtime
           zmq/scan_guard.cpp zmq/time_slice.cpp zmq/watch_port.cpp
           zmq/authenticator.cpp zmq/dialer.cpp zmq/port_guard.cpp zmq/watch_guard.cpp node_usage.cpp
           zmq/range_deletes.cpp zmq/paused_input.cpp
-          copy_latency.cpp request_trace.cpp slow_log.cpp timed_disk.cpp
+          copy_latency.cpp request_trace.cpp slow_log.cpp timed_disk.cpp traffic_sampler.cpp
   LINKS dkv_messages dkv_topology
   USES PkgConfig::zmq)

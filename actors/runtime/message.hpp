@@ -30,6 +30,7 @@
 namespace dkv {
 
 class Memtable;
+class SampledRequest;
 
 /// The door and the connection a request came through, so that its reply finds the way back. Never shown
 /// to anyone: it holds a ZeroMQ routing id.
@@ -40,6 +41,7 @@ struct Origin {
   TimePoint came{};
   TypedPlaces typed{};  // of its operations
   RequestSummary summary{};
+  std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
 };
 
 /// world -> router, before all else: the topology that the node begins with; registrar -> its listeners, of

@@ -23,6 +23,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/slow_log.hpp"
+#include "actors/runtime/traffic_sampler.hpp"
 #include "messages/rpc.hpp"
 #include "topology/identity.hpp"
 #include "topology/topology.hpp"
@@ -83,6 +84,9 @@ struct ZmqWorldOptions {
   /// Takes the identity whenever it may have changed, on the main thread: it must not wait.
   std::function<void(const ClusterIdentity&)> on_identity{};
   std::shared_ptr<SlowLog> slow_log = std::make_shared<SlowLog>();
+  std::shared_ptr<TrafficSampler> sampler = std::make_shared<TrafficSampler>();
+  /// Optional. Called on the main thread: it must not wait.
+  std::function<NodeResources()> resources{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

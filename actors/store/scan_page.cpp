@@ -43,6 +43,7 @@ class Page {
       page_.items.push_back({std::string(record.key), record.version,
                              has_value ? std::string(record.value) : std::string(),
                              lease ? lease.ttl_ms : copy_.clock().ttl_ms(record.expires_ms, now_)});
+      if (scan_.with_sizes) page_.items.back().value = std::to_string(record.value.size());
     } else {
       group_ = group;
       passed_of_group_ = 0;

@@ -29,6 +29,7 @@ void add_salvage_command(Commands& commands);
 void add_verify_command(Commands& commands);
 void add_compact_command(Commands& commands);
 void add_slow_command(Commands& commands);
+void add_top_command(Commands& commands);
 
 // restore/
 void add_restore_command(Commands& commands);

@@ -17,6 +17,7 @@ int main(int argc, char** argv) {
   add_backup_commands(commands);
   add_status_command(commands);
   add_slow_command(commands);
+  add_top_command(commands);
   add_primary_commands(commands);
   add_layout_commands(commands);
   add_topology_commands(commands);

@@ -300,19 +300,34 @@ std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::s
                         status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
 }
 
-std::vector<Result<std::string>> Client::slow_reports(std::span<const std::string> endpoints,
-                                                      bool with_requests) {
+namespace {
+template <class Body>
+std::vector<Result<std::string>> ask_for_reports(client::Dispatcher& dispatcher,
+                                                 std::span<const std::string> endpoints, rpc::Type type,
+                                                 bool whole, client::Time deadline) {
   rpc::Request request;
-  request.type = rpc::Type::slow;
-  request.whole = with_requests;
+  request.type = type;
+  request.whole = whole;
   std::vector<client::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<std::string>> reports;
-  for (auto& answer : dispatcher_->ask_each(std::move(questions), Clock::now() + deadline_)) {
-    auto reply = body_of<rpc::SlowReply>(std::move(answer));
+  for (auto& answer : dispatcher.ask_each(std::move(questions), deadline)) {
+    auto reply = body_of<Body>(std::move(answer));
     reports.push_back(reply ? Result<std::string>(std::move(reply->report)) : reply.error());
   }
   return reports;
+}
+}  // namespace
+
+std::vector<Result<std::string>> Client::slow_reports(std::span<const std::string> endpoints,
+                                                      bool with_requests) {
+  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, with_requests,
+                                         Clock::now() + deadline_);
+}
+
+std::vector<Result<std::string>> Client::top_reports(std::span<const std::string> endpoints, bool samples) {
+  return ask_for_reports<rpc::TopReply>(*dispatcher_, endpoints, rpc::Type::top, samples,
+                                        Clock::now() + deadline_);
 }
 
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {

@@ -226,6 +226,8 @@ class Client {
   /// Each node's report of slow disks and replicas, in the encoding of messages/README.md. Errors: as
   /// maintain().
   std::vector<Result<std::string>> slow_reports(std::span<const std::string> endpoints, bool with_requests);
+  /// Likewise, each node's resources. With `samples`, it samples its requests, and reports the busiest keys.
+  std::vector<Result<std::string>> top_reports(std::span<const std::string> endpoints, bool samples);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);

@@ -8,7 +8,8 @@ namespace {
 
 /// Any node may describe itself, and operators repair nodes that cannot join their cluster.
 Membership required_for(rpc::Type type) {
-  if (type == rpc::Type::topology || type == rpc::Type::status || type == rpc::Type::slow)
+  if (type == rpc::Type::topology || type == rpc::Type::status || type == rpc::Type::slow ||
+      type == rpc::Type::top)
     return Membership::foreign;
   return type == rpc::Type::control ? Membership::unconfirmed : Membership::confirmed;
 }
@@ -19,7 +20,8 @@ Cluster::Cluster(const ClientOptions& options, std::uint64_t random)
     : options_(options),
       transport_(static_cast<int>(options.max_in_flight) + 1024,
                  CredentialsSource(options.credentials, options.allow_open), options.local_node),
-      topology_(options.seeds, transport_, random % 997) {}
+      topology_(options.seeds, transport_, random % 997),
+      last_request_(options.is_among_nodes ? rpc::kFirstNodeRequestId : 0) {}
 
 bool Cluster::send(Peer peer, const rpc::Request& request) {
   const auto sent =

@@ -44,7 +44,7 @@ class Cluster {
   Transport transport_;
   TopologySource topology_;
   std::string problem_ = "no seed node is configured, or none has answered";
-  std::uint64_t last_request_ = 0;
+  std::uint64_t last_request_;
 };
 
 }  // namespace dkv::client

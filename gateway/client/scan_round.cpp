@@ -94,7 +94,8 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
     std::vector<Question> questions;
     for (const ShardId shard : open) {
       const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
-      questions.push_back({node.rpc, request_for(shard, forms_[node.rpc])});
+      questions.push_back(
+          {node.rpc, request_for(shard, forms_[node.rpc], !without_sizes_.contains(node.rpc))});
     }
     open.clear();
     auto answers = dispatcher_.ask_each(questions, attempt_deadline());
@@ -105,7 +106,8 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
       const bool has_older_form = scan.checks_coverage || !scan.grouping.delimiter.empty();
       auto* page = answer ? std::get_if<rpc::ScanReply>(&answer->body) : nullptr;
       if (!answer && answer.error().code == Errc::bad_request && has_older_form) {
-        forms_[endpoint] = scan.checks_coverage ? Form::with_groups : Form::plain;
+        without_sizes_.insert(endpoint);
+        if (!scan.with_sizes) forms_[endpoint] = scan.checks_coverage ? Form::with_groups : Form::plain;
         open.push_back(scan.shard);
       } else if (!answer) {
         outcome = answer.error();
@@ -122,7 +124,7 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
   return outcome;
 }
 
-rpc::Request ScanRound::request_for(ShardId shard, Form form) const {
+rpc::Request ScanRound::request_for(ShardId shard, Form form, bool knows_sizes) const {
   auto scan = std::make_shared<rpc::Scan>();
   scan->shard = shard;
   scan->from = options_.reverse ? range_.high : range_.low;
@@ -135,6 +137,7 @@ rpc::Request ScanRound::request_for(ShardId shard, Form form) const {
   if (form != Form::plain && !options_.delimiter.empty()) scan->grouping = grouping_of(options_);
   scan->checks_coverage = form == Form::current;
   scan->with_types = scan->checks_coverage && !scan->keys_only;
+  scan->with_sizes = knows_sizes && options_.with_sizes && options_.keys_only;
   rpc::Request request;
   request.type = rpc::Type::scan;
   request.read = options_.read;

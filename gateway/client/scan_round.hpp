@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "gateway/client/dispatcher.hpp"
@@ -34,7 +35,7 @@ class ScanRound {
 
   std::vector<ShardId> missing_shards();
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
-  rpc::Request request_for(ShardId shard, Form form) const;
+  rpc::Request request_for(ShardId shard, Form form, bool knows_sizes) const;
   void fetch_topologies();
   Result<void> fetch_types(rpc::ScanReply& page);
   Time attempt_deadline() const;
@@ -47,6 +48,7 @@ class ScanRound {
   std::map<ShardId, Page> pages_;
   std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
   std::map<std::string, Form> forms_;                // by endpoint
+  std::set<std::string> without_sizes_;              // endpoints that have refused Scan::with_sizes
 };
 
 }  // namespace dkv::client

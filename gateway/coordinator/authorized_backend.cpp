@@ -1,5 +1,6 @@
 #include "gateway/coordinator/authorized_backend.hpp"
 
+#include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/authorizer.hpp"
 
@@ -70,6 +71,8 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         batch.operations = deletes;
         batch.session = session;
         rpc::Reply reply = backend_.call(std::move(batch), timeout, Scope::cluster);
+        if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
+          SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
         if (session && reply.session) session->take(*reply.session);
         return results_of(std::move(reply.body), deletes.size());
       });
@@ -94,6 +97,11 @@ Result<std::string> AuthorizedBackend::cluster_report() const {
 Result<std::string> AuthorizedBackend::slow_requests() const {
   if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
   return backend_.slow_requests(authorize(caller_, UserRole::admin).has_value());
+}
+
+Result<std::string> AuthorizedBackend::top(std::size_t limit) const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.top(limit, authorize(caller_, UserRole::admin).has_value());
 }
 
 Result<std::vector<User>> AuthorizedBackend::users() const {

@@ -45,6 +45,8 @@ class AuthorizedBackend {
   Result<std::string> cluster_report() const;
   /// With keys only for an admin.
   Result<std::string> slow_requests() const;
+  /// Likewise.
+  Result<std::string> top(std::size_t limit) const;
   /// As far as this node knows them. Errors: also bad_request on an open node.
   Result<std::vector<User>> users() const;
   /// The only call that needs no rights. It reveals one bit.

@@ -13,6 +13,8 @@
 
 namespace dkv {
 
+class TrafficSampler;
+
 /// Who may execute a request.
 enum class Scope {
   node,     ///< This node. A key that it does not serve gets Errc::moved.
@@ -59,6 +61,10 @@ class Backend {
   virtual Result<std::string> cluster_report() = 0;
   /// The slow and large requests of all nodes as JSON. Errors: the same.
   virtual Result<std::string> slow_requests(bool with_keys) = 0;
+  /// The busiest shards, clients and keys as JSON. Errors: the same.
+  virtual Result<std::string> top(std::size_t limit, bool with_keys) = 0;
+  /// Where the API counts its operations for top(). Null: nowhere. It never changes.
+  virtual TrafficSampler* sampler() { return nullptr; }
   /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };

@@ -21,6 +21,8 @@ class Coordinator final : public Backend {
     std::function<std::string()> metrics;
     std::function<Result<std::string>()> cluster_report;
     std::function<Result<std::string>(bool with_keys)> slow_requests{};
+    std::function<Result<std::string>(std::size_t limit, bool with_keys)> top{};
+    TrafficSampler* sampler = nullptr;
     std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
     std::function<void(std::vector<rpc::Reply>)> on_replies;  // to submit_to_cluster()
     /// The node's credentials folder. Empty on an open node.
@@ -40,6 +42,10 @@ class Coordinator final : public Backend {
   std::string metrics() override { return options_.metrics(); }
   Result<std::string> cluster_report() override { return options_.cluster_report(); }
   Result<std::string> slow_requests(bool with_keys) override { return options_.slow_requests(with_keys); }
+  Result<std::string> top(std::size_t limit, bool with_keys) override {
+    return options_.top(limit, with_keys);
+  }
+  TrafficSampler* sampler() override { return options_.sampler; }
   void tell_watcher(WatchCommand command) override;
 
   /// For another client that reaches the cluster as this node does.

@@ -1,11 +1,13 @@
 #include "gateway/diagnosis/cluster_monitor.hpp"
 
 #include <ctime>
+#include <thread>
 #include <utility>
 
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
 #include "gateway/diagnosis/slow_findings.hpp"
+#include "gateway/diagnosis/traffic.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv {
@@ -20,6 +22,11 @@ constexpr std::chrono::seconds kReportUsableFor{5};
 constexpr std::chrono::seconds kReportNodeTimeout{1};
 /// Each waiting caller holds an HTTP worker.
 constexpr std::size_t kMaxReportWaiters = 8;
+/// Reports include samples for this long after GET /v1/top.
+constexpr std::chrono::seconds kSamplesWantedFor{5};
+/// One report may be cached, the next starts the sampling, and the third has samples.
+constexpr int kMaxTopRounds = 3;
+constexpr std::chrono::milliseconds kLeastSampledTime{500};
 
 std::uint64_t report_clock_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -70,6 +77,38 @@ Result<std::string> ClusterMonitor::slow_requests(bool with_keys) {
   return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
+Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
+  std::unique_lock lock(mutex_);
+  for (int round = 1;; ++round) {
+    samples_until_ = std::chrono::steady_clock::now() + kSamplesWantedFor;
+    lock.unlock();
+    if (auto refreshed = report(); !refreshed) return refreshed;
+    lock.lock();
+    if (traffic_ && (round == kMaxTopRounds || sampled_time(*traffic_) >= kLeastSampledTime)) break;
+    if (round == kMaxTopRounds || waiting_ >= kMaxReportWaiters)
+      return Error{Errc::overloaded, "the nodes are starting to sample; retry in a second"};
+    ++waiting_;
+    lock.unlock();
+    std::this_thread::sleep_for(kReportFreshFor);
+    lock.lock();
+    --waiting_;
+  }
+  const auto nodes = traffic_;
+  lock.unlock();
+  const auto json = top_json(*nodes, limit, with_keys);
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
+std::shared_ptr<const std::vector<NodeTraffic>> ClusterMonitor::refresh_traffic(const ClusterView& view) {
+  std::unique_lock lock(mutex_);
+  const bool samples = std::chrono::steady_clock::now() < samples_until_;
+  lock.unlock();
+  auto nodes = std::make_shared<const std::vector<NodeTraffic>>(ask_for_traffic(*client_, view, samples));
+  lock.lock();
+  traffic_ = samples ? nodes : nullptr;
+  return nodes;
+}
+
 void ClusterMonitor::publish(Result<std::string> report) {
   const std::lock_guard lock(mutex_);
   report_ = std::move(report);
@@ -97,6 +136,14 @@ Result<std::string> ClusterMonitor::query() {
     slowness_ = std::move(slowness);
   }
   auto json = report_json(*view, diagnosis, security);
+  const auto traffic = refresh_traffic(*view);
+  for (std::size_t i = 0; i < traffic->size(); ++i) {
+    const Result<TopReport>& top = (*traffic)[i].report;
+    if (!top) continue;
+    json["nodes"][i]["resources"] = {{"cpu_ms", top->resources.cpu_ms},
+                                     {"disk_bytes", top->resources.disk_bytes},
+                                     {"disk_free_bytes", top->resources.disk_free_bytes}};
+  }
   json["seen_by"] = node_;
   json["time_ms"] = report_clock_ms();
   auto& failovers = json["failovers"] = nlohmann::ordered_json::array();

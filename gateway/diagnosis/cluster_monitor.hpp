@@ -17,7 +17,9 @@ namespace dkv {
 
 class AccessControl;
 class Observer;
+struct ClusterView;
 struct NodeSlowness;
+struct NodeTraffic;
 
 /// Thread-safe.
 class ClusterMonitor {
@@ -38,9 +40,13 @@ class ClusterMonitor {
   Result<std::string> report();
   /// The answer to GET /v1/slow, which is refreshed with the report. Errors: as report().
   Result<std::string> slow_requests(bool with_keys);
+  /// The answer to GET /v1/top, which is refreshed with the report while it is asked for. If the nodes are
+  /// not sampling yet, it waits for their first samples. Errors: as report().
+  Result<std::string> top(std::size_t limit, bool with_keys);
 
  private:
   Result<std::string> query();
+  std::shared_ptr<const std::vector<NodeTraffic>> refresh_traffic(const ClusterView& view);
   void publish(Result<std::string> report);
 
   ClientOptions options_;
@@ -54,6 +60,8 @@ class ClusterMonitor {
   Result<std::string> report_ = Error{};
   std::shared_ptr<const std::vector<NodeSlowness>> slowness_;  // set if a report has succeeded
   std::chrono::steady_clock::time_point reported_at_;
+  std::shared_ptr<const std::vector<NodeTraffic>> traffic_;  // null unless the latest report has samples
+  std::chrono::steady_clock::time_point samples_until_;
   std::uint64_t reports_ = 0;
   bool is_refreshing_ = false;
   std::size_t waiting_ = 0;

@@ -105,6 +105,15 @@ void Observer::try_detours(const std::vector<NodeInfo>& nodes, std::vector<std::
   }
 }
 
+std::vector<std::string> Observer::answering_endpoints(const ClusterView& view) const {
+  const std::vector<NodeInfo> addresses = nodes_of(*view.topology);
+  std::vector<std::string> endpoints;
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    if (view.answers[i].status) endpoints.push_back(addresses[i].rpc);
+  }
+  return endpoints;
+}
+
 std::string list(const std::vector<std::string>& names) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {

@@ -11,6 +11,8 @@
 
 namespace dkv {
 
+struct ClusterView;
+
 /// A client that can also ask a node which may belong to another cluster.
 class Observer : public Client {
  public:
@@ -28,6 +30,8 @@ class Observer : public Client {
   /// Replaces the endpoint and the status of each silent node that answers elsewhere.
   void try_detours(const std::vector<NodeInfo>& nodes, std::vector<std::string>& endpoints,
                    std::vector<Result<NodeStatus>>& statuses) const;
+  /// The rpc endpoints of the nodes that have answered, in the order of the view.
+  std::vector<std::string> answering_endpoints(const ClusterView& view) const;
 
  private:
   /// A client that knows its cluster would not return a foreign topology.

@@ -76,9 +76,14 @@ Report report_node_usage(const NodeUsage& usage) {
   Report bounds = Report::array();
   for (const Duration bound : Times::kBounds)
     bounds.push_back(std::chrono::duration_cast<std::chrono::microseconds>(bound).count());
-  return {{"uptime_ms", usage.uptime_ms},    {"reads", usage.reads},
-          {"writes", usage.writes},          {"errors", usage.errors},
-          {"latency_counts", usage.latency}, {"latency_bounds_us", std::move(bounds)}};
+  return {{"uptime_ms", usage.uptime_ms},
+          {"reads", usage.reads},
+          {"writes", usage.writes},
+          {"errors", usage.errors},
+          {"latency_counts", usage.latency},
+          {"latency_bounds_us", std::move(bounds)},
+          {"memory_used_bytes", usage.memory_used},
+          {"memory_budget_bytes", usage.memory_budget}};
 }
 
 Report report_node(const Answer& answer) {

@@ -57,12 +57,7 @@ nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequ
 }  // namespace
 
 ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests) {
-  const std::vector<NodeInfo> addresses = client.nodes_of(*view.topology);
-  std::vector<std::string> endpoints;
-  for (std::size_t i = 0; i < addresses.size(); ++i) {
-    if (view.answers[i].status) endpoints.push_back(addresses[i].rpc);
-  }
-  const auto reports = client.slow_reports(endpoints, with_requests);
+  const auto reports = client.slow_reports(client.answering_endpoints(view), with_requests);
   auto next = reports.begin();
   ClusterSlowness nodes;
   for (const Answer& answer : view.answers)

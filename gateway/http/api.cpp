@@ -1,5 +1,6 @@
 #include "gateway/http/api.hpp"
 
+#include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/files/file_api.hpp"
 
 namespace dkv::http {
@@ -77,11 +78,18 @@ KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_
           : keys_.begin(backend_for(request), request, target, may_wait);
   const std::string_view reader = pages_.reader(request.fields);
   if (begun.answer) let_read(reader, *begun.answer);
-  if (begun.question) begun.question->page = reader;
+  if (!begun.question) return begun;
+  begun.question->page = reader;
+  if (is_sampling()) {
+    const Operation operation = begun.question->operation();
+    begun.question->sampled = std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
+                                                               std::span(&operation, 1));
+  }
   return begun;
 }
 
 Answer Api::finish(const KeyRequest& asked, rpc::Reply reply) {
+  if (asked.sampled) asked.sampled->finish(reply);
   Answer answer = asked.finish(keys_, std::move(reply));
   let_read(asked.page, answer);
   return answer;
@@ -93,6 +101,9 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
   auto refusal = pages_.refusal(request, target);
   if (!refusal) {
     auto batch = BatchRequest::read({options_, backend_for(request), answers_}, request, target, reader);
+    if (batch && is_sampling())
+      (*batch)->sample(std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
+                                                        (*batch)->operations()));
     if (batch) return std::move(*batch);
     refusal = answer_to(batch.error());
   }
@@ -116,6 +127,8 @@ Answer Api::dispatch(const RouteMatch& match, const Request& request) const {
   if (auto refusal = pages_.refusal(request, *target)) return std::move(*refusal);
   return match.route->handler({options_, backend_for(request), answers_, match.name}, request, *target);
 }
+
+bool Api::is_sampling() const { return sampler_ != nullptr && sampler_->is_on(); }
 
 AuthorizedBackend Api::backend_for(const Request& request) const {
   return {backend_, options_.access, request.caller, request.address};

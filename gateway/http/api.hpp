@@ -17,6 +17,7 @@ class Api {
   Api(ApiOptions options, Backend& backend, ByteBudget& answers)
       : options_(std::move(options)),
         backend_(backend),
+        sampler_(backend.sampler()),
         answers_(answers),
         pages_(options_.allowed_origins, options_.own_host),
         keys_(options_, backend) {}
@@ -42,11 +43,13 @@ class Api {
  private:
   Result<void> check_caller(Request& request, Login& login, bool awaits_body) const;
   Answer dispatch(const RouteMatch& match, const Request& request) const;
+  bool is_sampling() const;
   AuthorizedBackend backend_for(const Request& request) const;
   void add_cors_headers(const Request& request, Answer& answer) const;
 
   const ApiOptions options_;
   Backend& backend_;
+  TrafficSampler* const sampler_;
   ByteBudget& answers_;
   const Pages pages_;
   KeyApi keys_;

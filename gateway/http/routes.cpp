@@ -70,6 +70,7 @@ const std::vector<Route>& routes() {
       {"/v1/status", {"GET", "HEAD"}, kMonitors, handle_status, ThreadKind::monitor},
       {"/v1/cluster", {"GET", "HEAD"}, kMonitors, handle_cluster_report},
       {"/v1/slow", {"GET", "HEAD"}, kMonitors, handle_slow_requests},
+      {"/v1/top", {"GET", "HEAD"}, kMonitors, handle_top},
       {"/v1/whoami", {"GET", "HEAD"}, kUsers, handle_whoami, ThreadKind::monitor},
       {"/v1/topology", {"GET", "HEAD"}, kUsers, handle_topology},
       {"/v1/openapi.json", {"GET", "HEAD"}, kUsers, handle_openapi},

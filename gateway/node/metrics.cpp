@@ -336,6 +336,22 @@ void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) 
 
 }  // namespace
 
+NodeResources resources_of(const DataFolder& data) {
+  NodeResources resources;
+  struct statvfs disk {};
+  if (::statvfs(data.path().c_str(), &disk) == 0) {
+    resources.disk_free_bytes = std::uint64_t{disk.f_bavail} * disk.f_frsize;
+    resources.disk_bytes = std::uint64_t{disk.f_blocks} * disk.f_frsize;
+  }
+  rusage used{};
+  ::getrusage(RUSAGE_SELF, &used);
+  const auto duration = [](const timeval& time) {
+    return std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
+  };
+  resources.cpu_ms = in_ms(duration(used.ru_utime) + duration(used.ru_stime));
+  return resources;
+}
+
 NodeLevels levels_of(const DataFolder& data) {
   NodeLevels levels;
   if (const auto shards = data.shard_names()) {
@@ -344,17 +360,10 @@ NodeLevels levels_of(const DataFolder& data) {
       levels.folders.push_back({shard, bytes_in(folder.log), bytes_in(folder.store)});
     }
   }
-  struct statvfs disk {};
-  if (::statvfs(data.path().c_str(), &disk) == 0) {
-    levels.disk_free_bytes = std::uint64_t{disk.f_bavail} * disk.f_frsize;
-    levels.disk_bytes = std::uint64_t{disk.f_blocks} * disk.f_frsize;
-  }
-  rusage used{};
-  ::getrusage(RUSAGE_SELF, &used);
-  const auto seconds = [](const timeval& time) {
-    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
-  };
-  levels.processor_seconds = seconds(used.ru_utime) + seconds(used.ru_stime);
+  const NodeResources resources = resources_of(data);
+  levels.disk_free_bytes = resources.disk_free_bytes;
+  levels.disk_bytes = resources.disk_bytes;
+  levels.processor_seconds = static_cast<double>(resources.cpu_ms) / 1e3;
   std::uint64_t pages = 0;
   std::ifstream("/proc/self/statm") >> pages >> pages;
   levels.resident_bytes = pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));

@@ -8,6 +8,7 @@
 #include "actors/runtime/measures.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "messages/status.hpp"
+#include "messages/top.hpp"
 
 namespace dkv {
 
@@ -33,6 +34,9 @@ struct NodeLevels {
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;
 };
+
+/// Reads no file, and so does not wait for a local disk.
+NodeResources resources_of(const DataFolder& data);
 
 /// Those of this process, and of the shards' folders in `data`.
 NodeLevels levels_of(const DataFolder& data);

@@ -120,17 +120,22 @@ class RunningNode final : public Node {
                 .queues = port_shares(setup.options.memory.budget).zmq,
                 .identity = setup.first.identity,
                 .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
-                .slow_log = slow_log_}),
-        coordinator_(world_,
-                     {.own_rpc_endpoint = inner_addresses(self_).rpc,
-                      .metrics = [this] { return metrics(); },
-                      .cluster_report = [this] { return monitor_.report(); },
-                      .slow_requests = [this](bool with_keys) { return monitor_.slow_requests(with_keys); },
-                      .amend_status = [this](NodeStatus& status) { amend(status); },
-                      .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
-                      .credentials = setup.security.folder(),
-                      .allow_open = setup.security.allows_open(),
-                      .memory_budget = setup.options.memory.budget}),
+                .slow_log = slow_log_,
+                .sampler = sampler_,
+                .resources = [this] { return resources_of(data_); }}),
+        coordinator_(
+            world_,
+            {.own_rpc_endpoint = inner_addresses(self_).rpc,
+             .metrics = [this] { return metrics(); },
+             .cluster_report = [this] { return monitor_.report(); },
+             .slow_requests = [this](bool with_keys) { return monitor_.slow_requests(with_keys); },
+             .top = [this](std::size_t limit, bool with_keys) { return monitor_.top(limit, with_keys); },
+             .sampler = sampler_.get(),
+             .amend_status = [this](NodeStatus& status) { amend(status); },
+             .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
+             .credentials = setup.security.folder(),
+             .allow_open = setup.security.allows_open(),
+             .memory_budget = setup.options.memory.budget}),
         monitor_(coordinator_.node_client_options(), self_.name, setup.security.access()) {}
 
   Result<void> serve() {
@@ -531,6 +536,7 @@ class RunningNode final : public Node {
   std::atomic<bool> has_lost_new_hosts_ = false;
   std::shared_ptr<SlowLog> slow_log_ = std::make_shared<SlowLog>(
       setup_.options.slow, [this](const std::string& line) { setup_.log(LogLevel::info, line); });
+  std::shared_ptr<TrafficSampler> sampler_ = std::make_shared<TrafficSampler>();
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;

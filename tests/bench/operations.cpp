@@ -141,6 +141,7 @@ class Silent final : public Backend {
   std::string metrics() override { return {}; }
   Result<std::string> cluster_report() override { return Error{}; }
   Result<std::string> slow_requests(bool) override { return Error{}; }
+  Result<std::string> top(std::size_t, bool) override { return Error{}; }
   void tell_watcher(WatchCommand) override {}
 };
 

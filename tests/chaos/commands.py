@@ -122,6 +122,7 @@ class Commands:
             (1, f"promote {shard} --to {holder}", None),
             (3, f"verify {choice.choice([shard, ''])} --timeout 1", None),
             (5, f"compact {choice.choice([f'--shard {shard}', f'--on {holder}', ''])} --timeout 1", None),
+            (2, "top --timeout 1", None),
             (2, "rebalance", lambda after: not after["moves"]),
             (8 if topology["moves"] else 1, "rebalance --stop", lambda after: not after["moves"]),
             (1, "rebalance --pause", lambda after: after["move_rate"] == 0),

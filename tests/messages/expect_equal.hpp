@@ -105,7 +105,8 @@ inline void expect_equal(const rpc::Reply& got, const rpc::Reply& wanted) {
         if constexpr (std::is_same_v<Body, rpc::TopologyReply> || std::is_same_v<Body, NodeStatus> ||
                       std::is_same_v<Body, rpc::ControlReply> ||
                       std::is_same_v<Body, rpc::MaintenanceReply> ||
-                      std::is_same_v<Body, rpc::ReleaseReply> || std::is_same_v<Body, rpc::SlowReply>) {
+                      std::is_same_v<Body, rpc::ReleaseReply> || std::is_same_v<Body, rpc::SlowReply> ||
+                      std::is_same_v<Body, rpc::TopReply>) {
           EXPECT_EQ(std::get<Body>(got.body), body);
         } else {
           expect_equal(std::get<Body>(got.body), body);

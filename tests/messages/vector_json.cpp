@@ -451,12 +451,18 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
                   scan.at("limit"),
                   {scan.value("group_from", std::uint64_t{0}), from_hex(scan.value("delimiter_hex", ""))},
                   scan.contains("with_types"),
-                  scan.value("with_types", false)});
+                  scan.value("with_types", false),
+                  scan.value("with_sizes", false)});
     return request;
   }
   if (type == "slow") {
     request.type = rpc::Type::slow;
     request.whole = meaning.at("with_requests");
+    return request;
+  }
+  if (type == "top") {
+    request.type = rpc::Type::top;
+    request.whole = meaning.at("samples");
     return request;
   }
   if (type == "release") {
@@ -509,6 +515,8 @@ rpc::Reply reply_of(const json& meaning) {
     reply.body = rpc::ControlReply{meaning.at("control").at("text")};
   } else if (meaning.contains("slow")) {
     reply.body = rpc::SlowReply{from_hex(meaning.at("slow").at("report_hex"))};
+  } else if (meaning.contains("top")) {
+    reply.body = rpc::TopReply{from_hex(meaning.at("top").at("report_hex"))};
   } else if (meaning.contains("release")) {
     reply.body = rpc::ReleaseReply{};
   } else if (meaning.contains("page")) {

@@ -194,6 +194,7 @@ class OpenApiTest(SystemTest):
         get = {"op": "get", "key": "k"}
         requests = [("GET", "/readyz"), ("GET", "/v1/kv/k"), ("PUT", "/v1/kv/k", b"1"), ("GET", "/v1/kv"), ("GET", "/v1/cluster"),
                     ("GET", "/v1/status"), ("GET", "/v1/slow"), ("DELETE", "/v1/kv?prefix=k"), ("POST", "/v1/users/late"), ("POST", "/v1/rebalance"),
+                    ("GET", "/v1/top"),
                     *(("POST", "/v1/batch", json.dumps({"operations": [get], "atomic": atomic})) for atomic in (False, True))]
         with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:  # some wait for the request timeout
             replies = list(pool.map(lambda request: self.send(*request, node="c"), requests))

@@ -73,6 +73,7 @@ void Ports::reply(ClientReply&& reply) {
   note_if_slow(reply, now);
   if (auto* slow = std::get_if<rpc::SlowReply>(&reply.reply.body))
     slow->report = encode(shared_.options.slow_log->report(measures, slow->detail, now));
+  if (auto* top = std::get_if<rpc::TopReply>(&reply.reply.body)) top->report = top_report(top->detail);
   if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
     if (status->security && shared_.options.access) {
       const bool with_trust = status->security->trust.has_value();
@@ -123,7 +124,16 @@ void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
   });
 }
 
+std::string Ports::top_report(rpc::TopDetail detail) const {
+  TopReport report;
+  if (detail != rpc::TopDetail::resources)
+    report = shared_.options.sampler->report(detail == rpc::TopDetail::keys);
+  if (shared_.options.resources) report.resources = shared_.options.resources();
+  return encode(report);
+}
+
 void Ports::learn(const TopologyPtr& topology) {
+  shared_.options.sampler->learn(topology);
   shared_.options.slow_log->learn(topology);
   rpc_.learn(*topology);
   peer_.learn(*topology);

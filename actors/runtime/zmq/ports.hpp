@@ -19,6 +19,7 @@ class Ports {
         peer_(context, shared),
         events_(context, shared, peer_.admission()) {
     shared.options.slow_log->learn(shared.options.topology);
+    shared.options.sampler->learn(shared.options.topology);
   }
 
   Result<void> bind();
@@ -49,6 +50,7 @@ class Ports {
  private:
   void reply(ClientReply&& reply);
   void note_if_slow(ClientReply& reply, TimePoint now);
+  std::string top_report(rpc::TopDetail detail) const;
   void learn(const TopologyPtr& topology);
 
   Shared& shared_;

@@ -11,6 +11,7 @@
 #include "messages/limits.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
+#include "topology/access/keys.hpp"
 
 namespace dkv::runtime {
 
@@ -126,10 +127,23 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
   clients_.note(routing_id_of(address), body, request->caller);
   Origin origin{kRpcDoor, std::move(address), asked_by(*request),
                 now,      std::move(typed),   RequestSummary(*request)};
+  if (shared_.options.sampler->is_on()) origin.sampled = sample(*request, body);
   ++owed_;
   arrived.push_back({Address{shared_.options.self, Role::client, {}},
                      Address{shared_.options.self, Role::router, {}},
                      ClientRequest{std::move(origin), std::move(*request)}});
+}
+
+std::shared_ptr<const SampledRequest> RpcDoor::sample(const rpc::Request& request,
+                                                      const zmq::message_t& body) const {
+  TrafficSampler& sampler = *shared_.options.sampler;
+  if (request.type == rpc::Type::scan)
+    return std::make_shared<SampledRequest>(sampler, request.caller, peer_address_of(body),
+                                            request.scan->shard);
+  const bool is_forwarded =
+      rpc::is_node_request_id(request.request_id) && (!request.caller || is_node(request.caller));
+  if (request.type != rpc::Type::operations || is_forwarded) return nullptr;
+  return std::make_shared<SampledRequest>(sampler, request.caller, peer_address_of(body), request.operations);
 }
 
 Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t& body,
@@ -170,6 +184,7 @@ void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error)
 
 void RpcDoor::reply(ClientReply reply) {
   if (owed_ > 0) --owed_;
+  if (reply.origin.sampled) reply.origin.sampled->finish(reply.reply);
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
   if (results != nullptr) part_types(*results, reply.origin.typed);
   if (auto refusal = scans_.check(routing_id_of(reply.origin.connection), reply.reply, reply.origin.came))

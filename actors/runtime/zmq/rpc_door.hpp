@@ -55,6 +55,8 @@ class RpcDoor {
   /// On a node with credentials: sets the request's caller, scopes its client id, and writes the audit log.
   /// The router authorizes the request.
   Result<void> identify(std::string_view routing_id, const zmq::message_t& body, rpc::Request& request);
+  /// Null for a request that `top` does not count here.
+  std::shared_ptr<const SampledRequest> sample(const rpc::Request& request, const zmq::message_t& body) const;
   /// Whether a reply must be dropped because another client may have its routing id by now.
   bool has_left(std::string_view routing_id, std::string_view& rest_of_address);
   void refuse(std::string address, std::uint64_t request_id, Error error);

@@ -4,6 +4,7 @@
 
 #include "gateway/http/json.hpp"
 #include "gateway/ui/files.hpp"
+#include "messages/top.hpp"
 
 namespace dkv::http {
 
@@ -49,6 +50,20 @@ Answer handle_slow_requests(const Context& context, const Request&, const Target
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   auto requests = context.backend.slow_requests();
   return requests ? json_answer(std::move(*requests)) : answer_to(requests.error());
+}
+
+Answer handle_top(const Context& context, const Request&, const Target& target) {
+  Parameters parameters;
+  if (const auto added = parameters.add(target.query, {"limit"}); !added) return answer_to(added.error());
+  const std::string* given = parameters.find("limit");
+  const auto limit =
+      given != nullptr ? static_cast<std::size_t>(parse_counter(*given).value_or(0)) : kDefaultTopRows;
+  if (limit == 0 || limit > kMaxTopRows) {
+    return answer_to(
+        Error{Errc::bad_request, "the parameter 'limit' must be from 1 to " + std::to_string(kMaxTopRows)});
+  }
+  auto top = context.backend.top(limit);
+  return top ? json_answer(std::move(*top)) : answer_to(top.error());
 }
 
 Answer handle_failover(const Context& context, const Request& request, const Target& target) {

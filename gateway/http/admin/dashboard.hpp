@@ -13,6 +13,7 @@ Answer handle_dashboard_file(const Context& context, const Request& request, con
 Answer handle_dashboard_redirect(const Context& context, const Request& request, const Target& target);
 Answer handle_cluster_report(const Context& context, const Request& request, const Target& target);
 Answer handle_slow_requests(const Context& context, const Request& request, const Target& target);
+Answer handle_top(const Context& context, const Request& request, const Target& target);
 Answer handle_failover(const Context& context, const Request& request, const Target& target);
 Answer handle_whoami(const Context& context, const Request& request, const Target& target);
 

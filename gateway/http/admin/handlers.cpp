@@ -54,6 +54,7 @@ Leases
 Cluster
   curl HOST/v1/cluster                                   health of all nodes, and how to fix problems
   curl HOST/v1/slow                                      recent slow and large requests
+  curl HOST/v1/top                                       busiest shards, clients and keys
   curl -X POST HOST/v1/failover/delhi                    make a replica the primary
   curl HOST/v1/topology                                  nodes, shards, slots
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it

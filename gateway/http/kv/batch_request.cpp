@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
@@ -100,6 +101,7 @@ bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
 }
 
 Answer BatchRequest::finish(rpc::Reply reply) {
+  if (sampled_) sampled_->finish(reply);
   Answer answer = room_->is_refused ? no_room() : answer_for(std::move(reply));
   let_read(page_origin_, answer);
   return answer;

@@ -9,6 +9,10 @@
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/waiting.hpp"
 
+namespace dkv {
+class SampledRequest;
+}
+
 namespace dkv::http {
 
 /// A batch reserves memory for its answer. One that writes does so before it starts, because a write cannot
@@ -34,6 +38,8 @@ class BatchRequest {
   /// Gives up the room of a read that will be repeated.
   void forget_values() { room_ = std::make_shared<Room>(); }
   bool is_head() const { return is_head_; }
+  /// finish() will count it for `top`.
+  void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }
 
   /// What the backend executes, without id and deadline. Requires a successful reserve().
   ClusterRequest cluster_request() const;
@@ -60,6 +66,7 @@ class BatchRequest {
   bool keys_only_ = false;
   bool is_head_ = false;
   std::shared_ptr<Session> session_;
+  std::shared_ptr<const SampledRequest> sampled_;
   std::string page_origin_;  // of a page that may read the answer
   ByteBudget* budget_ = nullptr;
   std::size_t answer_bytes_ = 0;

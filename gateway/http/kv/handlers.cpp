@@ -39,7 +39,9 @@ Answer handle_scan(const Context& context, const Request& request, const Target&
   auto room = bytes != 0 ? room_for(context, bytes) : std::nullopt;
   if (bytes != 0 && !room) return no_room();
   auto answer = with_session(
-      json_answer(options->count_only ? count_json(*page) : page_json(*page, options->keys_only)), *session);
+      json_answer(options->count_only ? count_json(*page)
+                                      : page_json(*page, options->keys_only, options->with_sizes)),
+      *session);
   answer.room = std::move(room);
   return answer;
 }

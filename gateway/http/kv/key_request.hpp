@@ -13,6 +13,10 @@
 #include "gateway/http/server/target.hpp"
 #include "messages/rpc.hpp"
 
+namespace dkv {
+class SampledRequest;
+}
+
 namespace dkv::http {
 
 inline constexpr std::string_view kKeyPrefix = "/v1/kv/";
@@ -59,6 +63,7 @@ struct KeyRequest {
   std::shared_ptr<Session> session{};  // goes up to what the answer shows
   std::string page{};  // the origin of a page that may read the answer
   std::shared_ptr<Owned> owned = std::make_shared<Owned>();
+  std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
 
   Operation operation() const;
   /// What the backend is asked.

@@ -82,7 +82,7 @@ Result<bool> read_confirmation(const Parameters& parameters, const char* name) {
 Result<ScanOptions> read_scan(const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"prefix", "start", "end", "limit", "cursor", "reverse",
-                                                       "keys_only", "read", "delimiter", "count"});
+                                                       "keys_only", "read", "delimiter", "count", "sizes"});
       !added) {
     return added.error();
   }
@@ -107,6 +107,10 @@ Result<ScanOptions> read_scan(const Target& target) {
   const auto keys_only = read_flag(parameters, "keys_only");
   if (!keys_only) return keys_only.error();
   options.keys_only = *keys_only;
+  const auto sizes = read_flag(parameters, "sizes");
+  if (!sizes) return sizes.error();
+  options.keys_only = options.keys_only || *sizes;
+  options.with_sizes = *sizes;
   const auto read = parse_read_mode(parameters.find("read"));
   if (!read) return read.error();
   options.read = *read;
@@ -134,7 +138,8 @@ Result<RemoveAsked> read_remove(const Target& target) {
   return asked;
 }
 
-Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, ValueWriter& values) {
+Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, ValueWriter& values,
+                bool with_sizes) {
   Json items = Json::array();
   for (const rpc::ScanItem& item : records) {
     Json& one = items.emplace_back(Json::object());
@@ -144,6 +149,7 @@ Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, Value
     }
     set_bytes(one, "key", item.key);
     if (!keys_only) values.set(one, item.value);
+    if (const auto size = with_sizes ? parse_counter(item.value) : std::nullopt) one["size"] = *size;
     one["etag"] = etag(item.version);
     if (item.ttl_ms != 0) one["ttl_ms"] = item.ttl_ms;
     if (!item.content_type.empty()) one["content_type"] = item.content_type;
@@ -151,10 +157,10 @@ Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, Value
   return items;
 }
 
-std::string page_json(const ScanResult& page, bool keys_only) {
+std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes) {
   Json json;
   ValueWriter values;
-  json["items"] = items_json(page.items, keys_only, values);
+  json["items"] = items_json(page.items, keys_only, values, with_sizes);
   if (!page.cursor.empty()) json["cursor"] = to_hex(page.cursor);
   return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }

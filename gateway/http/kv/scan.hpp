@@ -28,9 +28,9 @@ Result<RemoveAsked> read_remove(const Target& target);
 
 /// [{"key":…,"value":…,"etag":…},{"prefix":…},…]
 nlohmann::ordered_json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only,
-                                  ValueWriter& values);
+                                  ValueWriter& values, bool with_sizes = false);
 /// {"items":[…],"cursor":…}
-std::string page_json(const ScanResult& page, bool keys_only);
+std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes = false);
 /// {"count":…,"cursor":…}
 std::string count_json(const ScanResult& counted);
 /// {"deleted":…,"cursor":…}

@@ -64,6 +64,8 @@ TEST_F(ScanPages, HoldVersionsAndValuesUnlessKeysAloneAreWanted) {
             (std::vector<rpc::ScanItem>{{"a", {Epoch{1}, Seq{1}}, "1"}, {"b", {Epoch{1}, Seq{2}}, "2"}}));
   scan.keys_only = true;
   EXPECT_EQ(scan_page(copy_, scan, {})->items[1], (rpc::ScanItem{"b", {Epoch{1}, Seq{2}}, ""}));
+  scan.with_sizes = true;
+  EXPECT_EQ(scan_page(copy_, scan, {})->items[1].value, "1");
 }
 
 TEST_F(ScanPages, EndAtAboutAMebibyte) {

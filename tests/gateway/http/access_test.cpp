@@ -48,7 +48,8 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
     if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
-    if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow")
+    if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow" ||
+        path == "/v1/top")
       return {{path, "monitor", "owner"}};
     for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami"}) {
       if (path == shared) return {{path, "nobody"}};

@@ -33,6 +33,10 @@ class FakeBackend : public Backend {
     if (auto report = cluster_report(); !report) return report;
     return std::string(with_keys ? R"({"requests":[{"key":"k"}]})" : R"({"requests":[{}]})");
   }
+  Result<std::string> top(std::size_t, bool with_keys) override {
+    if (auto report = cluster_report(); !report) return report;
+    return std::string(with_keys ? R"({"keys":[]})" : "{}");
+  }
   void tell_watcher(WatchCommand command) override;
 
   // Set before requests come.

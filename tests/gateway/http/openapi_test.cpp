@@ -138,7 +138,8 @@ class OpenApi : public SecureServerTest {
   }
   static bool is_of_the_node(const std::string& path) {
     return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology" ||
-           path == "/v1/cluster" || path == "/v1/slow" || path.starts_with("/v1/failover/");
+           path == "/v1/cluster" || path == "/v1/slow" || path == "/v1/top" ||
+           path.starts_with("/v1/failover/");
   }
   static std::string separator(const std::string& target) {
     return target.find('?') == std::string::npos ? "?" : "&";
