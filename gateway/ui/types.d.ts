@@ -28,6 +28,8 @@ interface NodeUsage {
   errors: number;
   latency_counts: number[];
   latency_bounds_us: number[];
+  memory_used_bytes: number;
+  memory_budget_bytes: number;
 }
 
 interface MemberStatus {
@@ -45,6 +47,7 @@ interface NodeReport {
   error?: string;
   status?: { version: string; ready: boolean; isolated: boolean; members: MemberStatus[]; disk?: { failing: boolean } };
   usage?: NodeUsage;
+  resources?: { cpu_ms: number; disk_bytes: number; disk_free_bytes: number };
 }
 
 interface MoveReport {
@@ -73,6 +76,50 @@ interface ClusterReport {
   seen_by: string;
   time_ms: number;
   failovers: { time_ms: number; shard: string; from: string; to: string; epoch: number }[];
+}
+
+interface Sender {
+  user: string;
+  client: string;
+}
+
+interface SlowRequest extends Sender {
+  time_ms: number;
+  node: string;
+  api: string;
+  operation: string;
+  operations: number;
+  outcome: string;
+  shard: string;
+  key?: string;
+  key_b64?: string;
+  request_bytes: number;
+  reply_bytes: number;
+  slow: boolean;
+  large: boolean;
+  duration_ms: number;
+  stages_ms: Record<string, number>;
+  replica: string;
+}
+
+interface SlowReport {
+  requests: SlowRequest[];
+  nodes: { name: string; omitted?: number; error?: string }[];
+}
+
+interface Load {
+  reads_per_second: number;
+  writes_per_second: number;
+  read_bytes_per_second: number;
+  written_bytes_per_second: number;
+  largest_value_bytes: number;
+}
+
+interface TopReport {
+  shards: (Load & { shard: string })[];
+  clients: (Load & Sender)[];
+  keys?: (Load & { key?: string; key_b64?: string; shard: string; clients: Sender[] })[];
+  nodes: { name: string; error?: string }[];
 }
 
 interface Topology {

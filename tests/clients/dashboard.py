@@ -247,6 +247,35 @@ class Dashboard(unittest.TestCase):
         self.page.confirm("Delete keys")
         self.assertEqual(self.cluster.http("a", "GET", "/v1/kv?prefix=app&keys_only").json()["items"][0]["key"], "apple")
 
+    def test_colons_and_slashes_end_folders_and_values_show_their_sizes(self) -> None:
+        self.put_many({**{f"mix/a:{number:03}": "v" for number in range(150)}, **{f"mix/b/{number:03}:x": "v" for number in range(150)},
+                       "mix/c": "x" * 2048, "mix/d:e/f": "", "mix/d:g": ""})
+        self.visit("keys?prefix=mix/")
+        self.page.see_exactly(["a:", "b/", "c", "d:"], KEYS)
+        self.page.see_exactly(["2.0 KiB"], ".entries .size")
+        self.page.press("d:")
+        self.page.see_exactly(["e/", "g"], KEYS)
+        self.page.see_exactly(["0 B"], ".entries .size")
+        self.page.see_exactly(["All keys", "mix/", "d:"], ".crumbs a")
+
+    def test_resources_large_requests_and_the_busiest_keys(self) -> None:
+        self.visit("cluster")
+        for column, text in ("Disk", " free of "), ("Memory", "iB of "), ("CPU", "% of a core"):
+            self.page.see(text, f"[aria-label=Resources] [data-id=c] [data-label={column}]")
+        self.ask("PUT", b"<i>huge\n", b"x" * (2 << 20))
+        self.page.see(r"<i>huge\x0a", "[aria-label='Slow and large requests'] [data-label=Key]")
+        self.page.see("2.0 MiB", "[aria-label='Slow and large requests'] [data-label=Size]")
+        self.page.press("Sample")
+
+        def is_listed() -> None:
+            self.ask("GET", b"<i>huge\n")
+            self.assertIn(r"<i>huge\x0a", self.page.texts("[aria-label='Busiest keys'] [data-label=Key]"))
+        patiently(is_listed)
+        self.page.see("2.0 MiB", "[aria-label='Busiest keys'] [data-label='Largest value']")
+        self.page.press("Sample")
+        self.page.see_exactly([], "[aria-label='Busiest keys'] table")
+        self.ask("DELETE", b"<i>huge\n")
+
     def test_watching_and_the_keyboard(self) -> None:
         self.visit("keys?prefix=live/")
         self.page.press("Watch live")

@@ -61,3 +61,14 @@ export function sampleOf(before, after) {
     lag: lags.length === 0 ? null : Math.max(...lags),
   };
 }
+
+/**
+ * A node's CPU time between two reports, in cores. Null if one lacks it, or the node has restarted.
+ * @param {NodeReport | undefined} before @param {NodeReport} after
+ */
+export function cpuShare(before, after) {
+  if (!before?.usage || !before.resources || !after.usage || !after.resources) return null;
+  const elapsed = after.usage.uptime_ms - before.usage.uptime_ms;
+  const used = after.resources.cpu_ms - before.resources.cpu_ms;
+  return elapsed > 0 && used >= 0 ? used / elapsed : null;
+}

@@ -1,20 +1,22 @@
-// The tables of shards and nodes.
+// The tables of shards, nodes and their resources.
 
 import { badge, button, card, h } from "../dom.js";
 import { counted, duration, number, size } from "../format.js";
 import { failOver } from "./commands.js";
+import { cpuShare } from "./rates.js";
 import { colorOf } from "./ring.js";
 
 /** @typedef {import("../dom.js").Child} Child */
 
-const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime"]);
+const NEARLY_FULL = 0.9;
+const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value"]);
 
 /**
  * On a phone, each row becomes a block whose cells show `data-label`.
  * @param {Record<string, Child>[]} rows
  * @param {string[]} ids
  */
-function table(rows, ids) {
+export function table(rows, ids) {
   const align = (/** @type {string} */ column) => (NUMERIC.has(column) || column === "Action") && "number";
   const head = Object.keys(rows[0] ?? {}).map((column) => h("th", { scope: "col", class: align(column) }, column));
   const body = rows.map((row, index) => h("tr", { "data-id": ids[index] },
@@ -114,4 +116,26 @@ export function nodesCard(report) {
   const reached = report.keepers.filter((keeper) => keeper.reached_by > 0).length;
   const keepers = h("span", { class: "muted" }, `${reached} of ${counted(report.keepers.length, "keeper")} reachable`);
   return card("Nodes", keepers, table(rows, report.nodes.map((node) => node.name)));
+}
+
+/** @param {number} share From 0 to 1. @param {string} text */
+function gauge(share, text) {
+  return h("span", { class: "gauge" }, h("progress", { value: share, class: share > NEARLY_FULL && "full", "aria-hidden": "true" }), text);
+}
+
+/** @param {ClusterReport} report @param {ClusterReport | undefined} before */
+export function resourcesCard(report, before) {
+  const rows = report.nodes.map((node) => {
+    const { usage, resources: disk } = node;
+    const cpu = cpuShare(before?.nodes.find(({ name }) => name === node.name), node);
+    return {
+      Node: h("b", {}, node.name),
+      Disk: !disk?.disk_bytes ? "–"
+        : gauge(1 - disk.disk_free_bytes / disk.disk_bytes, `${size(disk.disk_free_bytes)} free of ${size(disk.disk_bytes)}`),
+      Memory: !usage?.memory_budget_bytes ? "–"
+        : gauge(usage.memory_used_bytes / usage.memory_budget_bytes, `${size(usage.memory_used_bytes)} of ${size(usage.memory_budget_bytes)}`),
+      CPU: cpu === null ? "–" : gauge(cpu, `${Math.round(100 * cpu)}% of a core`),
+    };
+  });
+  return card("Resources", null, table(rows, report.nodes.map((node) => node.name)));
 }

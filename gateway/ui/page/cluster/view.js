@@ -5,9 +5,10 @@ import { h, patch, placeholder } from "../dom.js";
 import { failoversCard, movesCard } from "./activity.js";
 import { Charts } from "./charts.js";
 import { sampleOf } from "./rates.js";
+import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
 import { diagnosis, heading, outage, tiles } from "./summary.js";
-import { nodesCard, shardsCard } from "./tables.js";
+import { nodesCard, resourcesCard, shardsCard } from "./tables.js";
 
 const POLL_MS = 1000;
 
@@ -23,6 +24,8 @@ export class ClusterView {
   element = h("div", { class: "stack" }, this.#status, this.#content);
 
   #isAdmin;
+  #slow;
+  #busiest = new BusiestKeys();
   /** @type {AbortController | undefined} */
   #polling;
   /** @type {ClusterReport | undefined} */
@@ -33,6 +36,8 @@ export class ClusterView {
   /** @param {Account} account */
   constructor(account) {
     this.#isAdmin = account.role === "admin";
+    this.#slow = new SlowRequests(this.#isAdmin);
+    this.#content.append(this.#slow.element, this.#busiest.element);
   }
 
   show() {
@@ -67,8 +72,9 @@ export class ClusterView {
     this.#content.classList.remove("stale");
     if (report.time_ms === this.#report?.time_ms) return;
     this.#charts.add(sampleOf(this.#report ?? report, report));
-    this.#report = report;
     this.#draw(report);
+    this.#report = report;
+    await Promise.all([this.#slow.refresh(report.time_ms), this.#busiest.refresh()]);
   }
 
   /** @param {unknown} error */
@@ -89,6 +95,7 @@ export class ClusterView {
     patch(this.#details,
       h("div", { class: "layout" }, ringCard(report, this.#topology), shardsCard(report, this.#isAdmin)),
       h("div", { class: "pair" }, movesCard(report, this.#isAdmin), failoversCard(report)),
-      nodesCard(report));
+      nodesCard(report),
+      resourcesCard(report, this.#report));
   }
 }

@@ -3,11 +3,12 @@
 import { messageOf } from "../api.js";
 import { showKey } from "../bytes.js";
 import { banner, button, h, icon, patch, placeholder } from "../dom.js";
-import { counted, duration, number } from "../format.js";
+import { counted, duration, number, size } from "../format.js";
 import { keysLink } from "../route.js";
 import { listKeys, sweepPrefix } from "./store.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
+/** @typedef {import("./store.js").ListPosition} ListPosition */
 
 const PAGE_SIZE = 100;
 
@@ -17,7 +18,7 @@ const PAGE_SIZE = 100;
  */
 function breadcrumbs(prefix) {
   let path = "";
-  const links = (prefix.match(/[^/]*\/|[^/]+$/g) ?? []).map((part) => h("a", { class: "mono", href: keysLink((path += part)) }, showKey(part)));
+  const links = (prefix.match(/[^/:]*[/:]|[^/:]+$/g) ?? []).map((part) => h("a", { class: "mono", href: keysLink((path += part)) }, showKey(part)));
   return [h("a", { href: keysLink("") }, "All keys"), ...links];
 }
 
@@ -45,12 +46,12 @@ export class KeyList {
   #selected;
   /**
    * The cursors of the pages up to the current one.
-   * @type {(string | undefined)[]}
+   * @type {(ListPosition | undefined)[]}
    */
   #cursors = [];
   /** Those of the page that is being loaded, if any; else the same. */
   #wantedCursors = this.#cursors;
-  /** @type {{entries: Entry[], cursor?: string}} */
+  /** @type {{entries: Entry[], next?: ListPosition}} */
   #page = { entries: [] };
   #total = "";
   #loading = new AbortController();
@@ -102,12 +103,12 @@ export class KeyList {
     return this.#readable.some((granted) => this.#prefix.startsWith(granted));
   }
 
-  /** @param {(string | undefined)[]} cursors */
+  /** @param {(ListPosition | undefined)[]} cursors */
   async #turnTo(cursors) {
     this.#loading.abort();
     this.#wantedCursors = cursors;
     const { signal } = (this.#loading = new AbortController());
-    const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, cursor: cursors.at(-1) };
+    const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, from: cursors.at(-1) };
     try {
       const grants = this.#readable.filter((key) => key.startsWith(this.#prefix)).map((key) => ({ key, isFolder: true }));
       this.#page = this.#isReadable() ? await listKeys(wanted, signal) : { entries: grants };
@@ -131,11 +132,12 @@ export class KeyList {
   }
 
   /** @param {Entry} entry */
-  #item({ key, isFolder, ttlMs }) {
-    const name = key.slice(this.#prefix.lastIndexOf("/") + 1) || key;
+  #item({ key, isFolder, ttlMs, bytes }) {
+    const name = key.slice(Math.max(this.#prefix.lastIndexOf("/"), this.#prefix.lastIndexOf(":")) + 1) || key;
     const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
     return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
-      !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`)));
+      !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`),
+      bytes !== undefined && h("span", { class: "size" }, size(bytes))));
   }
 
   #draw() {
@@ -148,9 +150,9 @@ export class KeyList {
   }
 
   #drawFooter() {
-    const { entries, cursor } = this.#page;
+    const { entries, next } = this.#page;
     const skipped = (this.#cursors.length - 1) * PAGE_SIZE;
-    const pager = (/** @type {string} */ label, /** @type {(string | undefined)[]} */ cursors, /** @type {boolean} */ disabled) =>
+    const pager = (/** @type {string} */ label, /** @type {(ListPosition | undefined)[]} */ cursors, /** @type {boolean} */ disabled) =>
       button(label, () => this.#turnTo(cursors), { class: "small", disabled });
     patch(this.#footer,
       h("span", { class: "chips muted" },
@@ -160,6 +162,6 @@ export class KeyList {
       h("span", { class: "chips" },
         pager("First", [undefined], skipped === 0),
         pager("Previous", this.#cursors.slice(0, -1), skipped === 0),
-        pager("Next", [...this.#cursors, cursor], !cursor)));
+        pager("Next", [...this.#cursors, next], !next)));
   }
 }

@@ -6,9 +6,11 @@ import { keyOfJson } from "../bytes.js";
 export const MAX_KEY_BYTES = 480;
 export const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const UNTYPED = "application/octet-stream";
+const SEPARATOR = /[/:]/;
 
 /** @typedef {{value: Uint8Array, etag: string, type: string, ttlMs: number, lease: string, shard: string}} StoredRecord No type or lease: "". No TTL: 0. */
-/** @typedef {{key: Key, isFolder: boolean, ttlMs?: number}} Entry */
+/** @typedef {{key: Key, isFolder: boolean, ttlMs?: number, bytes?: number}} Entry */
+/** @typedef {{delimiter?: string, start?: Key, cursor?: string}} ListPosition Where a listing continues. */
 
 /**
  * The prefixes that the user may access in this way.
@@ -69,23 +71,43 @@ export async function deleteRecord(key, etag) {
 }
 
 /**
- * Up to `limit` entries. There are more only if the result has a cursor.
- * @param {{prefix: Key, limit: number, byFolder?: boolean, cursor?: string}} page
+ * The folder of a key: up to the first separator after the prefix. Undefined if there is none.
+ * @param {Key} key @param {Key} prefix
+ */
+function folderOf(key, prefix) {
+  const at = key.slice(prefix.length).search(SEPARATOR);
+  return at < 0 ? undefined : key.slice(0, prefix.length + at + 1);
+}
+
+/**
+ * Up to `limit` entries. There are more only if the result has `next`.
+ *
+ * A scan groups keys by one separator, so the other one is applied here. If a page ends inside such a folder,
+ * the next one starts behind the folder, and groups by that separator.
+ * @param {{prefix: Key, limit: number, byFolder?: boolean, from?: ListPosition}} page
  * @param {AbortSignal} signal
  */
-export async function listKeys({ prefix, limit, byFolder, cursor }, signal) {
+export async function listKeys({ prefix, limit, byFolder, from }, signal) {
   /** @type {Entry[]} */
   const entries = [];
-  do {
-    const query = { prefix, cursor, keys_only: "true", limit: String(limit - entries.length), delimiter: byFolder ? "/" : undefined };
-    const page = await getJson("v1/kv", query, signal);
+  /** @type {ListPosition | undefined} */
+  let next = from ?? { delimiter: byFolder ? "/" : undefined };
+  while (next && entries.length < limit) {
+    /** @type {{items: any[], cursor?: string}} */
+    const page = await getJson("v1/kv", { prefix, ...next, sizes: "true", limit: String(limit - entries.length) }, signal);
+    /** @type {Key | undefined} */
+    let folder;
     for (const item of page.items) {
-      const isFolder = !("etag" in item);
-      entries.push({ key: keyOfJson(item.key ?? item.prefix, item.key_b64 ?? item.prefix_b64), isFolder, ttlMs: item.ttl_ms });
+      const key = keyOfJson(item.key ?? item.prefix, item.key_b64 ?? item.prefix_b64);
+      folder = byFolder ? folderOf(key, prefix) : undefined;
+      if (!folder) entries.push({ key, isFolder: false, ttlMs: item.ttl_ms, bytes: item.size });
+      else if (folder !== entries.at(-1)?.key) entries.push({ key: folder, isFolder: true });
     }
-    cursor = page.cursor;
-  } while (cursor && entries.length < limit);
-  return { entries, cursor };
+    if (!page.cursor) next = undefined;
+    else if (!folder || folder.at(-1) === next.delimiter) next = { ...next, cursor: page.cursor };
+    else next = { delimiter: folder.at(-1), start: folder.slice(0, -1) + String.fromCharCode(folder.charCodeAt(folder.length - 1) + 1) };
+  }
+  return { entries, next };
 }
 
 /**
