@@ -59,6 +59,11 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
       writes_(loop),
       waits_(loop) {}
 
+void Coordinator::learn(const Topology& topology, NodeId self) {
+  reads_.learn(topology, self);
+  writes_.learn(topology, self);
+}
+
 ClientOptions Coordinator::node_client_options() const { return client_options(options_); }
 
 rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) {

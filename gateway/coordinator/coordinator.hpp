@@ -48,6 +48,9 @@ class Coordinator final : public Backend {
   TrafficSampler* sampler() override { return options_.sampler; }
   void tell_watcher(WatchCommand command) override;
 
+  /// Tells which keys are local, so that their batches go straight to the router. Any thread.
+  void learn(const Topology& topology, NodeId self);
+
   /// For another client that reaches the cluster as this node does.
   ClientOptions node_client_options() const;
 

@@ -295,6 +295,7 @@ class RunningNode final : public Node {
     layout_.learn(topology);
     if (is_first) check_new_hosts(topology);
     monitor_.observe(topology);
+    coordinator_.learn(*topology, self_.id);
     if (serves_http_) http_->announce(*topology);
   }
 

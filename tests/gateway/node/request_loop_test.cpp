@@ -120,5 +120,118 @@ TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
   EXPECT_EQ(results(3).at(0).code, Errc::overloaded);
 }
 
+/// The loop believes that every key is local. The test answers for the router what is sent directly.
+class DirectBatch : public RequestLoopTest {
+ protected:
+  DirectBatch() {
+    options_.direct_read_timeout = 10min;
+    options_.router.submit = [this, test_thread = std::this_thread::get_id(),
+                              for_client = options_.router.submit](std::vector<rpc::Request> requests,
+                                                                   std::function<void(rpc::Reply)> on_reply) {
+      if (std::this_thread::get_id() != test_thread)
+        return for_client(std::move(requests), std::move(on_reply));
+      direct_.push_back(std::move(requests.at(0)));
+      on_reply_ = std::move(on_reply);
+    };
+  }
+
+  void start() { loop_.emplace(options_).learn(test::topology_of({&own_}), topology_.shards[0].primary); }
+
+  void answer(const std::vector<Errc>& codes) {
+    std::vector<OperationResult> results;
+    for (const Errc code : codes) {
+      OperationResult& result = results.emplace_back(OperationResult::failed(code, ""));
+      if (code == Errc::ok && !writes(direct_.back().operations.at(results.size() - 1)))
+        result.value = "direct";
+    }
+    on_reply_({direct_.back().request_id, std::move(results)});
+  }
+
+  const Operation local_put_{OpCode::put, local_key_, "v"};
+  std::vector<rpc::Request> direct_;
+  std::function<void(rpc::Reply)> on_reply_;
+};
+
+TEST_F(DirectBatch, IsAnsweredOnTheRoutersThread) {
+  start();
+  submit(1, {local_put_, local_get_, local_get_});
+  ASSERT_EQ(direct_.size(), 1U);
+  EXPECT_NE(direct_[0].read_charge, nullptr);
+  answer({Errc::ok, Errc::ok, Errc::not_found});
+  ASSERT_TRUE(has_ended(1));
+  EXPECT_EQ(results(1).at(1).value, "direct");
+  EXPECT_EQ(results(1).at(2).code, Errc::not_found);
+}
+
+TEST_F(DirectBatch, IsOnlyAPlainBatchOfLocalKeys) {
+  start();
+  loop_->learn(topology_, topology_.shards[0].primary);
+  submit(1, {local_get_, remote_get_});
+  submit(2, std::vector(1025, local_get_));
+  std::vector<ClusterRequest> calls(4, {{}, std::chrono::steady_clock::now() + 10min});
+  for (ClusterRequest& call : calls) call.request.operations = {local_get_};
+  calls[0].request.atomic = true;
+  calls[1].request.client_id = 7;
+  calls[2].request.session = std::make_shared<Session>();
+  calls[3].request.read = ReadMode::replica;
+  loop_->submit(calls);
+  EXPECT_TRUE(direct_.empty());
+  submit(3, {local_get_});
+  EXPECT_EQ(direct_.size(), 1U);
+}
+
+TEST_F(DirectBatch, LeavesTheClientOnlyWhatWasNotExecutedInItsOrder) {
+  std::vector<std::string> forwarded;
+  other_.set_script([&](const rpc::Request& request) {
+    const std::lock_guard lock(mutex_);
+    for (const Operation& operation : request.operations) forwarded.emplace_back(operation.value);
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, std::vector<OperationResult>(2)})};
+  });
+  start();
+  const auto put = [&](std::string_view value) { return Operation{OpCode::put, remote_key_, value}; };
+  submit(1, {put("unknown"), put("first"), local_get_, put("second"), local_get_, put("done")});
+  answer({Errc::unknown_outcome, Errc::moved, Errc::ok, Errc::unavailable, Errc::overloaded, Errc::ok});
+  const auto batch = results(1);
+  ASSERT_EQ(batch.size(), 6U);
+  EXPECT_EQ(batch[0].code, Errc::unknown_outcome);
+  for (std::size_t i = 1; i < batch.size(); ++i) EXPECT_EQ(batch[i].code, Errc::ok) << i;
+  EXPECT_EQ(batch[2].value, "direct");
+  EXPECT_EQ(batch[4].value, "local");
+  EXPECT_EQ(forwarded, (std::vector<std::string>{"first", "second"}));
+}
+
+TEST_F(DirectBatch, RepeatsAReadWithoutAReplyButNoWrite) {
+  options_.direct_read_timeout = 1ms;
+  start();
+  submit(1, {local_get_});
+  EXPECT_EQ(results(1).at(0).value, "local");
+  submit(2, {remote_put_}, 20ms);
+  EXPECT_EQ(results(2).at(0).code, Errc::unknown_outcome);
+  answer({Errc::moved});  // too late
+  submit(3, {remote_put_, local_get_});
+  loop_->stop();
+  EXPECT_EQ(results(3).at(0).code, Errc::unknown_outcome);
+  EXPECT_EQ(results(3).at(1).code, Errc::unavailable);
+  EXPECT_EQ(other_.requests(), 0);
+}
+
+TEST_F(DirectBatch, KeepsTheMemoryLimits) {
+  options_.max_pending_bytes = 1;
+  start();
+  std::size_t asked = 0;
+  submit(1, {local_get_, local_get_}, 10min, [&](std::size_t bytes) {
+    asked = bytes;
+    return false;
+  });
+  submit(2, {local_get_});
+  EXPECT_EQ(results(2).at(0).code, Errc::overloaded);
+  answer({Errc::ok, Errc::ok});
+  EXPECT_EQ(asked, 12U);
+  EXPECT_EQ(results(1).at(1).code, Errc::overloaded);
+  submit(3, {local_get_});
+  answer({Errc::ok});
+  EXPECT_EQ(results(3).at(0).value, "direct");
+}
+
 }  // namespace
 }  // namespace dkv
