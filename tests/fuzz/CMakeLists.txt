@@ -26,13 +26,14 @@ endforeach()
 set(http ${PROJECT_SOURCE_DIR}/gateway/http)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
 decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
-decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/json_check.cpp ${http}/kv/scan.cpp ${http}/json.cpp)
+decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/json_fields.cpp ${http}/kv/scan.cpp ${http}/json.cpp
+  ${http}/json_writer.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
 dkv_library(dkv_fuzz_targets SOURCES ${decoders}
-  USES dkv_utf8 PkgConfig::openssl PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
+  USES dkv_utf8 PkgConfig::openssl PkgConfig::simdjson PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
 set_target_properties(dkv_fuzz_targets PROPERTIES UNITY_BUILD_MODE GROUP)
 # Input that nobody looks at after it was refused is what all of this is about.
 target_compile_options(dkv_fuzz_targets PRIVATE -fsanitize-coverage=trace-pc,trace-cmp -Wno-unused-result)

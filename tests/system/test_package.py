@@ -36,7 +36,7 @@ class Package(SystemTest):
         return (gzip.decompress(content) if path.endswith(".gz") else content).decode()
 
     def test_it_declares_its_libraries_and_its_configuration(self) -> None:
-        for package in ("libzmq5", "liblmdb0", "libsystemd0", "adduser"):
+        for package in ("libzmq5", "liblmdb0", "libsystemd0", r"libsimdjson\d+", "adduser"):
             self.assertRegex(self.read("DEBIAN/control"), rf"(?m)^Depends:.* {package}\b")
         self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/distrikvd.toml\n")
         self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))

@@ -100,16 +100,17 @@ class RequestsTest(SystemTest):
         self.start()
         size = 8 << 20
 
-        def peak() -> int:
+        def memory(name: str) -> int:
             status = pathlib.Path(f"/proc/{self.nodes.processes['a'].pid}/status").read_text(encoding="utf-8")
-            return int(re.findall(r"VmHWM:\s*(\d+) kB", status)[0]) << 10
+            return int(re.findall(name + r":\s*(\d+) kB", status)[0]) << 10
 
-        before = peak()
         for start, filler, end in ((b"", b"\n", b"x"), (b"", b"[", b""), (b"[", b"0,", b"0]"), (b"", b"1", b""),
-                                   (b'"', b"a", b""), (b'["', b"a", b'" x'), (b'"', b"a", b'\\ud800"'), (b'"', b"a", b'\xff"')):
+                                   (b'"', b"a", b""), (b'["', b"a", b'" x'), (b'"', b"a", b'\\ud800"'), (b'"', b"a", b'\xff"'),
+                                   (b'\\"', b"[", b""), (b'["', b"a", b'"]')):
+            before = memory("VmRSS")  # grows as more workers keep a buffer
             body = start + filler * (size // len(filler)) + end
             self.assertEqual(self.nodes.http("a", "POST", "/v1/batch", body).status, 400)
-            self.assertLess(peak() - before, 5 * size, (start, filler, end))
+            self.assertLess(memory("VmHWM") - before, 5 * size, (start, filler, end))
         padded = "\n" * (1 << 20) + '{"operations": [{"op": "get", "key": "k", "' + "x" * (1 << 20) + '": 1}]}'
         for error in (self.nodes.http("a", "POST", "/v1/batch", padded.encode()).body.decode(),
                       self.nodes.cli("batch", text=padded).stderr):

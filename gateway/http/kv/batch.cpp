@@ -1,16 +1,14 @@
 #include "gateway/http/kv/batch.hpp"
 
 #include <algorithm>
-#include <deque>
 
-#include "gateway/escaping.hpp"
 #include "gateway/http/json.hpp"
+#include "gateway/http/json_writer.hpp"
 #include "gateway/http/kv/conditions.hpp"
-#include "gateway/http/kv/json_check.hpp"
+#include "gateway/http/kv/json_fields.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/value_writer.hpp"
 #include "gateway/http/server/target.hpp"
-#include "gateway/json_bytes.hpp"
 #include "gateway/lease_text.hpp"
 #include "messages/limits.hpp"
 
@@ -18,83 +16,43 @@ namespace dkv::http {
 
 namespace {
 
-// Read into a tree, whose keys are found in no time; written in the order that people read.
-using Tree = nlohmann::json;
-using Json = nlohmann::ordered_json;
-
 Error bad(std::string message) { return {Errc::bad_request, std::move(message)}; }
 
-/// The depth is that of the body, its operations, and one of them.
-constexpr JsonLimits kBatchJsonLimits{.depth = 3, .elements = 16 * kMaxOperations};
-/// An error quotes this much of an unknown field's name.
-constexpr std::size_t kQuotedFieldBytes = 40;
-
-/// Takes the field out of the object; nothing when it is not there.
-std::optional<Tree> take(Tree& object, const char* name) {
-  const auto at = object.find(name);
-  if (at == object.end()) return std::nullopt;
-  Tree field = std::move(*at);
-  object.erase(at);
-  return field;
-}
-
-Result<std::optional<std::string>> take_string(Tree& object, const char* name) {
-  auto field = take(object, name);
-  if (!field) return std::optional<std::string>();
-  if (!field->is_string()) return bad(std::string("'") + name + "' must be a string");
-  return std::optional(std::move(field->get_ref<std::string&>()));
-}
-
-Result<std::int64_t> take_integer(Tree& object, const char* name, std::int64_t absent) {
-  const auto field = take(object, name);
-  if (!field) return absent;
-  if (!field->is_number_integer() || (field->is_number_unsigned() && field->get<std::uint64_t>() > INT64_MAX))
-    return bad(std::string("'") + name + "' must be a signed 64-bit integer");
-  return field->get<std::int64_t>();
-}
-
-/// What was meant by a field that nobody has taken is not known, so nothing is done.
-Result<void> expect_empty(const Tree& object) {
-  if (object.empty()) return {};
-  return bad("unexpected field '" + escape_controls(object.begin().key().substr(0, kQuotedFieldBytes)) + "'");
-}
+/// Each thread keeps a parser for bodies up to this size. It holds at most 14 times as much memory.
+constexpr std::size_t kMaxKeptParserBytes = std::size_t{32} << 10;
+/// A result without its value, if it has no error and no content type.
+constexpr std::size_t kUsualResultBytes = 64;
 
 class Reader {
  public:
-  Result<Operation> operation(Tree& json) {
-    if (!json.is_object()) return bad("expected a JSON object");
-    const auto name = take_string(json, "op");
+  /// No key or value is longer than its JSON, so their copies never move.
+  explicit Reader(std::size_t body_bytes) { kept_->reserve(body_bytes); }
+
+  Result<void> read(simdjson::dom::element json, Operation& operation) {
+    simdjson::dom::object object;
+    if (json.get(object) != simdjson::SUCCESS) return bad("expected a JSON object");
+    if (auto loaded = fields_.load(object); !loaded) return loaded;
+    const auto name = fields_.take_string(BatchField::op);
     if (!name) return name.error();
     const auto code = code_of(name->value_or(""));
     if (!code) return code.error();
-    Operation operation;
     operation.code = *code;
     const OperationKind kind = kind_of(*code);
-    if (auto taken = take_key(json, operation); !taken) return taken.error();
+    if (auto taken = take_key(operation); !taken) return taken;
     operation.tells_type = *code == OpCode::get && !operation.is_prefix;  // items always have their types
     if (kind.takes_value) {
-      auto value = take_bytes(json, "value");
-      if (!value) return value.error();
-      if (!*value) return bad("'value' is missing");
-      operation.value = keep(std::move(**value));
-    }
-    if (operation.code == OpCode::put) {
-      operation.report_created = true;
-      auto type = take_string(json, "content_type");
-      if (!type) return type.error();
-      if (*type) operation.content_type = keep(std::move(**type));
+      if (auto taken = take_value(operation); !taken) return taken;
     }
     if (kind.takes_amount) {
-      if (auto taken = take_amount(json, operation); !taken) return taken.error();
+      if (auto taken = take_amount(operation); !taken) return taken;
     }
     if (operation.code != OpCode::get) {
-      if (auto taken = take_condition(json, operation); !taken) return taken.error();
+      if (auto taken = take_condition(operation); !taken) return taken;
     }
     if (kind.takes_ttl) {
-      if (auto taken = take_lifetime(json, operation); !taken) return taken.error();
+      if (auto taken = take_lifetime(operation); !taken) return taken;
     }
-    if (auto rest = expect_empty(json); !rest) return rest.error();
-    return operation;
+    return fields_.expect_empty();
   }
 
   std::shared_ptr<const void> owner() const { return kept_; }
@@ -110,35 +68,47 @@ class Reader {
     return bad("'op' must be one of " + names);
   }
 
-  Result<void> take_key(Tree& json, Operation& operation) {
-    auto key = take_bytes(json, "key");
+  Result<void> take_key(Operation& operation) {
+    const auto key = take_bytes(BatchField::key);
     if (!key) return key.error();
-    auto prefix = take_bytes(json, "prefix");
+    const auto prefix = take_bytes(BatchField::prefix);
     if (!prefix) return prefix.error();
     operation.is_prefix = prefix->has_value();
     if (*key && *prefix) return bad("give only one of 'key' and 'prefix'");
     if (!*key && !*prefix) return bad("'key' is missing");
     if (*prefix && writes(operation)) return bad("only get and check take a 'prefix'");
-    operation.key = keep(std::move(*key ? **key : **prefix));
+    operation.key = *key ? **key : **prefix;
     return {};
   }
 
-  static Result<void> take_amount(Tree& json, Operation& operation) {
+  Result<void> take_value(Operation& operation) {
+    const auto value = take_bytes(BatchField::value);
+    if (!value) return value.error();
+    if (!*value) return bad("'value' is missing");
+    operation.value = **value;
+    operation.report_created = true;
+    const auto type = fields_.take_string(BatchField::content_type);
+    if (!type) return type.error();
+    if (*type) operation.content_type = keep(**type);
+    return {};
+  }
+
+  Result<void> take_amount(Operation& operation) {
     operation.amount = 1;
-    for (const auto& [name, target] : {std::pair{"by", &operation.amount},
-                                       {"min", &operation.bounds.min},
-                                       {"max", &operation.bounds.max}}) {
-      const auto number = take_integer(json, name, *target);
+    for (const auto& [field, target] : {std::pair{BatchField::by, &operation.amount},
+                                        {BatchField::min, &operation.bounds.min},
+                                        {BatchField::max, &operation.bounds.max}}) {
+      const auto number = fields_.take_integer(field, *target);
       if (!number) return number.error();
       *target = *number;
     }
     return {};
   }
 
-  static Result<void> take_lifetime(Tree& json, Operation& operation) {
-    const auto text = take_string(json, "ttl");
+  Result<void> take_lifetime(Operation& operation) {
+    const auto text = fields_.take_string(BatchField::ttl);
     if (!text) return text.error();
-    const auto id = take_string(json, "lease");
+    const auto id = fields_.take_string(BatchField::lease);
     if (!id) return id.error();
     if (*id) {
       if (operation.code == OpCode::increment) return bad("only put and touch take a 'lease'");
@@ -155,14 +125,15 @@ class Reader {
     return {};
   }
 
-  Result<void> take_condition(Tree& json, Operation& operation) {
-    const auto if_match = take_string(json, "if_match");
+  Result<void> take_condition(Operation& operation) {
+    const auto if_match = fields_.take_string(BatchField::if_match);
     if (!if_match) return if_match.error();
-    const auto if_none_match = take_string(json, "if_none_match");
+    const auto if_none_match = fields_.take_string(BatchField::if_none_match);
     if (!if_none_match) return if_none_match.error();
-    auto if_value = take_bytes(json, "if_value");
+    const auto if_value = take_bytes(BatchField::if_value);
     if (!if_value) return if_value.error();
     const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
+    if (given == 0 && operation.code != OpCode::check) return {};
     if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
     Fields fields;
     // A JSON string needs no further quotes, and the command line prints versions without them.
@@ -172,7 +143,7 @@ class Reader {
     const auto condition = write_condition(fields);
     if (!condition) return condition.error();
     operation.condition = version ? Condition{Condition::Kind::version, *version} : *condition;
-    if (*if_value) operation.condition = {Condition::Kind::value, {}, keep(std::move(**if_value))};
+    if (*if_value) operation.condition = {Condition::Kind::value, {}, **if_value};
     if (operation.is_prefix && operation.condition.kind != Condition::Kind::version)
       return bad("a check of a prefix needs 'if_match', with the ETag that a get of the prefix returned");
     if (operation.code == OpCode::check && given == 0)
@@ -180,83 +151,110 @@ class Reader {
     return {};
   }
 
-  std::string_view keep(std::string bytes) { return kept_->emplace_back(std::move(bytes)); }
+  Result<std::optional<std::string_view>> take_bytes(BatchField field) {
+    auto bytes = fields_.take_bytes(field);
+    if (bytes && *bytes) *bytes = keep(**bytes);
+    return bytes;
+  }
 
-  std::shared_ptr<std::deque<std::string>> kept_ = std::make_shared<std::deque<std::string>>();
+  std::string_view keep(std::string_view bytes) {
+    const std::size_t start = kept_->size();
+    DKV_ASSERT(start + bytes.size() <= kept_->capacity());
+    return std::string_view(kept_->append(bytes)).substr(start);
+  }
+
+  JsonFields fields_;
+  std::shared_ptr<std::string> kept_ = std::make_shared<std::string>();
 };
 
-Result<void> read_modes(Tree& json, rpc::Request& request) {
-  const auto read = take_string(json, "read");
-  if (!read) return read.error();
-  const auto read_mode = parse_read_mode(*read ? &**read : nullptr);
-  if (!read_mode) return read_mode.error();
-  request.read = *read_mode;
-  const auto ack = take_string(json, "ack");
-  if (!ack) return ack.error();
-  const auto ack_mode = parse_ack_mode(*ack ? &**ack : nullptr);
-  if (!ack_mode) return ack_mode.error();
-  request.ack = *ack_mode;
-  if (const auto atomic = take(json, "atomic")) {
-    if (!atomic->is_boolean()) return bad("'atomic' must be true or false");
-    request.atomic = atomic->get<bool>();
-  }
+template <class Mode>
+Result<void> take_mode(JsonFields& fields, BatchField field, Result<Mode> (*parse)(const std::string*),
+                       Mode& mode) {
+  const auto given = fields.take_string(field);
+  if (!given) return given.error();
+  const std::string text(given->value_or(""));
+  const auto parsed = parse(*given ? &text : nullptr);
+  if (!parsed) return parsed.error();
+  mode = *parsed;
   return {};
 }
 
-Json result_json(const Operation& operation, const OperationResult& result, ValueWriter& values) {
-  Json json;
-  const bool is_creation = operation.code == OpCode::put && result.created;
-  json["status"] = is_creation ? 201 : http_status(result.code);
-  // The ETag of an empty prefix is zero.
-  const bool has_etag = operation.is_prefix ? result.code == Errc::ok : result.version != Position{};
-  if (has_etag && result.code != Errc::not_found) json["etag"] = etag(result.version);
-  if (result.code != Errc::ok) {
-    json["error"] = {{"code", name_of(result.code)}, {"message", result.message}};
-  } else if (operation.is_prefix && operation.code == OpCode::get) {
-    const auto items = rpc::decode_items(result.value);
-    if (!items) {
-      return {{"status", http_status(Errc::internal)},
-              {"error", {{"code", name_of(Errc::internal)}, {"message", items.error().message}}}};
-    }
-    json["items"] = items_json(*items, false, values);
-  } else if (kind_of(operation.code).answers_value) {
-    values.set(json, result.value);
-    if (result.ttl_ms != 0) json["ttl_ms"] = result.ttl_ms;
-    if (!result.lease().empty()) json["lease"] = result.lease();
-    if (result.content_type) json["content_type"] = *result.content_type;
+Result<void> read_modes(JsonFields& fields, rpc::Request& request) {
+  if (auto read = take_mode(fields, BatchField::read, parse_read_mode, request.read); !read) return read;
+  if (auto ack = take_mode(fields, BatchField::ack, parse_ack_mode, request.ack); !ack) return ack;
+  const auto atomic = fields.take(BatchField::atomic);
+  if (atomic && atomic->get(request.atomic) != simdjson::SUCCESS)
+    return bad("'atomic' must be true or false");
+  return {};
+}
+
+Result<rpc::Request> read_batch_with(simdjson::dom::parser& parser, std::string_view body) {
+  const auto object = parse_batch_body(parser, body);
+  if (!object) return object.error();
+  JsonFields fields;
+  if (auto loaded = fields.load(*object); !loaded) return loaded.error();
+  const auto given = fields.take(BatchField::operations);
+  simdjson::dom::array operations;
+  if (!given || given->get(operations) != simdjson::SUCCESS || operations.size() == 0)
+    return bad("'operations' must be a non-empty array");
+  if (operations.size() > kMaxOperations)
+    return bad("there are more than " + std::to_string(kMaxOperations) + " operations");
+  rpc::Request request;
+  if (auto modes = read_modes(fields, request); !modes) return modes.error();
+  if (auto rest = fields.expect_empty(); !rest) return rest.error();
+  Reader reader(body.size());
+  request.operations.reserve(operations.size());
+  for (const simdjson::dom::element json : operations) {
+    Operation& operation = request.operations.emplace_back();
+    auto read = reader.read(json, operation);
+    if (read && operation.is_prefix && !request.atomic)
+      read = bad("'prefix' needs an atomic batch; set 'atomic' to true, or use a scan");
+    if (!read)
+      return bad("operation " + std::to_string(request.operations.size() - 1) + ": " + read.error().message);
   }
-  return json;
+  request.owner = reader.owner();
+  return request;
+}
+
+void write_status(JsonWriter& json, int status) { json.number("status", static_cast<std::uint64_t>(status)); }
+
+void write_failure(JsonWriter& json, const Operation& operation, const OperationResult& result) {
+  write_status(json, http_status(result.code));
+  if (result.code == Errc::condition_failed && !operation.is_prefix && result.version != Position{})
+    json.etag(result.version);
+  json.open_object("error");
+  json.text("code", name_of(result.code));
+  json.text("message", result.message);
+  json.close_object();
+}
+
+void write_result(JsonWriter& json, const Operation& operation, const OperationResult& result,
+                  ValueWriter& values) {
+  if (result.code != Errc::ok) return write_failure(json, operation, result);
+  if (operation.is_prefix && operation.code == OpCode::get) {
+    const auto items = rpc::decode_items(result.value);
+    if (!items)
+      return write_failure(json, operation, OperationResult::failed(Errc::internal, items.error().message));
+    write_status(json, 200);
+    json.etag(result.version);
+    return write_items(json, *items, false, values);
+  }
+  write_status(json, operation.code == OpCode::put && result.created ? 201 : 200);
+  // The ETag of an empty prefix is zero.
+  if (operation.is_prefix || result.version != Position{}) json.etag(result.version);
+  if (!kind_of(operation.code).answers_value) return;
+  values.write(json, result.value);
+  if (result.ttl_ms != 0) json.number("ttl_ms", result.ttl_ms);
+  if (!result.lease().empty()) json.text("lease", result.lease());
+  if (result.content_type) json.text("content_type", *result.content_type);
 }
 
 }  // namespace
 
 Result<rpc::Request> read_batch(std::string_view body) {
-  const JsonVerdict verdict = check_json(body, kBatchJsonLimits);
-  if (verdict == JsonVerdict::too_complex)
-    return bad("the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations");
-  if (const auto name = verdict == JsonVerdict::valid ? repeated_field(body) : std::nullopt)
-    return bad("the field '" + escape_controls(name->substr(0, kQuotedFieldBytes)) + "' is given twice");
-  Tree json = verdict == JsonVerdict::valid ? Tree::parse(body, nullptr, false) : Tree();
-  if (!json.is_object()) return bad("the body must be a JSON object: {\"operations\": [...]}");
-  auto operations = take(json, "operations");
-  if (!operations || !operations->is_array() || operations->empty())
-    return bad("'operations' must be a non-empty array");
-  if (operations->size() > kMaxOperations)
-    return bad("there are more than " + std::to_string(kMaxOperations) + " operations");
-  rpc::Request request;
-  if (auto modes = read_modes(json, request); !modes) return modes.error();
-  if (auto rest = expect_empty(json); !rest) return rest.error();
-  Reader reader;
-  request.operations.reserve(operations->size());
-  for (std::size_t i = 0; i < operations->size(); ++i) {
-    auto operation = reader.operation((*operations)[i]);
-    if (operation && operation->is_prefix && !request.atomic)
-      operation = bad("'prefix' needs an atomic batch; set 'atomic' to true, or use a scan");
-    if (!operation) return bad("operation " + std::to_string(i) + ": " + operation.error().message);
-    request.operations.push_back(*operation);
-  }
-  request.owner = reader.owner();
-  return request;
+  thread_local simdjson::dom::parser kept;
+  simdjson::dom::parser temporary;
+  return read_batch_with(body.size() <= kMaxKeptParserBytes ? kept : temporary, body);
 }
 
 void set_once(rpc::Request& request, OnceId id) {
@@ -277,16 +275,20 @@ std::size_t most_result_bytes(const std::vector<Operation>& operations, std::siz
 }
 
 std::string batch_json(const std::vector<Operation>& operations, std::span<const OperationResult> results) {
-  Json json;
-  json["done"] = std::all_of(results.begin(), results.end(),
-                             [](const OperationResult& result) { return is_answer(result.code); });
-  Json& all = json["results"] = Json::array();
+  std::size_t expected_bytes = kUsualResultBytes;
+  for (const OperationResult& result : results) expected_bytes += kUsualResultBytes + result.value.size();
+  JsonWriter json(expected_bytes);
+  json.boolean("done", std::all_of(results.begin(), results.end(),
+                                   [](const OperationResult& result) { return is_answer(result.code); }));
+  json.open_array("results");
   ValueWriter values;
-  for (std::size_t i = 0; i < results.size(); ++i)
-    all.push_back(result_json(operations[i], results[i], values));
-  std::string text = json.dump(-1, ' ', false, Json::error_handler_t::replace);
-  text += '\n';
-  return text;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    json.open_object();
+    write_result(json, operations[i], results[i], values);
+    json.close_object();
+  }
+  json.close_array();
+  return std::move(json).finish();
 }
 
 }  // namespace dkv::http

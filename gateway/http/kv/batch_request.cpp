@@ -14,8 +14,8 @@ namespace dkv::http {
 
 namespace {
 /// The event loop renders answers up to these sizes, in about 0.1 ms.
-constexpr std::size_t kMaxInlineResults = 64;
-constexpr std::size_t kMaxInlineValueBytes = std::size_t{16} << 10;
+constexpr std::size_t kMaxInlineResults = 512;
+constexpr std::size_t kMaxInlineValueBytes = std::size_t{32} << 10;
 /// A prefix's value may hold a record in every few bytes, and each becomes a JSON object.
 constexpr std::size_t kPrefixRenderCost = 16;
 }  // namespace

@@ -1,11 +1,9 @@
 #include "gateway/http/kv/json_check.hpp"
 
-#include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "gateway/utf8.hpp"
 
@@ -47,14 +45,6 @@ std::optional<std::size_t> json_string_end(std::string_view text, std::size_t at
   return std::nullopt;
 }
 
-/// The string that opens at `at` in valid JSON, with its quotes. Skips long values without a look at each
-/// byte.
-std::string_view quoted_json_string(std::string_view text, std::size_t at) {
-  std::size_t end = text.find('"', at + 1);
-  while ((end - text.find_last_not_of('\\', end - 1)) % 2 == 0) end = text.find('"', end + 1);  // escaped
-  return text.substr(at, end + 1 - at);
-}
-
 }  // namespace
 
 // The library judges the grammar on an outline, in which strings are empty and white space is one space.
@@ -84,32 +74,6 @@ JsonVerdict check_json(std::string_view text, const JsonLimits& limits) {
       return JsonVerdict::too_complex;
   }
   return is_utf8(text) && nlohmann::json::accept(outline) ? JsonVerdict::valid : JsonVerdict::malformed;
-}
-
-std::optional<std::string> repeated_field(std::string_view text) {
-  std::vector<std::string> names;      // of all open objects
-  std::vector<std::ptrdiff_t> firsts;  // where the names of each begin
-  std::string_view quoted;
-  // The library ends at a NUL byte, so whatever follows one has not been checked.
-  for (std::size_t at = 0; at < text.size() && text[at] != '\0'; ++at) {
-    if (text[at] == '"') {
-      quoted = quoted_json_string(text, at);
-      at += quoted.size() - 1;
-    } else if (text[at] == ':' && quoted.find('\\') == std::string_view::npos) {
-      names.emplace_back(quoted.substr(1, quoted.size() - 2));
-    } else if (text[at] == ':') {
-      names.push_back(nlohmann::json::parse(quoted).get<std::string>());
-    } else if (text[at] == '{') {
-      firsts.push_back(std::ssize(names));
-    } else if (text[at] == '}') {
-      const auto first = names.begin() + firsts.back();
-      firsts.pop_back();
-      std::sort(first, names.end());
-      if (const auto twice = std::adjacent_find(first, names.end()); twice != names.end()) return *twice;
-      names.erase(first, names.end());
-    }
-  }
-  return std::nullopt;
 }
 
 }  // namespace dkv::http

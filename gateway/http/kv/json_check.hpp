@@ -5,8 +5,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <string>
 #include <string_view>
 
 namespace dkv::http {
@@ -20,9 +18,5 @@ enum class JsonVerdict : std::uint8_t { valid, malformed, too_complex };
 
 /// Takes linear time, and memory in proportion to `limits.elements` only.
 JsonVerdict check_json(std::string_view text, const JsonLimits& limits);
-
-/// A name that occurs twice in one object, where a tree would keep only the last value. Requires text that
-/// check_json() finds valid.
-std::optional<std::string> repeated_field(std::string_view text);
 
 }  // namespace dkv::http

@@ -3,9 +3,8 @@
 #include <charconv>
 
 #include "gateway/empty_bound.hpp"
-#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/json_writer.hpp"
 #include "gateway/http/kv/value_writer.hpp"
-#include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
 #include "topology/access/keys.hpp"
 
@@ -13,7 +12,8 @@ namespace dkv::http {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+/// An item without its key and value, or a page without its items.
+constexpr std::size_t kUsualItemBytes = 64;
 
 Result<std::size_t> read_limit(const std::string* text) {
   if (text == nullptr) return ScanOptions().limit;
@@ -58,10 +58,10 @@ Result<void> read_range(const Parameters& parameters, Options& options) {
 }
 
 std::string number_json(const char* name, std::uint64_t number, const std::string& cursor) {
-  Json json;
-  json[name] = number;
-  if (!cursor.empty()) json["cursor"] = to_hex(cursor);
-  return json.dump() + "\n";
+  JsonWriter json(kUsualItemBytes);
+  json.number(name, number);
+  if (!cursor.empty()) json.plain_text("cursor", to_hex(cursor));
+  return std::move(json).finish();
 }
 
 }  // namespace
@@ -138,31 +138,34 @@ Result<RemoveAsked> read_remove(const Target& target) {
   return asked;
 }
 
-Json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only, ValueWriter& values,
-                bool with_sizes) {
-  Json items = Json::array();
+void write_items(JsonWriter& json, const std::vector<rpc::ScanItem>& records, bool keys_only,
+                 ValueWriter& values, bool with_sizes) {
+  json.open_array("items");
   for (const rpc::ScanItem& item : records) {
-    Json& one = items.emplace_back(Json::object());
-    if (item.is_group()) {
-      set_bytes(one, "prefix", item.key);
-      continue;
+    json.open_object();
+    json.bytes(item.is_group() ? "prefix" : "key", item.key);
+    if (!item.is_group()) {
+      if (!keys_only) values.write(json, item.value);
+      if (const auto size = with_sizes ? parse_counter(item.value) : std::nullopt)
+        json.number("size", static_cast<std::uint64_t>(*size));
+      json.etag(item.version);
+      if (item.ttl_ms != 0) json.number("ttl_ms", item.ttl_ms);
+      if (!item.content_type.empty()) json.text("content_type", item.content_type);
     }
-    set_bytes(one, "key", item.key);
-    if (!keys_only) values.set(one, item.value);
-    if (const auto size = with_sizes ? parse_counter(item.value) : std::nullopt) one["size"] = *size;
-    one["etag"] = etag(item.version);
-    if (item.ttl_ms != 0) one["ttl_ms"] = item.ttl_ms;
-    if (!item.content_type.empty()) one["content_type"] = item.content_type;
+    json.close_object();
   }
-  return items;
+  json.close_array();
 }
 
 std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes) {
-  Json json;
+  std::size_t expected_bytes = kUsualItemBytes + 2 * page.cursor.size();
+  for (const rpc::ScanItem& item : page.items)
+    expected_bytes += kUsualItemBytes + item.key.size() + (keys_only ? 0 : item.value.size());
+  JsonWriter json(expected_bytes);
   ValueWriter values;
-  json["items"] = items_json(page.items, keys_only, values, with_sizes);
-  if (!page.cursor.empty()) json["cursor"] = to_hex(page.cursor);
-  return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+  write_items(json, page.items, keys_only, values, with_sizes);
+  if (!page.cursor.empty()) json.plain_text("cursor", to_hex(page.cursor));
+  return std::move(json).finish();
 }
 
 std::string count_json(const ScanResult& counted) {

@@ -2,7 +2,6 @@
 // the format.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 
 #include "gateway/http/server/target.hpp"
@@ -10,6 +9,7 @@
 
 namespace dkv::http {
 
+class JsonWriter;
 class Parameters;
 class ValueWriter;
 
@@ -26,9 +26,9 @@ struct RemoveAsked {
 };
 Result<RemoveAsked> read_remove(const Target& target);
 
-/// [{"key":…,"value":…,"etag":…},{"prefix":…},…]
-nlohmann::ordered_json items_json(const std::vector<rpc::ScanItem>& records, bool keys_only,
-                                  ValueWriter& values, bool with_sizes = false);
+/// "items":[{"key":…,"value":…,"etag":…},{"prefix":…},…]
+void write_items(JsonWriter& json, const std::vector<rpc::ScanItem>& records, bool keys_only,
+                 ValueWriter& values, bool with_sizes = false);
 /// {"items":[…],"cursor":…}
 std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes = false);
 /// {"count":…,"cursor":…}

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <string_view>
 
+#include "gateway/http/json_writer.hpp"
 #include "gateway/json_bytes.hpp"
 
 namespace dkv::http {
@@ -14,20 +15,27 @@ class ValueWriter {
  public:
   /// Sets "value" or "value_b64". A UTF-8 value is text, unless escapes would add more than half to its size
   /// and exceed the reply's allowance.
+  void write(JsonWriter& json, std::string_view value) {
+    if (is_plain_text(value)) return json.plain_text("value", value);
+    admits_escapes(value) ? json.bytes("value", value) : json.base64("value", value);
+  }
+
+  /// The same for a tree.
   template <class Json>
   void set(Json& json, std::string_view value) {
-    const std::size_t added = added_by_escapes(value);
-    if (added > value.size() / 2) {
-      if (added > allowance_bytes_) {
-        json["value_b64"] = to_base64(value);
-        return;
-      }
-      allowance_bytes_ -= added;
-    }
-    set_bytes(json, "value", value);
+    if (admits_escapes(value)) return set_bytes(json, "value", value);
+    json["value_b64"] = to_base64(value);
   }
 
  private:
+  bool admits_escapes(std::string_view value) {
+    const std::size_t added = added_by_escapes(value);
+    if (added <= value.size() / 2) return true;
+    if (added > allowance_bytes_) return false;
+    allowance_bytes_ -= added;
+    return true;
+  }
+
   static std::size_t added_by_escapes(std::string_view value) {
     std::size_t added = 0;
     for (const char c : value) {

@@ -7,7 +7,7 @@ namespace dkv::http {
 namespace {
 constexpr std::string_view kClose = "close";
 /// The event loop parses a batch up to this size, in about 0.1 ms.
-constexpr std::size_t kMaxInlineBatchBytes = std::size_t{4} << 10;
+constexpr std::size_t kMaxInlineBatchBytes = std::size_t{32} << 10;
 
 Answer failed_inside() {
   return error_answer(500, "internal", "internal server error; the outcome of the request is unknown");

@@ -1,0 +1,55 @@
+// Writes compact JSON straight into a string, for the replies that hold keys and values. A tree would copy
+// each value, and allocate for each field. The caller closes what it opens.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "messages/ids.hpp"
+
+namespace dkv::http {
+
+/// Whether the text is ASCII that a JSON string holds without escapes.
+bool is_plain_text(std::string_view text);
+
+/// Each function that takes a name writes a field of the open object. Names must be plain text.
+class JsonWriter {
+ public:
+  /// Opens the outermost object.
+  explicit JsonWriter(std::size_t expected_bytes);
+
+  /// An element of the open array.
+  void open_object();
+  void open_object(std::string_view name);
+  void close_object() { text_ += '}'; }
+  void open_array(std::string_view name);
+  void close_array() { text_ += ']'; }
+
+  void boolean(std::string_view name, bool value);
+  void number(std::string_view name, std::uint64_t value);
+  /// Requires is_plain_text().
+  void plain_text(std::string_view name, std::string_view value);
+  /// Bytes that are not UTF-8 become U+FFFD.
+  void text(std::string_view name, std::string_view value);
+  /// As text if they are UTF-8, and otherwise as base64(). Like set_bytes().
+  void bytes(std::string_view name, std::string_view value);
+  /// The field's name gets the suffix "_b64".
+  void base64(std::string_view name, std::string_view value);
+  /// The field "etag": a string that holds the version in quotes.
+  void etag(const Position& version);
+
+  /// Closes the outermost object, and adds a newline.
+  std::string finish() &&;
+
+ private:
+  void separate();
+  void begin_field(std::string_view name);
+  void append_number(std::uint64_t value);
+  void append_escaped(std::string_view utf8);
+
+  std::string text_;
+};
+
+}  // namespace dkv::http
