@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
+#include <set>
 #include <vector>
 
 #include "topology/check.hpp"
@@ -14,6 +15,10 @@ namespace dkv {
 namespace {
 
 constexpr std::uint32_t kHostBits = 0x00ffffff;  // of an address within its /8 network
+constexpr std::uint32_t kSoundReplicas = 2;
+/// A forming node asks all listed hosts at once, each from a thread of its own.
+constexpr std::size_t kMaxListedHosts = 64;
+constexpr std::size_t kMaxNodeNameBytes = 63;
 
 Error refused(const std::string& reason) { return Error{Errc::bad_request, reason}; }
 
@@ -70,7 +75,48 @@ Topology generated_nodes(const GenerateOptions& options) {
   return topology;
 }
 
+/// The same for `hosts`, which are ordered by node name.
+Topology nodes_of_hosts(const std::vector<GenerateHost>& hosts) {
+  Topology topology;
+  for (const GenerateHost& host : hosts) {
+    NodeInfo& node = topology.nodes.emplace_back();
+    node.id = NodeId{static_cast<std::uint32_t>(topology.nodes.size())};
+    node.name = node_name_for(host.host, hosts);
+    node.zone = host.zone;
+  }
+  return topology;
+}
+
+/// For each shard, the names of its primary and its replicas.
+std::vector<std::vector<std::string>> spread_copies(const Topology& topology,
+                                                    const GenerateOptions& options) {
+  std::vector<NodeId> nodes;
+  nodes.reserve(topology.nodes.size());
+  for (const NodeInfo& node : topology.nodes) nodes.push_back(node.id);
+  CopyCounts load;
+  for (std::uint32_t shard = 0; shard < options.shards; ++shard) ++load[nodes[shard % nodes.size()]];
+  std::vector<std::vector<std::string>> shards(options.shards);
+  for (std::vector<std::string>& names : shards) {
+    std::vector<NodeId> group{nodes.front()};
+    std::rotate(nodes.begin(), nodes.begin() + 1, nodes.end());
+    while (group.size() <= options.replicas) {
+      const auto next = pick_apart(topology, group, nodes, load);
+      DKV_ASSERT(next.has_value());
+      group.push_back(*next);
+      ++load[*next];
+    }
+    // So zones change the cluster's id only where they change who has a copy.
+    std::sort(group.begin() + 1, group.end());
+    for (const NodeId node : group) names.push_back(topology.find_node(node)->name);
+  }
+  return shards;
+}
+
 Result<void> check_redundancy(const GenerateOptions& options) {
+  for (const GenerateHost& host : options.hosts) {
+    if (auto valid = check_zone_name(host.zone); !valid && !host.zone.empty())
+      return refused("zones: " + valid.error().message);
+  }
   for (const std::string& zone : options.zones) {
     if (auto valid = check_zone_name(zone); !valid) return refused("zones: " + valid.error().message);
     if (std::count(options.zones.begin(), options.zones.end(), zone) > 1)
@@ -84,26 +130,99 @@ Result<void> check_redundancy(const GenerateOptions& options) {
 std::string cluster_table(const Topology& topology, const GenerateOptions& options) {
   std::vector<std::string> keepers;
   for (const NodeId node : default_keepers(topology)) keepers.push_back(topology.find_node(node)->name);
-  std::string table = "[cluster]\nname = \"cluster\"\nkeepers = " + quoted_list(keepers) + "\n";
+  std::string table = "[cluster]\nname = \"" + options.name + "\"\nkeepers = " + quoted_list(keepers) + "\n";
   if (options.failover != Failover::standard)
     table += "failover = \"" + std::string(name_of(options.failover)) + "\"\n";
   if (options.min_in_sync > 1) table += "min_in_sync = " + std::to_string(options.min_in_sync) + "\n";
   return table;
 }
 
-std::string shard_table(const std::string& name, const GenerateOptions& options) {
-  std::vector<std::string> names;
-  for (std::uint32_t number = 1; number <= options.replicas; ++number)
-    names.push_back(member_name(name, number));
-  return "\n[[shard]]\nname = \"" + name + "\"\nprimary = \"" + name +
-         "\"\nreplicas = " + quoted_list(names) + "\n" +
+std::string node_table(const NodeInfo& node, const GenerateHost& at, const GenerateOptions& options) {
+  std::string table = "\n[[node]]\nname = \"" + node.name + "\"\nhost = \"" + at.host + "\"\n";
+  if (!at.clients.empty()) table += "clients = \"" + at.clients + "\"\n";
+  if (!node.zone.empty()) table += "zone = \"" + node.zone + "\"\n";
+  return table + port_lines(options.ports);
+}
+
+/// `members` starts with the primary.
+std::string shard_table(const std::string& name, const std::vector<std::string>& members,
+                        const GenerateOptions& options) {
+  return "\n[[shard]]\nname = \"" + name + "\"\nprimary = \"" + members.front() +
+         "\"\nreplicas = " + quoted_list({members.begin() + 1, members.end()}) + "\n" +
          (options.store == StoreKind::lmdb ? ""
                                            : "store = \"" + std::string(name_of(options.store)) + "\"\n");
 }
 
+std::string heading(const GenerateOptions& options) {
+  return "# " + std::to_string(options.shards) + " shards, each a primary and " +
+         std::to_string(options.replicas) + " replicas. Format: gateway/docs/configuration.md\n\n";
+}
+
+Result<std::string> toml_for_hosts(GenerateOptions options) {
+  if (options.replicas >= options.hosts.size()) {
+    return refused("replicas: must be less than the " + std::to_string(options.hosts.size()) +
+                   " hosts, not " + std::to_string(options.replicas));
+  }
+  if (auto valid = check_redundancy(options); !valid) return valid.error();
+  std::ranges::sort(options.hosts, {},
+                    [all = options.hosts](const GenerateHost& one) { return node_name_for(one.host, all); });
+  const Topology topology = nodes_of_hosts(options.hosts);
+  const auto twin = std::ranges::adjacent_find(topology.nodes, {}, &NodeInfo::name);
+  if (twin != topology.nodes.end()) return refused("hosts: two of them give the node name " + twin->name);
+  std::string toml = heading(options) + cluster_table(topology, options);
+  for (std::size_t i = 0; i < options.hosts.size(); ++i)
+    toml += node_table(topology.nodes[i], options.hosts[i], options);
+  std::uint32_t number = 0;
+  for (const auto& members : spread_copies(topology, options))
+    toml += shard_table(shard_name(++number, options.shards), members, options);
+  return toml;
+}
+
+std::string first_label(const std::string& host) { return host.substr(0, host.find('.')); }
+
 }  // namespace
 
+Result<GenerateOptions> options_for_hosts(const std::vector<std::string>& hosts) {
+  if (hosts.empty() || hosts.size() > kMaxListedHosts)
+    return refused("must be 1 to " + std::to_string(kMaxListedHosts) + " hosts; add further nodes later");
+  GenerateOptions options;
+  std::set<std::string> seen;
+  for (const std::string& text : hosts) {
+    // Its error quotes the text safely.
+    if (const auto valid = node_addresses(text); !valid)
+      return refused(valid.error().message + (read_endpoint(text) ? "; leave out the port" : ""));
+    const std::string host = *parse_host(text);
+    if (!seen.insert(host).second) return refused(host + " appears twice");
+    options.hosts.push_back({host});
+  }
+  options.shards = static_cast<std::uint32_t>(hosts.size());
+  options.replicas = std::min(kSoundReplicas, options.shards - 1);
+  return options;
+}
+
+std::string node_name_for(const std::string& host, const std::vector<GenerateHost>& hosts) {
+  std::set<std::string> labels;
+  const bool are_labels_unique = std::ranges::all_of(hosts, [&](const GenerateHost& one) {
+    return parse_address(one.host) || labels.insert(first_label(one.host)).second;
+  });
+  std::string name = parse_address(host) ? "node-" + host : are_labels_unique ? first_label(host) : host;
+  std::ranges::replace_if(
+      name, [](char c) { return c == '.' || c == ':' || c == '_'; }, '-');
+  name.erase(0, name.find_first_not_of('-'));
+  return name.substr(0, kMaxNodeNameBytes);
+}
+
+std::string port_lines(const ServicePorts& ports) {
+  std::string lines;
+  for (std::size_t i = 0; i < ports.size(); ++i) {
+    if (ports[i] != 0) lines += std::string(kPortNames[i]) + " = " + std::to_string(ports[i]) + "\n";
+  }
+  return lines;
+}
+
 Result<std::string> generate_toml(const GenerateOptions& options) {
+  if (!is_name(options.name))
+    return refused("name: must have 1 to 63 characters of a-z, 0-9 and -, and not start with -");
   if (options.shards < 1 || options.shards > kMaxShards) {
     return refused("shards: must be 1 to " + std::to_string(kMaxShards) + ", not " +
                    std::to_string(options.shards));
@@ -112,6 +231,7 @@ Result<std::string> generate_toml(const GenerateOptions& options) {
     return refused("replicas: must be 0 to " + std::to_string(kMaxReplicas) + ", not " +
                    std::to_string(options.replicas));
   }
+  if (!options.hosts.empty()) return toml_for_hosts(options);
   const std::uint64_t count = std::uint64_t{options.shards} * (options.replicas + 1);
   if (count > kMaxNodes) {
     return refused(std::to_string(count) + " nodes are too many; a cluster has at most " +
@@ -122,17 +242,15 @@ Result<std::string> generate_toml(const GenerateOptions& options) {
   if (auto valid = check_redundancy(options); !valid) return valid.error();
 
   const Topology topology = generated_nodes(options);
-  std::string toml = "# " + std::to_string(options.shards) + " shards, each a primary and " +
-                     std::to_string(options.replicas) +
-                     " replicas. Format: gateway/docs/configuration.md\n\n" +
-                     cluster_table(topology, options);
+  std::string toml = heading(options) + cluster_table(topology, options);
   std::uint32_t address = *first;
-  for (const NodeInfo& node : topology.nodes) {
-    toml += "\n[[node]]\nname = \"" + node.name + "\"\nhost = \"" + address_text(address++) + "\"\n";
-    if (!node.zone.empty()) toml += "zone = \"" + node.zone + "\"\n";
-  }
+  for (const NodeInfo& node : topology.nodes) toml += node_table(node, {address_text(address++)}, options);
   for (std::uint32_t shard = 1; shard <= options.shards; ++shard) {
-    toml += shard_table(shard_name(shard, options.shards), options);
+    const std::string name = shard_name(shard, options.shards);
+    std::vector<std::string> members;
+    for (std::uint32_t number = 0; number <= options.replicas; ++number)
+      members.push_back(member_name(name, number));
+    toml += shard_table(name, members, options);
   }
   return toml;
 }

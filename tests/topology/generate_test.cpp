@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <gtest/gtest.h>
+#include <set>
 
 #include "topology/check.hpp"
 #include "topology/toml.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 namespace {
@@ -28,6 +30,41 @@ TEST(Generate, NamesAndNumbersNodesPrimariesFirst) {
   EXPECT_EQ(shard.replicas, (std::vector{topology->find_node("shard-2-replica")->id,
                                          topology->find_node("shard-2-replica-2")->id}));
   EXPECT_EQ(topology->keepers.size(), 5u);
+}
+
+/// With zones by position, if there are any.
+Topology generated_for(const std::vector<std::string>& hosts, const std::vector<std::string>& zones = {}) {
+  GenerateOptions options = *options_for_hosts(hosts);
+  for (std::size_t i = 0; i < zones.size(); ++i) options.hosts[i].zone = zones[i];
+  return *parse_topology(*generate_toml(options), "generated");
+}
+
+TEST(Generate, GivesEachHostOnePrimaryAndThreeCopiesInDifferentZones) {
+  const Topology topology = generated_for({"a", "b", "c", "d", "e", "f"}, {"x", "x", "y", "y", "z", "z"});
+  std::set<NodeId> primaries;
+  for (const ShardInfo& shard : topology.shards) {
+    primaries.insert(shard.primary);
+    const std::vector<NodeId> copies = staying_copies(topology, shard);
+    EXPECT_EQ(copies.size(), 3U);
+    for (const NodeId node : copies) EXPECT_EQ(count_in_zone_of(topology, node, copies), 1U);
+  }
+  EXPECT_EQ(primaries.size(), 6U);
+  for (const auto& [node, copies] : copies_by_node(topology)) EXPECT_EQ(copies, 3U);
+}
+
+TEST(Generate, NeitherTheOrderOfThreeHostsNorTheirZonesChangeTheId) {
+  EXPECT_EQ(generated_for({"a", "b", "c"}).id, generated_for({"c", "a", "b"}, {"x", "", "x"}).id);
+}
+
+TEST(Generate, NamesNodesAfterTheirHosts) {
+  EXPECT_NE(generated_for({"KV-0.kv.example", "kv-1.kv.example"}).find_node("kv-0"), nullptr);
+  EXPECT_NE(generated_for({"kv.east.example", "kv.west.example"}).find_node("kv-west-example"), nullptr);
+  EXPECT_NE(generated_for({"10.0.0.1", "fd00::1"}).find_node("node-fd00--1"), nullptr);
+}
+
+TEST(Generate, RefusesHostsThatAreRepeatedOrInvalid) {
+  for (const char* second : {"A", "b:7001", "", "b\"", "0.0.0.0"})
+    EXPECT_FALSE(options_for_hosts({"a", second})) << second;
 }
 
 TEST(Generate, WritesTheStoreWhereItIsNotTheUsualOne) {

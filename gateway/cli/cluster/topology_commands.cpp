@@ -108,6 +108,13 @@ void print_plain(const Topology& topology) {
   }
 }
 
+std::vector<std::string> comma_separated(const std::string& text) {
+  std::vector<std::string> items;
+  std::istringstream stream(text);
+  for (std::string item; std::getline(stream, item, ',');) items.push_back(item);
+  return items;
+}
+
 constexpr CommandGroup kTopologyGroup{"topology", "Show the topology, or generate a topology file"};
 
 class TopologyShowCommand final : public Command {
@@ -150,35 +157,73 @@ class TopologyNewCommand final : public Command {
     return {.group = &kTopologyGroup,
             .name = "new",
             .summary = "Print a topology file for a new cluster",
-            .examples = "distrikv topology new --shards 8 --replicas 1 --base 127.0.1.1 >big.toml\n",
+            .details =
+                "With --hosts, each host is one node. Each shard gets three copies in different zones, and "
+                "the nodes take the primaries in turn. With --base, each copy has a node of its own.",
+            .examples =
+                "distrikv topology new --hosts kv1.example,kv2.example,kv3.example >topology.toml\n"
+                "distrikv topology new --shards 8 --replicas 1 --base 127.0.1.1 >big.toml\n",
             .exit_codes = "0 success, 2 usage error",
             .globals = Globals::none};
   }
 
   void declare(Usage& usage) override {
-    usage.option("--shards", "N", shards_, "Number of shards").required();
-    usage.option("--replicas", "R", replicas_, "Replicas per shard (default: 1)");
-    usage.option("--base", "ADDRESS", base_, "First of the nodes' consecutive IPv4 addresses").required();
+    Option::exclusive(
+        {usage.option("--hosts", "A,B,...", hosts_, "The nodes' host names or addresses").not_empty(),
+         usage.option("--base", "ADDRESS", base_, "First of the nodes' consecutive IPv4 addresses")});
+    shards_option_ =
+        usage.option("--shards", "N", shards_, "Number of shards (default with --hosts: one per host)");
+    replicas_option_ =
+        usage.option("--replicas", "R", replicas_, "Replicas per shard (default: 2 with --hosts, else 1)");
+    usage.option("--name", "NAME", name_, "The cluster's name (default: cluster)");
     usage.choice("--store", store_, {{"lmdb", StoreKind::lmdb}, {"memory", StoreKind::memory}},
                  "Keep data on disk (lmdb, the default) or only in memory");
     usage.choice("--failover", failover_, {{"standard", Failover::standard}, {"fast", Failover::fast}},
                  "How quickly a failed primary is replaced (default: standard)");
-    usage.option("--zones", "A,B,...", zones_, "Spread each shard's nodes, and the keepers, over these zones")
+    usage
+        .option("--zones", "A,B,...", zones_,
+                "Spread each shard's nodes, and the keepers, over these zones. With --hosts: the zone of "
+                "each host")
         .not_empty();
     usage.option("--min-in-sync", "N", min_in_sync_, "Copies that must be in sync for a write (default: 1)");
   }
 
   Result<int> run(const GlobalOptions& /*options*/) override {
-    std::vector<std::string> zones;
-    std::istringstream names(zones_);
-    for (std::string zone; std::getline(names, zone, ',');) zones.push_back(zone);
-    const auto text = generate_toml({shards_, replicas_, base_, store_, failover_, zones, min_in_sync_});
+    auto wanted = nodes_and_shards();
+    if (!wanted) return report(wanted.error(), false);
+    wanted->store = store_;
+    wanted->failover = failover_;
+    wanted->min_in_sync = min_in_sync_;
+    wanted->name = name_;
+    const auto text = generate_toml(*wanted);
     if (!text) return report(text.error(), false);
     std::fwrite(text->data(), 1, text->size(), stdout);
     return kOk;
   }
 
  private:
+  Result<GenerateOptions> nodes_and_shards() const {
+    const std::vector<std::string> zones = comma_separated(zones_);
+    if (hosts_.empty()) {
+      if (base_.empty() || !shards_option_.is_given())
+        return Error{Errc::bad_request, "specify --hosts, or both --base and --shards"};
+      return GenerateOptions{.shards = shards_, .replicas = replicas_, .base = base_, .zones = zones};
+    }
+    auto wanted = options_for_hosts(comma_separated(hosts_));
+    if (!wanted) return Error{Errc::bad_request, "--hosts: " + wanted.error().message};
+    if (zones.size() > wanted->hosts.size())
+      return Error{Errc::bad_request, "--zones: there are more zones than hosts"};
+    for (std::size_t i = 0; i < wanted->hosts.size() && !zones.empty(); ++i)
+      wanted->hosts[i].zone = zones[i % zones.size()];
+    if (shards_option_.is_given()) wanted->shards = shards_;
+    if (replicas_option_.is_given()) wanted->replicas = replicas_;
+    return wanted;
+  }
+
+  Option shards_option_{nullptr};
+  Option replicas_option_{nullptr};
+  std::string hosts_;
+  std::string name_ = GenerateOptions{}.name;
   std::uint32_t shards_ = 0;
   std::uint32_t replicas_ = 1;
   std::string base_;
