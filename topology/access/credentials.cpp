@@ -29,12 +29,23 @@ std::string file_in(const std::string& folder, const char* name) {
   return (std::filesystem::path(folder) / name).string();
 }
 
+/// The kubelet makes each file of a Secret a link into ..data, on a read-only volume where chmod fails.
+bool is_in_kubernetes_volume(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::is_symlink(std::filesystem::path(path).parent_path() / "..data", ignored);
+}
+
+constexpr const char* kSecretVolumeAdvice =
+    "Set defaultMode: 0440 on the Secret's volume, and fsGroup in the pod's securityContext";
+
 Result<std::string> read_secret_file(const std::string& path) {
   namespace fs = std::filesystem;
   auto text = read_credentials_file(path);
   std::error_code ignored;
   if (text && (fs::status(path, ignored).permissions() & fs::perms::others_read) != fs::perms::none)
-    return invalid_file(path, "every user of this machine can read it. Run: chmod 600 " + path);
+    return invalid_file(path,
+                        "every user of this machine can read it. " +
+                            (is_in_kubernetes_volume(path) ? kSecretVolumeAdvice : "Run: chmod 600 " + path));
   return text;
 }
 
@@ -130,7 +141,12 @@ std::string printable_path(const std::string& path) {
 
 Result<std::string> read_credentials_file(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
-  if (!file) return invalid_file(path, std::strerror(errno));
+  if (!file) {
+    const int code = errno;
+    const bool has_advice = code == EACCES && is_in_kubernetes_volume(path);
+    return invalid_file(path,
+                        std::strerror(code) + (has_advice ? std::string(". ") + kSecretVolumeAdvice : ""));
+  }
   std::string text;
   char block[4096];
   while (const std::size_t size = std::fread(block, 1, sizeof block, file.get())) {

@@ -17,7 +17,6 @@ struct CredentialsInput : NewCredentials {
   std::string path;
   std::string topology_file;
   std::string node;
-  std::vector<std::string> hosts;
   bool is_ca = false;
   RotationStep step = RotationStep::add;
   std::vector<std::string> files;
@@ -35,9 +34,12 @@ void declare_source(Usage& usage, CertificateSource& source) {
 }
 
 void declare_new(Usage& usage, CredentialsInput& input) {
-  usage.option("--topology", "FILE", input.topology_file, "The cluster's topology file")
-      .required()
+  usage
+      .option("--topology", "FILE", input.topology_file,
+              "The cluster's topology file, for one folder per node")
       .not_empty();
+  usage.option("--host", "NAME", input.hosts,
+               "An address, host name or *.DOMAIN to add to every certificate (repeatable)");
   usage
       .option("--token-file", "FILE", input.token_file,
               "Use the random token in this file for the first admin")
@@ -48,15 +50,16 @@ void declare_new(Usage& usage, CredentialsInput& input) {
 }
 
 Result<std::string> run_new(const CredentialsInput& input) {
+  if (input.topology_file.empty()) return create_credentials(input.path, nullptr, input);
   const auto topology = load_topology(input.topology_file);
   if (!topology) return Error{Errc::bad_request, topology.error().message};
-  return create_credentials(input.path, *topology, input);
+  return create_credentials(input.path, &*topology, input);
 }
 
 void declare_issue(Usage& usage, CredentialsInput& input) {
   usage.option("--node", "NAME", input.node, "The node's name").required();
   usage.option("--host", "ADDRESS", input.hosts,
-               "An address or host name to add to the certificate (repeatable)");
+               "An address, host name or *.DOMAIN to add to the certificate (repeatable)");
   declare_source(usage, input.certificates);
 }
 
@@ -116,8 +119,10 @@ struct CredentialsKind {
 constexpr CredentialsKind kCredentialsKinds[] = {
     {"new", declare_new, run_new, "Create all credentials of a cluster",
      "Creates a CA, the first admin's token and a folder for each node, and says which file goes where. "
+     "Without --topology, it creates one folder, nodes/shared, for all nodes at the --host names. "
      "Never overwrites a file.",
      "distrikv credentials new secrets --topology cluster.toml\n"
+     "distrikv credentials new secrets --host '*.kv.example' --host kv.example\n"
      "distrikv credentials new secrets --topology cluster.toml --certificates certs --ca root.pem\n"},
     {"issue", declare_issue, run_issue, "Create the folder of a new node, or renew a node's certificate",
      "A new node needs --host. A renewed certificate keeps its names and gets a new key.",

@@ -1,6 +1,7 @@
 #include "gateway/cli/access/issuing.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
@@ -10,6 +11,8 @@
 namespace dkv::cli {
 
 namespace {
+
+constexpr const char* kSharedNode = "shared";
 
 /// What all nodes of a cluster have in common.
 struct SharedFiles {
@@ -31,11 +34,43 @@ void add_host(std::vector<std::string>& hosts, const std::string& host) {
   if (std::find(hosts.begin(), hosts.end(), host) == hosts.end()) hosts.push_back(host);
 }
 
+/// Clients accept a wildcard only as the whole first label, and with two more labels after it.
+Result<void> add_typed_hosts(std::vector<std::string>& hosts, const std::vector<std::string>& typed) {
+  for (const std::string& text : typed) {
+    const std::string wildcard = text.starts_with("*.") ? "*." : "";
+    const auto host = parse_host(text.substr(wildcard.size()));
+    if (!host) return Error{Errc::bad_request, "--host: \"" + text + "\" is not an address or a host name"};
+    if (!wildcard.empty() && (parse_address(*host) || host->find('.') == std::string::npos))
+      return Error{Errc::bad_request,
+                   "--host: \"" + text + "\" needs a domain of at least two labels, as in *.kv.example"};
+    add_host(hosts, wildcard + *host);
+  }
+  return {};
+}
+
 /// The host that clients use comes first.
 std::vector<std::string> hosts_in_topology(const NodeInfo& node) {
   std::vector<std::string> hosts;
   for (const std::string& endpoint : {node.http, node.peer}) add_host(hosts, parse_endpoint(endpoint)->host);
   return hosts;
+}
+
+using HostsByFolder = std::map<std::string, std::vector<std::string>>;
+
+Result<HostsByFolder> hosts_to_certify(const Topology* topology, const NewCredentials& wanted) {
+  HostsByFolder folders;
+  if (topology != nullptr) {
+    for (const NodeInfo& node : topology->nodes) folders[node.name] = hosts_in_topology(node);
+  } else if (wanted.hosts.empty()) {
+    return Error{Errc::bad_request,
+                 "specify --topology FILE for one folder per node, or --host NAME for one that all share"};
+  } else {
+    folders[kSharedNode] = {};
+  }
+  for (auto& [name, hosts] : folders) {
+    if (auto added = add_typed_hosts(hosts, wanted.hosts); !added) return added.error();
+  }
+  return folders;
 }
 
 /// Only a warning, because clients may reach the node by another name.
@@ -76,9 +111,13 @@ Result<void> create_all(const Path& path, const std::vector<FileContents>& files
   return outcome;
 }
 
-std::string describe_new_folder(const Path& path, const Topology& topology, const Identity& authority) {
-  std::string text = "Created credentials for cluster " + topology.name + " in " + path.string() + ":\n\n";
-  text += "  nodes/NAME/   Copy each folder to its node, and start distrikvd with --credentials FOLDER.\n";
+std::string describe_new_folder(const Path& path, const Topology* topology, const Identity& authority) {
+  std::string text = "Created credentials" + (topology == nullptr ? "" : " for cluster " + topology->name) +
+                     " in " + path.string() + ":\n\n";
+  text +=
+      topology == nullptr
+          ? "  nodes/shared/ Copy it to every node, and start distrikvd with --credentials FOLDER.\n"
+          : "  nodes/NAME/   Copy each folder to its node, and start distrikvd with --credentials FOLDER.\n";
   text +=
       "  admin.json    For distrikv and the client libraries: --credentials FILE, or DISTRIKV_CREDENTIALS.\n";
   text += "  admin.token   The same admin's token, for HTTP: Authorization: Bearer TOKEN.\n";
@@ -91,12 +130,14 @@ std::string describe_new_folder(const Path& path, const Topology& topology, cons
 
 }  // namespace
 
-Result<std::string> create_credentials(const Path& path, const Topology& topology,
+Result<std::string> create_credentials(const Path& path, const Topology* topology,
                                        const NewCredentials& wanted) {
   for (const char* name : {kCaFile, kCaKeyFile, kAdminTokenFile, kAdminCredentialsFile, kNodesFolder}) {
     if (is_present(path / name))
       return file_error(path / name, "it already exists, and nothing was changed. Choose another folder");
   }
+  const auto folders = hosts_to_certify(topology, wanted);
+  if (!folders) return folders.error();
   const Result<std::string> token = wanted.token_file.empty() ? new_token() : read_token(wanted.token_file);
   if (!token) return token.error();
   const auto authority = first_authority(wanted);
@@ -108,14 +149,12 @@ Result<std::string> create_credentials(const Path& path, const Topology& topolog
   if (!shared.ca.empty()) files.push_back({path / kCaFile, shared.ca});
   if (!authority->key.empty()) files.push_back({path / kCaKeyFile, authority->key});
   const CertificateSource& source = wanted.certificates;
-  for (const NodeInfo& node : topology.nodes) {
-    const std::vector<std::string> hosts = hosts_in_topology(node);
-    const auto identity = source.own_folder.empty()
-                              ? issue_certificate(*authority, node.name, hosts, source.days)
-                              : read_own_identity(source.own_folder, node.name, shared.ca);
+  for (const auto& [node, hosts] : *folders) {
+    const auto identity = source.own_folder.empty() ? issue_certificate(*authority, node, hosts, source.days)
+                                                    : read_own_identity(source.own_folder, node, shared.ca);
     if (!identity) return identity.error();
-    warn_unless_covered(*identity, node.name, hosts.front());
-    for (FileContents& file : node_files(path / kNodesFolder / node.name, *identity, shared))
+    warn_unless_covered(*identity, node, hosts.front());
+    for (FileContents& file : node_files(path / kNodesFolder / node, *identity, shared))
       files.push_back(std::move(file));
   }
   if (const auto created = create_all(path, files); !created) return created.error();
@@ -128,11 +167,7 @@ Result<std::string> issue_node(const CredentialsFolder& folder, const std::strin
     return Error{Errc::bad_request,
                  "a node name must have 1 to 63 characters of a-z, 0-9 and -, and not start with -"};
   std::vector<std::string> hosts = folder.hosts_of_node(node);
-  for (const std::string& text : more_hosts) {
-    const auto host = parse_host(text);
-    if (!host) return Error{Errc::bad_request, "--host: \"" + text + "\" is not an address or a host name"};
-    add_host(hosts, *host);
-  }
+  if (auto added = add_typed_hosts(hosts, more_hosts); !added) return added.error();
   const auto identity = folder.certificate_for(node, hosts, source);
   if (!identity) return identity.error();
   for (const std::string& host : hosts) warn_unless_covered(*identity, node, host);

@@ -71,6 +71,33 @@ class CredentialsTest(unittest.TestCase):
     def is_trusted(self, node="a", host="127.0.0.2", ca=None):
         return accepts(ca or self.admin()["ca"], self.folder / "nodes" / node, host)
 
+    def test_a_shared_certificate_covers_a_wildcard_and_keeps_it_through_a_rotation(self):
+        self.folder = self.root / "pods"
+        for hosts in [], ["--host", "*.test"], ["--host", "a.*.kv.test"]:
+            self.credentials("new", self.folder, *hosts, code=2)
+        self.credentials("new", self.folder, "--host", "*.kv.test", "--host", "service.test")
+        for step in "add", "switch", "drop":
+            self.rotate("ca", step)
+        self.assertEqual([self.is_trusted("shared", host) for host in ("kv-7.kv.test", "service.test", "other.test")],
+                         [True, True, False])
+
+    def test_every_node_s_certificate_can_name_a_service(self):
+        self.folder = self.new("service", "--host", "service.test")
+        self.assertTrue(self.is_trusted() and self.is_trusted("a", "service.test") and self.is_trusted("b", "service.test"))
+
+    def test_a_secret_volume_is_read_with_mode_0440_and_the_error_for_0644_names_that_mode(self):
+        volume = self.root / "volume"
+        shutil.copytree(self.folder / "nodes/a", volume / "..2026")
+        (volume / "..data").symlink_to("..2026")
+        for mode, complaint in (0o644, "defaultMode: 0440"), (0o440, "missing.toml"):
+            for file in (volume / "..2026").iterdir():
+                file.chmod(mode)
+                (volume / file.name).unlink(missing_ok=True)
+                (volume / file.name).symlink_to(f"..data/{file.name}")
+            done = subprocess.run([PROGRAM + "d", "--data", self.root / "data", "--node", "a", "--credentials", volume,
+                                   "--topology", self.root / "missing.toml"], capture_output=True, text=True, timeout=60, check=False)
+            self.assertIn(complaint, done.stderr)
+
     def test_new_makes_private_files_and_prints_no_secret(self):
         said = self.credentials("new", self.root / "x/y/", "--topology", self.topology)
         made = self.root / "x/y"
