@@ -15,6 +15,7 @@ namespace {
 
 /// A container's or a new machine's name may appear some seconds after its processes have started.
 constexpr std::chrono::seconds kOwnNameTimeout{30};
+constexpr std::chrono::hours kPatientOwnNameTimeout{24};
 constexpr std::chrono::seconds kOwnNameTimeoutWithFallback{3};
 constexpr std::chrono::milliseconds kOwnNamePause{250};
 constexpr std::chrono::milliseconds kOwnNameGlance{50};
@@ -26,6 +27,10 @@ std::string peer_host_of(const NodeInfo& node) { return parse_endpoint(node.peer
 bool is_of_this_machine(const std::string& address) {
   const auto listener = listen_on({address, 0}, "");
   return listener || listener.error().code != Errc::bad_request;
+}
+
+bool is_reachable_here(const std::string& address) {
+  return address != kDebianOwnAddress && is_of_this_machine(address);
 }
 
 Result<std::string> own_address_of(const std::string& host, std::chrono::seconds timeout,
@@ -85,7 +90,8 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
   const auto fallback = parse_host(options.fallback_host);
   const bool may_fall_back = options.host.empty() && fallback && *fallback != host &&
                              topology.keepers.size() == 1 && topology.keepers.front().node == self.id;
-  auto address = own_address_of(host, may_fall_back ? kOwnNameTimeoutWithFallback : kOwnNameTimeout, options);
+  const auto timeout = options.is_patient ? kPatientOwnNameTimeout : kOwnNameTimeout;
+  auto address = own_address_of(host, may_fall_back ? kOwnNameTimeoutWithFallback : timeout, options);
   if (may_fall_back && !(address && check_addresses(self, *address))) {
     options.warn(
         "cannot listen on the registered addresses; using --host instead. To register it, run: distrikv "
@@ -105,14 +111,16 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
   return address;
 }
 
+bool leads_here(const std::string& host) {
+  return std::ranges::any_of(resolve_host(host, std::chrono::steady_clock::now() + kOwnNamePause).addresses,
+                             is_reachable_here);
+}
+
 bool has_name_moved_here(const std::string& host, const std::string& address) {
   if (host == address || parse_address(host)) return false;
   const auto all = resolve_host(host, std::chrono::steady_clock::now() + kOwnNameGlance).addresses;
-  const auto is_usable = [](const std::string& one) {
-    return one != kDebianOwnAddress && is_of_this_machine(one);
-  };
   return std::find(all.begin(), all.end(), address) == all.end() &&
-         std::any_of(all.begin(), all.end(), is_usable);
+         std::any_of(all.begin(), all.end(), is_reachable_here);
 }
 
 Result<void> check_addresses(const NodeInfo& node, const std::string& address) {

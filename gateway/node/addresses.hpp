@@ -19,6 +19,8 @@ struct ListenOptions {
   /// it cannot use its registered addresses. May be empty.
   std::string fallback_host{};
   std::function<void(const std::string&)> warn{};
+  /// Waits a day for the host name instead of 30 s.
+  bool is_patient = false;
 };
 
 /// The numeric address for `self`, which need not be in `topology` yet. Waits up to 30 s for a host name to
@@ -29,6 +31,9 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
 /// The host that listen_address() starts from. `listen` is ListenOptions::host. 0.0.0.0 becomes :: if the
 /// node's host has only IPv6 addresses. Waits 50 ms at most.
 std::string listen_host(const NodeInfo& self, const std::string& listen);
+
+/// Whether `host` is, or resolves to, an address of this machine that others may reach. Waits 250 ms at most.
+bool leads_here(const std::string& host);
 
 /// Whether `host` is a name that has left `address` for another address of this machine. Waits 50 ms at most.
 bool has_name_moved_here(const std::string& host, const std::string& address);

@@ -46,7 +46,9 @@ Result<bool> is_somebody_elses(const std::string& path) {
     const std::string identity = DataFolder::kIdentityFile;
     if (name == identity) return false;
     const bool is_of_first_start = name == kLockFile || name == new_name(identity) ||
-                                   name == copy_name(identity) || name == new_name(copy_name(identity));
+                                   name == copy_name(identity) || name == new_name(copy_name(identity)) ||
+                                   name == DataFolder::kSeenClusterFile ||
+                                   name == new_name(DataFolder::kSeenClusterFile);
     foreign = foreign || (!is_of_first_start && name != kLostAndFound);
   }
   if (code) return system_error(code.value(), "cannot list folder", path);
@@ -244,6 +246,17 @@ Result<void> DataFolder::write_pid() const {
 bool DataFolder::is_taken(const std::string& path) {
   std::error_code code;
   return std::filesystem::exists(path + "/" + kIdentityFile, code);
+}
+
+Result<void> DataFolder::note_seen_cluster(const std::string& path) {
+  if (auto made = make_folder(path); !made) return made;
+  return write_small_file(path + "/" + kSeenClusterFile,
+                          "While this file exists, the node does not form a cluster from --initial-hosts.\n");
+}
+
+bool DataFolder::has_seen_cluster(const std::string& path) {
+  std::error_code code;
+  return std::filesystem::exists(path + "/" + kSeenClusterFile, code);
 }
 
 Result<DataFolder> DataFolder::inspect(const std::string& wanted_path) {

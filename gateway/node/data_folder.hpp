@@ -8,6 +8,7 @@
 //                environment
 //   topology     the cluster's newest, once a command has changed its layout
 //   founders     the cluster's identity
+//   seen-cluster  the node found a running cluster while it was empty, and must never form one
 //   damaged-NAME-1  what was left of such a folder when a part of it was missing
 //   split-1      the data of a second cluster that this node bootstrapped by mistake
 // LMDB and the log both break when two processes open them, and would serve anything that a wrong folder
@@ -31,6 +32,7 @@ class DataFolder {
   static constexpr const char* kTopologyFile = "topology";
   static constexpr const char* kFoundersFile = "founders";
   static constexpr const char* kIdentityFile = "node.json";
+  static constexpr const char* kSeenClusterFile = "seen-cluster";
   // In a shard's folder.
   static constexpr const char* kIncarnationFile = "incarnation";
   static constexpr const char* kClockFile = "clock";
@@ -44,6 +46,9 @@ class DataFolder {
   static Result<DataFolder> take(const std::string& path, const std::string& node, std::uint64_t cluster_id);
   /// Whether it is some node's already.
   static bool is_taken(const std::string& path);
+  /// Durably writes kSeenClusterFile, and makes the folder if it is missing. Does not take the folder.
+  static Result<void> note_seen_cluster(const std::string& path);
+  static bool has_seen_cluster(const std::string& path);
   /// node_name() of a folder that is taken, without its lock.
   static Result<std::string> owner(const std::string& path) { return DataFolder(path, -1).node_name(); }
   /// Locks an existing folder in order to look at it: neither makes nor checks nor changes anything but the

@@ -1,6 +1,7 @@
 #include "gateway/node/discovery.hpp"
 
 #include <algorithm>
+#include <future>
 #include <numeric>
 #include <optional>
 #include <thread>
@@ -19,6 +20,8 @@ namespace {
 
 /// Short, because the other nodes may all be starting too.
 constexpr std::chrono::milliseconds kDiscoveryTimeout{1'000};
+/// Long enough for a busy node, because a missing answer can hide a cluster.
+constexpr std::chrono::milliseconds kSurveyTimeout{2'000};
 /// Longer than a node works on a command before it answers.
 constexpr std::chrono::milliseconds kAddTimeout{5'000};
 constexpr std::chrono::seconds kJoinTimeout{30};
@@ -124,6 +127,34 @@ Error unknown_node(const std::string& source, const Topology& topology, const st
   return {Errc::bad_request, source + " has no node '" + node + "'; it has " + names};
 }
 
+std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,
+                                                  const std::vector<std::string>& endpoints) {
+  std::vector<std::future<Result<ReportedTopology>>> asked;
+  asked.reserve(endpoints.size());
+  for (const std::string& endpoint : endpoints)
+    asked.push_back(
+        std::async(std::launch::async, topology_at, std::cref(security), endpoint, kSurveyTimeout));
+  std::vector<TopologyAnswer> answers;
+  answers.reserve(endpoints.size());
+  for (std::size_t i = 0; i < endpoints.size(); ++i) answers.push_back({endpoints[i], asked[i].get()});
+  return answers;
+}
+
+Result<void> check_one_cluster(const std::vector<TopologyAnswer>& answers) {
+  for (const TopologyAnswer& one : answers) {
+    if (!one.reported) continue;
+    const ClusterIdentity identity{one.reported->founders, lineage_of(*one.reported->topology)};
+    for (const TopologyAnswer& other : answers) {
+      if (!other.reported || !other.reported->is_foreign_to(identity)) continue;
+      return Error{Errc::bad_request,
+                   one.endpoint + " and " + other.endpoint + " belong to different clusters (named " +
+                       one.reported->topology->name + " and " + other.reported->topology->name +
+                       "), so this node joins neither. Name the hosts of one cluster only"};
+    }
+  }
+  return {};
+}
+
 Result<ReportedTopology> ask_for_topology(const NodeSecurity& security,
                                           const std::vector<std::string>& endpoints,
                                           const ClusterIdentity& own) {
@@ -174,6 +205,9 @@ Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<
   Error why{Errc::unavailable, "no node of the cluster is reachable"};
   while (std::chrono::steady_clock::now() < deadline) {
     auto live = live_endpoints(security, endpoints, timeout);
+    if (live && live->size() > 1 && !cluster) {
+      if (auto one = check_one_cluster(ask_each_for_topology(security, *live)); !one) return one.error();
+    }
     auto topology = live ? topology_among(security, *live, cluster ? &*cluster : nullptr, timeout)
                          : Result<ReportedTopology>(live.error());
     if (!topology && topology.error().code == Errc::unauthenticated)

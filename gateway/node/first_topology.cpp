@@ -2,6 +2,7 @@
 
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
+#include "gateway/node/initial_hosts.hpp"
 #include "gateway/node/one_node_store.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "topology/endpoint.hpp"
@@ -30,6 +31,7 @@ Error other_cluster(const TopologySources& sources) {
 
 /// For a folder that knows no changed cluster, or none at all in the case of --join.
 Result<ReportedTopology> from_options(const TopologySources& sources, const SavedState& saved) {
+  if (sources.options.initial) return form_or_join(sources);
   if (!sources.options.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
     if (sources.options.host.empty() || DataFolder::is_taken(sources.options.data)) {
@@ -38,7 +40,8 @@ Result<ReportedTopology> from_options(const TopologySources& sources, const Save
       if (joined && saved.rejects(*joined)) return other_cluster(sources);
       return joined;
     }
-    const auto addresses = node_addresses(sources.options.host, sources.options.clients);
+    const auto addresses =
+        node_addresses(sources.options.host, sources.options.clients, sources.options.ports);
     if (!addresses) return addresses.error();
     return join_cluster(sources.security, sources.options.join, sources.options.node, *addresses,
                         sources.listen, sources.options.zone);
@@ -46,8 +49,11 @@ Result<ReportedTopology> from_options(const TopologySources& sources, const Save
   const bool is_alone = sources.options.topology.empty() && sources.options.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
   if (!file) return file.error();
-  if ((*file)->find_node(sources.options.node) == nullptr)
-    return unknown_node(sources.options.topology, **file, sources.options.node);
+  if ((*file)->find_node(sources.options.node) == nullptr) {
+    Error unknown = unknown_node(sources.options.topology, **file, sources.options.node);
+    unknown.message += ". To add a node, use --join and --host, or give every node --initial-hosts";
+    return unknown;
+  }
   // A single node needs nobody's consent to bootstrap a cluster.
   if (saved.accepted || (*file)->nodes.size() > 1) return ReportedTopology{*file};
   const auto address = listen_address(**file, (*file)->nodes.front(), sources.listen);
@@ -63,7 +69,7 @@ Result<ReportedTopology> from_options(const TopologySources& sources, const Save
 /// The topology to restart from if no other node answers. Null: the options decide.
 TopologyPtr restart_point(const TopologySources& sources, const SavedState& saved) {
   if (saved.chosen || !saved.accepted) return saved.chosen;
-  if (!sources.options.join.empty()) return saved.accepted;
+  if (!sources.options.join.empty() || sources.options.initial) return saved.accepted;
   if (!saved.accepted->is_changed()) return nullptr;
   // The file is the safer start, since `accepted` may never be chosen.
   const auto file = from_file(sources);
@@ -77,7 +83,7 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
                                             const SavedState& saved) {
   const ClusterIdentity own = saved.identity(known->id);
   ReportedTopology told;
-  if (!sources.options.join.empty()) {
+  if (!sources.options.join.empty() && !sources.options.initial) {
     const auto asked = ask_for_topology(sources.security, sources.options.join, own);
     if (asked) told = *asked;
     if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
@@ -94,6 +100,7 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
   const bool has_joined_stranger = told.topology && saved.rejects(told);
   if (!told.topology || has_joined_stranger)
     told = ask_other_nodes(sources.security, **moved, sources.options.node, own);
+  if (!told.topology && sources.options.initial) told = ask_initial_hosts(sources, **moved, own);
   if (told.topology && saved.rejects(told)) told = {};
   if (has_joined_stranger) {
     if (!told.topology) return other_cluster(sources);
@@ -124,6 +131,21 @@ void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) 
                       ", and --host does not change that. To move it, run: distrikv node move " + self.name +
                       " --host " + *host +
                       ". If the cluster is down because its addresses changed, use --new-hosts");
+}
+
+void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, const TopologySources& sources) {
+  const std::string endpoints[] = {self.http, self.rpc, self.events, self.peer, self.watch};
+  for (std::size_t i = 0; i < kPortNames.size(); ++i) {
+    const std::uint16_t wanted = sources.options.ports[i];
+    if (wanted == 0 || wanted == parse_endpoint(endpoints[i])->port) continue;
+    sources.listen.warn(std::string("ignoring --") + kPortNames[i] + "-port: the topology gives node " +
+                        self.name + " the endpoint " + endpoints[i] +
+                        ". To change it, see distrikv node move --help");
+  }
+  if (!sources.options.cluster_name.empty() && sources.options.cluster_name != topology.name) {
+    sources.listen.warn("ignoring --cluster-name " + sources.options.cluster_name +
+                        ": the data folder belongs to the cluster " + topology.name);
+  }
 }
 
 }  // namespace
@@ -160,6 +182,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   }
   if (first.is_removed) return first;
   warn_of_ignored_host(*self, sources);
+  warn_of_ignored_options(topology, *self, sources);
   const auto address = listen_address(topology, *self, sources.listen);
   if (!address) return address.error();
   first.address = *address;

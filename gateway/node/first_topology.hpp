@@ -1,5 +1,5 @@
 // The topology that a node begins with: what its data folder remembers of the cluster, what another node
-// says, or the topology file.
+// says, the topology file, or --initial-hosts.
 #pragma once
 
 #include <functional>
@@ -31,8 +31,8 @@ struct FirstTopology {
   ClusterIdentity identity{};
 };
 
-/// Writes nothing to disk. Errors: bad_request, unavailable (nobody answers), in_use (an address, or the
-/// folder belongs to another cluster), corrupt, and those of the file.
+/// Writes nothing to disk but DataFolder::kSeenClusterFile. Errors: bad_request, unavailable (nobody
+/// answers), in_use (an address, or the folder belongs to another cluster), corrupt, and those of the file.
 Result<FirstTopology> first_topology(const TopologySources& sources);
 
 }  // namespace dkv

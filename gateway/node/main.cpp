@@ -18,6 +18,7 @@
 #include "gateway/node/node.hpp"
 #include "gateway/node/one_node_store.hpp"
 #include "gateway/node/options.hpp"
+#include "gateway/node/own_host.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/unreadable_page.hpp"
 #include "gateway/node/zone_announcer.hpp"
@@ -66,7 +67,7 @@ int end_as_removed() {
   for (const char* state : {"READY=1\n", "STOPPING=1\n"}) notify_systemd(state, "removed from the cluster");
   log_line(LogLevel::info,
            "the cluster has removed this node; exiting. To add it again, start it with an empty data folder, "
-           "--join and --host");
+           "--join and --host, or --initial-hosts");
   return kClean;
 }
 
@@ -110,9 +111,9 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
   }
 }
 
-/// The search can take 30 s. It writes nothing, so a stop signal ends the process at once.
-Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecurity& security,
-                                    ReportedTopology discovered) {
+/// For a search that may take long and leaves nothing half written: a stop signal ends the process at once.
+template <class Search>
+auto interruptibly(const Search& search) {
   sigset_t stops;
   sigemptyset(&stops);
   for (const int number : {SIGTERM, SIGINT}) {
@@ -120,14 +121,23 @@ Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecu
     signal(number, [](int) { _exit(kClean); });
   }
   pthread_sigmask(SIG_UNBLOCK, &stops, nullptr);
-  const auto warn = [](const std::string& text) { log_line(LogLevel::warning, text); };
-  auto first = first_topology({.security = security,
-                               .options = options,
-                               .say = [](const std::string& text) { log_line(LogLevel::info, text); },
-                               .discovered = std::move(discovered),
-                               .listen = {options.listen, options.host, warn}});
+  auto found = search();
   pthread_sigmask(SIG_BLOCK, &stops, nullptr);
-  return first;
+  return found;
+}
+
+void log_warning(const std::string& text) { log_line(LogLevel::warning, text); }
+
+Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecurity& security,
+                                    const ReportedTopology& discovered) {
+  return interruptibly([&] {
+    return first_topology(
+        {.security = security,
+         .options = options,
+         .say = [](const std::string& text) { log_line(LogLevel::info, text); },
+         .discovered = discovered,
+         .listen = {options.listen, options.host, log_warning, options.initial.has_value()}});
+  });
 }
 
 SecurityMode security_mode(const std::string& name) {
@@ -141,7 +151,21 @@ int fail(const Error& error, int code) {
   return code;
 }
 
+/// Names the option for a port that is in use, unless a file or a running cluster has decided the ports.
+Error with_port_option(Error error, const DaemonOptions& options, const Topology& topology) {
+  if (error.code != Errc::in_use || !options.topology.empty() || topology.is_changed() ||
+      topology.nodes.size() > 1)
+    return error;
+  for (const std::string port : kPortNames) {
+    if (error.message.find("(" + port + "): ") != std::string::npos)
+      error.message += " with --" + port + "-port";
+  }
+  return error;
+}
+
 Result<void> choose_node_name(DaemonOptions& options) {
+  if (options.initial && !DataFolder::is_taken(options.data))
+    return interruptibly([&] { return choose_own_host(options, log_warning); });
   if (!options.node.empty()) return {};
   if (DataFolder::is_taken(options.data)) {
     const auto owner = DataFolder::owner(options.data);
@@ -184,7 +208,8 @@ int run(DaemonOptions& options) {
     Node::Failure failure;
     const auto node =
         Node::start({*security, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
-    if (node == nullptr) return fail(failure.error, exit_code(failure));
+    if (node == nullptr)
+      return fail(with_port_option(failure.error, options, *first->topology), exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());
     const auto announcer =

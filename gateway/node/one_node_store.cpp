@@ -1,16 +1,15 @@
 #include "gateway/node/one_node_store.hpp"
 
-#include <array>
-#include <climits>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unistd.h>
 #include <utility>
 #include <xxhash.h>
 
 #include "gateway/node/data_folder.hpp"
+#include "gateway/node/own_host.hpp"
+#include "topology/generate.hpp"
 #include "topology/toml.hpp"
 
 namespace dkv {
@@ -21,11 +20,9 @@ constexpr std::string_view kOneNodeStorePrefix = "store-";
 /// The name determines the cluster id, so separate stores need different names. It is not random, so that an
 /// interrupted first start can be repeated, and a wiped first node can be called back by its cluster.
 std::string new_store_name(const std::string& data) {
-  std::array<char, HOST_NAME_MAX + 1> machine{};
-  gethostname(machine.data(), machine.size() - 1);
   std::error_code ignored;
   const auto folder = (std::filesystem::absolute(data, ignored) / "").lexically_normal();
-  const std::string place = machine.data() + folder.string();
+  const std::string place = machine_name() + folder.string();
   return std::string(kOneNodeStorePrefix) + std::to_string(XXH32(place.data(), place.size(), 0));
 }
 
@@ -44,7 +41,7 @@ Result<TopologyPtr> one_node_store(const TopologySources& sources, const Topolog
   const std::string text =
       "[cluster]\n" + toml_assignment("name", name) +  //
       "[[node]]\n" + toml_assignment("name", sources.options.node) + toml_assignment("host", host) +
-      toml_assignment("clients", sources.options.clients) +  //
+      toml_assignment("clients", sources.options.clients) + port_lines(sources.options.ports) +  //
       "[[shard]]\n" + toml_assignment("name", "main") + toml_assignment("primary", sources.options.node);
   auto topology = parse_topology(text, "one-node store");
   if (!topology) return topology.error();

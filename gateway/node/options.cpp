@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <set>
 
 #include "gateway/help_formatter.hpp"
 #include "gateway/node/addresses.hpp"
@@ -12,6 +13,7 @@
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"
 #include "topology/access/keys.hpp"
+#include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/zones.hpp"
 
@@ -177,6 +179,73 @@ void add_address_options(CLI::App& app, DaemonOptions& options) {
       ->delimiter(',');
 }
 
+void add_port_options(CLI::App& app, ServicePorts& ports) {
+  constexpr const char* kUses[] = {"HTTP clients", "The CLI and the client libraries", "Replication",
+                                   "Coordination between nodes", "Watches of the client libraries"};
+  const auto defaults = node_addresses("localhost");
+  for (std::size_t i = 0; i < ports.size(); ++i) {
+    app.add_option(std::string("--") + kPortNames[i] + "-port", ports[i], kUses[i])
+        ->check(CLI::Range(1, int{UINT16_MAX}))
+        ->option_text("PORT=" + std::to_string(parse_endpoint((*defaults)[i])->port))
+        ->group("Ports of a one-node store, of --initial-hosts, or of a new node with --join");
+  }
+}
+
+/// What the --initial options say, before they are checked together.
+struct InitialInput {
+  std::vector<std::string> hosts;
+  std::uint32_t shards = 0;  // 0: one per host
+  std::uint32_t min_in_sync = 1;
+};
+
+void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& input) {
+  const std::string group = "A cluster whose nodes all have the same options";
+  auto* const hosts =
+      app.add_option("--initial-hosts", input.hosts,
+                     "Comma-separated hosts that form the cluster at their first start. Other nodes join it")
+          ->option_text("HOST")
+          ->delimiter(',')
+          ->excludes("--topology")
+          ->group(group);
+  app.add_option("--initial-shards", input.shards, "Shards of the new cluster (default: one per host)")
+      ->check(CLI::Range(1, static_cast<int>(kMaxShards)))
+      ->option_text("N")
+      ->needs(hosts)
+      ->group(group);
+  app.add_option("--initial-min-in-sync", input.min_in_sync, "Copies that must be in sync for a write")
+      ->option_text("N=1")
+      ->needs(hosts)
+      ->group(group);
+  app.add_option("--cluster-name", options.cluster_name,
+                 "Name of the new cluster (default: cluster). If set, an empty node joins no other")
+      ->option_text("NAME")
+      ->needs(hosts)
+      ->group(group);
+}
+
+void check_ports(const ServicePorts& ports) {
+  const auto endpoints = node_addresses("localhost", {}, ports);
+  std::set<std::string> seen;
+  for (const std::string& endpoint : *endpoints) {
+    if (!seen.insert(endpoint).second)
+      throw CLI::ValidationError("port " + std::to_string(parse_endpoint(endpoint)->port) +
+                                 " would be used twice; a node needs five different ports");
+  }
+}
+
+void choose_initial_cluster(const InitialInput& input, DaemonOptions& options) {
+  if (input.hosts.empty()) return;
+  auto initial = options_for_hosts(input.hosts);
+  if (!initial) throw CLI::ValidationError("--initial-hosts", initial.error().message);
+  if (input.shards != 0) initial->shards = input.shards;
+  if (!options.cluster_name.empty()) initial->name = options.cluster_name;
+  initial->min_in_sync = input.min_in_sync;
+  initial->ports = options.ports;
+  if (const auto valid = generate_toml(*initial); !valid)
+    throw CLI::ValidationError("the cluster of --initial-hosts", valid.error().message);
+  options.initial = std::move(*initial);
+}
+
 /// Each option here can also come from the environment or the configuration file.
 void add_options(CLI::App& app, DaemonOptions& options) {
   add_settings(app, options.warnings);
@@ -193,7 +262,8 @@ void add_options(CLI::App& app, DaemonOptions& options) {
   app.add_option("--host", options.host,
                  "Address or host name of a one-node store (default: 127.0.0.1). With --join: add this node "
                  "to the cluster "
-                 "at this address. A sole keeper listens here if it cannot use its registered address")
+                 "at this address. With --initial-hosts: this node's host (default: found from the machine's "
+                 "name). A sole keeper listens here if it cannot use its registered address")
       ->option_text("ADDRESS");
   app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
       ->option_text("HOST");
@@ -260,8 +330,13 @@ void add_options(CLI::App& app, DaemonOptions& options) {
 OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
   CLI::App app("Run one node of a distri-kv cluster", "distrikvd");
   add_options(app, options);
+  InitialInput initial;
+  add_initial_options(app, options, initial);
+  add_port_options(app, options.ports);
   try {
     app.parse(argc, argv);
+    check_ports(options.ports);
+    choose_initial_cluster(initial, options);
     if (const auto wrong = contradiction(options.limits); !wrong.empty()) throw CLI::ValidationError(wrong);
     options.limits.retains_idle_log = app.count("--log-retain") > 0;
     choose_memory(app, options.memory, options.limits.copy);

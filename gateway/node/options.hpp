@@ -1,6 +1,7 @@
 // The options of distrikvd. gateway/docs/configuration.md describes them.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,12 +9,16 @@
 #include "actors/runtime/slow_log.hpp"
 #include "gateway/node/memory_shares.hpp"
 #include "gateway/node/new_hosts.hpp"
+#include "topology/generate.hpp"
 
 namespace dkv {
 
 struct DaemonOptions {
   std::string topology;
   std::vector<std::string> join;
+  std::optional<GenerateOptions> initial;  // the cluster that --initial-hosts forms, without zones
+  std::string cluster_name;                // empty: any
+  ServicePorts ports{};
   std::string host;
   std::string clients;
   std::string listen;
