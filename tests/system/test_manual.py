@@ -131,7 +131,8 @@ class Releases(SystemTest):
         version = self.rows[0][0]
         for file, text in (("CMakeLists.txt", f"project(distrikv VERSION {version} "), ("README.md", f"Version {version} "),
                            ("gateway/python/pyproject.toml", f'version = "{version}"'), ("CHANGELOG.md", f"## {version}"),
-                           ("gateway/typescript/package.json", f'"version": "{version}"')):
+                           ("gateway/typescript/package.json", f'"version": "{version}"'),
+                           ("scripts/helm/Chart.yaml", f'version: {version}\nappVersion: "{version}"')):
             self.assertTrue(text in (ROOT / file).read_text(encoding="utf-8"), f"{file} lacks {text!r}")
 
     def test_help_texts_tell_the_releases_apart(self) -> None:
