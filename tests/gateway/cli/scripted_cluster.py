@@ -109,6 +109,8 @@ class Cluster:
         if type_ == STATUS:
             self.on_status(name)
             return STATUS, self.status(name, with_disk=body[2:] == [True])
+        if type_ != CONTROL:
+            return ERROR, [BAD_REQUEST, "unknown request type"]  # as an older release answers
         self.controls.append((name, *body))
         return self.on_control(name, body[0], body[2])
 
