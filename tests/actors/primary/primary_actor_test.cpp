@@ -405,6 +405,7 @@ TEST_F(SmallShard, CheckpointsOnlyWhatIsCommitted) {
   std::vector<Position> appended;
   for (int i = 0; i < 8; ++i) {
     ask(put("key-" + std::to_string(i), std::string(300, 'x')));
+    world_.pass(CommitQueue::kMaxHoldTime);
     appended.push_back(world_.said<AppendFrame>().last);
   }
   EXPECT_FALSE(world_.has_said<WriteCheckpoint>());
