@@ -132,12 +132,18 @@ struct SeparateCaller {
   Clock::time_point start{};
 };
 
-/// A client for each caller, which has fetched the topology.
+/// A client for each caller, which has fetched the topology and connected to the primaries.
 Result<std::vector<SeparateCaller>> connect_callers(const Load& load) {
+  constexpr std::size_t kKeysForEveryShard = 64;
+  Feed reads(load.space, Mix::gets, kKeysForEveryShard, 1);
   std::vector<SeparateCaller> callers;
   while (callers.size() < load.callers) {
     callers.push_back({Client(options_for(load.endpoint, load.ack, load.exactly_once))});
-    if (const auto topology = callers.back().client.topology(); !topology) return topology.error();
+    Client& client = callers.back().client;
+    const auto topology = client.topology();
+    if (!topology) return topology.error();
+    if ((*topology)->nodes.size() == 1) continue;
+    if (const auto done = client.wait(client.submit(reads.random())); !done) return done.error();
   }
   return callers;
 }
