@@ -8,6 +8,7 @@ import secrets
 import ssl
 import subprocess
 import threading
+import time
 
 from nodes import ROOT, eventually
 
@@ -17,6 +18,7 @@ PORT = 6443
 CONTROLLERS = ("statefulset,job,cronjob,disruption,endpointslice,garbagecollector,serviceaccount,"
                "persistentvolume-binder,pvc-protection")
 START_SECONDS = 120
+IDLE_SECONDS = 30  # well before the API server closes a connection
 
 
 class ControlPlane(contextlib.ExitStack):
@@ -72,6 +74,9 @@ class ControlPlane(contextlib.ExitStack):
             self._local.connection = http.client.HTTPSConnection(
                 "127.0.0.1", PORT, timeout=30, context=ssl.create_default_context(cafile=self._certificate))
             self.callback(self._local.connection.close)
+        elif time.monotonic() - self._local.used_at > IDLE_SECONDS:
+            self._local.connection.close()  # the request reopens it
+        self._local.used_at = time.monotonic()
         kind = "application/strategic-merge-patch+json" if method == "PATCH" else "application/json"
         try:
             self._local.connection.request(method, path, body and json.dumps(body),

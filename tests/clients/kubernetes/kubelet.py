@@ -81,6 +81,7 @@ class Pod:
         self.sandbox = Sandbox(self.folder, next(kubelet.numbers), host, namespace)
         self.deleted = threading.Event()
         self.exit_codes = []
+        self.pre_stop_exit_code = None
         self._reported = None
 
     def _goes_on(self, after_seconds=POLL_SECONDS):
@@ -133,7 +134,7 @@ class Pod:
         if self.sandbox.is_running() and not self._kubelet.closing.is_set():
             self._report("Running", False)
             if hook := self._container.get("lifecycle", {}).get("preStop"):
-                assert self.sandbox.execute(hook["exec"]["command"]).wait() == 0 or not self.sandbox.is_running(), "preStop failed"
+                self.pre_stop_exit_code = self.sandbox.execute(hook["exec"]["command"]).wait()
             self.sandbox.signal(signal.SIGTERM)
         while self.sandbox.is_running() and time.monotonic() < deadline and not self._kubelet.closing.wait(0.05):
             pass

@@ -95,6 +95,7 @@ class ReleaseTest(ShellTest):
             self.skipTest("pods run as another user, which needs root")
         super().setUp()
         self.kubelet = kubelet()
+        self.kubelet.failures.clear()
         self.addCleanup(self.remove_pods)
         with (self.home / "values.yaml").open("a") as values:
             values.write("minReadySeconds: 1\nshutdownDelaySeconds: 1\n")

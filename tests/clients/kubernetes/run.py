@@ -142,7 +142,7 @@ class Operations(ReleaseTest):
         old = self.pods().values()
         with self.counting():
             self.shell(*manual("Upgrade"))
-        self.assertEqual([pod.exit_codes for pod in old], [[0], [0], [0]])
+        self.assertEqual([(pod.pre_stop_exit_code, pod.exit_codes) for pod in old], 3 * [(0, [0])])
         self.assertEqual({self.manifests()[pod.name]["spec"]["containers"][0]["image"] for pod in old}, {"registry.example.org/distrikv:2"})
         self.assert_intact()
 

@@ -15,9 +15,9 @@ DOCKERFILE = (nodes.ROOT / "scripts/docker/Dockerfile").read_text()
 IMAGE_PATH = "/image:/usr/sbin:/usr/bin:/sbin:/bin"
 IMAGE_ENVIRONMENT = dict(pair.split("=") for pair in re.search(r"(?m)^ENV (.*)", DOCKERFILE)[1].split())
 ENTRYPOINT = json.loads(re.search(r"(?m)^ENTRYPOINT (.*)", DOCKERFILE)[1])
-# The first line prints the process's id outside its namespace.
+# OUTER_PID is the process's id outside its namespace. It is printed once the root is complete.
 MAKE_ROOT = """
-read -r pid _ </proc/self/stat; echo "$pid"; exec >&2
+read -r OUTER_PID _ </proc/self/stat; export OUTER_PID
 mount -t tmpfs -o mode=755 root root; cd root
 mkdir proc dev etc tmp
 for top in usr bin sbin lib lib64; do
@@ -66,14 +66,15 @@ class Sandbox:
             script += shlex.join(["mount", "--mkdir", "--bind", "-o", "ro" if read_only else "rw", str(source), f".{target}"]) + "\n"
         if security.get("readOnlyRootFilesystem"):
             script += "mount -o remount,bind,ro .\n"
+        script += shlex.join(["exec", "chroot", ".", "sh", "-c", 'echo "$OUTER_PID"; exec "$@" >&2', "sh", *confine, *command])
         with (self.folder / "log").open("a") as log:
-            self.process = subprocess.Popen([*self._enter, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec",
-                                             script + shlex.join(["exec", "chroot", ".", *confine, *command])],
-                                            cwd=self.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-        with self.process.stdout as started:
+            process = subprocess.Popen([*self._enter, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", script],
+                                       cwd=self.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+        with process.stdout as started:
             self._pid = int(started.readline())
         inside = shlex.join(["nsenter", f"--target={self._pid}", "--net", "--uts", "--mount", "--pid", "--root", "--wd", *confine])
         (self.folder / "exec").write_text(f'exec {inside} "$@"\n')
+        self.process = process
 
     def execute(self, command):
         return subprocess.Popen(["sh", self.folder / "exec", *command], stdin=subprocess.DEVNULL)
