@@ -109,7 +109,8 @@ std::vector<std::string> Observer::answering_endpoints(const ClusterView& view) 
   const std::vector<NodeInfo> addresses = nodes_of(*view.topology);
   std::vector<std::string> endpoints;
   for (std::size_t i = 0; i < addresses.size(); ++i) {
-    if (view.answers[i].status) endpoints.push_back(addresses[i].rpc);
+    const auto& answer = view.answers[i];
+    if (answer.status) endpoints.push_back(answer.detour.empty() ? addresses[i].rpc : answer.detour);
   }
   return endpoints;
 }

@@ -135,7 +135,7 @@ bool ActorThread::wait() {
   if (watch_port_ != nullptr) awaited_.push_back(&watch_port_->awaited());
   const std::chrono::nanoseconds own = patience();
   if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
-  const std::chrono::nanoseconds hosted = hosted_->patience();
+  const std::chrono::nanoseconds hosted = own == 0ns ? own : hosted_->patience();
   return wait_for(inbox_, awaited_, hosted_->descriptor(),
                   own < 0ns || hosted < 0ns ? std::max(own, hosted) : std::min(own, hosted));
 }

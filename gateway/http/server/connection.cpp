@@ -79,9 +79,9 @@ Connection::Connection(int fd, Shared& shared)
       input_pace_(shared.limits.transfer_timeout, shared.limits.min_bytes_per_second),
       output_pace_(input_pace_) {
   ++shared_.open;
+  address_ = transport_.peer_address();
   if (shared_.access == nullptr) return;
   phase_ = Phase::opening;
-  address_ = transport_.peer_address();
   is_stranger_ = true;
   ++shared_.strangers;
   // In mode allow, a silent client may be a plain one, which may idle as on an open node.

@@ -83,7 +83,7 @@ struct Request {
   std::string_view body;
   Fields fields{};
   bool is_tls = false;
-  std::string_view address{};  // the client's; only on a secure node
+  std::string_view address{};  // the client's
   Caller caller{};             // set by Api::admit()
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
