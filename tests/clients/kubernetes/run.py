@@ -176,11 +176,14 @@ class Operations(ReleaseTest):
     def test_initial_nodes_that_all_lost_their_volumes_form_no_second_cluster(self):
         self.shell(*manual("Install"), "helm upgrade kv scripts/helm --reuse-values --set replicas=4")
         self.wait_until_well(4)
-        topology = self.distrikv("topology show")
         old = [pod for name, pod in self.pods().items() if name != "kv-3"]
         self.shell(manual("Replace a volume")[0].replace("data-kv-1", "data-kv-{0,1,2}").replace("kv-1", "kv-{0,1,2}"))
         self.wait_until_replaced(old)
-        self.assertEqual(self.distrikv("topology show --timeout 60"), topology)
+        for pod in old:
+            log = self.pods()[pod.name].folder / "log"
+            nodes.eventually(lambda: "ready:" in log.read_text(), f"{pod.name} has started")
+            self.assertIn("rejoining it", log.read_text())
+        self.assertIn("kv-3", self.distrikv("topology show --timeout 60"))
 
     def test_late_dns_delays_the_first_start_and_a_restart_of_everything_at_new_addresses(self):
         def start_without_dns(command):
