@@ -21,7 +21,7 @@ namespace {
 /// Short, because the other nodes may all be starting too.
 constexpr std::chrono::milliseconds kDiscoveryTimeout{1'000};
 /// Long enough for a busy node, because a missing answer can hide a cluster.
-constexpr std::chrono::milliseconds kSurveyTimeout{2'000};
+constexpr std::chrono::milliseconds kAskEachTimeout{2'000};
 /// Longer than a node works on a command before it answers.
 constexpr std::chrono::milliseconds kAddTimeout{5'000};
 constexpr std::chrono::seconds kJoinTimeout{30};
@@ -133,7 +133,7 @@ std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,
   asked.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints)
     asked.push_back(
-        std::async(std::launch::async, topology_at, std::cref(security), endpoint, kSurveyTimeout));
+        std::async(std::launch::async, topology_at, std::cref(security), endpoint, kAskEachTimeout));
   std::vector<TopologyAnswer> answers;
   answers.reserve(endpoints.size());
   for (std::size_t i = 0; i < endpoints.size(); ++i) answers.push_back({endpoints[i], asked[i].get()});

@@ -99,6 +99,8 @@ TEST_F(HostileNetwork, SigtermEndsANodeWithOpenConnections) {
   }
   EXPECT_EQ(cluster_.stop("delhi"), 0);
   ASSERT_TRUE(cluster_.start_and_wait({"delhi"}));
+  ASSERT_TRUE(eventually(kReadyTimeout, [&] { return cluster_.wait_for_primary("delhi") == "delhi"; }));
+  ASSERT_TRUE(cluster_.wait_until_ready(kCity));
   expect_serving();
 }
 

@@ -72,6 +72,8 @@ FailoverResult Life::go() {
     world_.set_clock_drift(kDriftBoundPpm);
     for (const NodeInfo& node : topology_->nodes) set_system_clock(node.id);
     world_.at(world_.now() + kCalmBefore, [this] { set_clocks(); });
+  } else {
+    world_.never_cut_checkpoints();
   }
   if (options_.slow_reads) world_.slow_reads(2ms);
   world_.start_all();

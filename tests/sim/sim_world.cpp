@@ -221,7 +221,7 @@ OpenStorage SimWorld::storage_of(NodeId id) {
 MemberStorage SimWorld::open_folder(Folder& folder) {
   if (!folder.store || (folder.platter.files.empty() && folder.store->reached() != Position{})) {
     folder = {
-        {}, std::make_shared<SimStore>(random_, watch_, store_record_cost_, read_costs_), random_.next() | 1};
+        {}, std::make_shared<SimStore>(random_, watch_, checkpoint_faults_, read_costs_), random_.next() | 1};
   }
   return {std::make_unique<SimDisk>(folder.platter, watch_, random_), folder.store, folder.incarnation, {}};
 }

@@ -103,7 +103,8 @@ class SimWorld {
   /// Until its next start, syncs of its keeper fail.
   void break_keeper_disk(NodeId node) { nodes_.at(node).folders[ShardId{}].platter.sync_fails = true; }
   /// What a checkpoint takes for each of its records, from now on.
-  void slow_stores(Duration record_cost) { store_record_cost_ = record_cost; }
+  void slow_stores(Duration record_cost) { checkpoint_faults_.record_cost = record_cost; }
+  void never_cut_checkpoints() { checkpoint_faults_.cut_per_million = 0; }
   /// From now on the stores are not cached, and a load takes about this long. Zero ends that.
   void slow_reads(Duration usual) { read_costs_.usual = usual; }
   const ReadCosts& read_costs() const { return read_costs_; }
@@ -284,7 +285,7 @@ class SimWorld {
   std::map<std::pair<NodeId, NodeId>, Duration> delays_;
   TimePoint now_{};
   Stopwatch watch_;
-  Duration store_record_cost_{};
+  CheckpointFaults checkpoint_faults_;
   ReadCosts read_costs_;
   std::map<NodeId, Node> nodes_;
   std::map<std::pair<Address, NodeId>, Subscription> subscriptions_;

@@ -24,12 +24,17 @@ struct StoreDamage {
   bool covers(std::string_view key) const { return key >= from && key < to; }
 };
 
+struct CheckpointFaults {
+  Duration record_cost{};
+  std::uint64_t cut_per_million = 200'000;
+};
+
 class SimStore : public MemoryStore {
  public:
-  SimStore(Random& random, Stopwatch& watch, const Duration& record_cost, ReadCosts& read_costs)
+  SimStore(Random& random, Stopwatch& watch, const CheckpointFaults& faults, ReadCosts& read_costs)
       : random_(random),
         watch_(watch),
-        record_cost_(record_cost),
+        faults_(faults),
         read_costs_(read_costs),
         cache_(std::make_shared<SimPageCache>(random, watch, read_costs)) {}
 
@@ -95,13 +100,13 @@ class SimStore : public MemoryStore {
   Position reached() const override { return std::max(reached_, applied()); }
 
   Result<void> write(const Memtable& memtable, Position applied) override {
-    watch_.spent += record_cost_ * static_cast<std::int64_t>(memtable.size());
+    watch_.spent += faults_.record_cost * static_cast<std::int64_t>(memtable.size());
     if (damage_) {
       const auto at = memtable.seek(damage_->from);
       if (!at.at_end() && damage_->covers(at.key())) return damage_error();
     }
     // A full disk would make a damaged primary trim the log that its replicas need.
-    if (damage_ || !random_.chance(200'000)) return MemoryStore::write(memtable, applied);
+    if (damage_ || !random_.chance(faults_.cut_per_million)) return MemoryStore::write(memtable, applied);
     Memtable part;
     std::uint64_t left = random_.below(memtable.size() + 1);
     for (auto at = memtable.seek(); left > 0 && !at.at_end(); at.next(), --left)
@@ -121,7 +126,7 @@ class SimStore : public MemoryStore {
 
   /// Of what it holds now, an import that is under way included.
   std::shared_ptr<SimStore> copy() {
-    auto made = std::make_shared<SimStore>(random_, watch_, record_cost_, read_costs_);
+    auto made = std::make_shared<SimStore>(random_, watch_, faults_, read_costs_);
     const auto progress = importing();
     auto filled = made->MemoryStore::begin_import(applied());
     if (!progress || progress->begun) {
@@ -170,7 +175,7 @@ class SimStore : public MemoryStore {
 
   Random& random_;
   Stopwatch& watch_;
-  const Duration& record_cost_;
+  const CheckpointFaults& faults_;
   ReadCosts& read_costs_;
   std::shared_ptr<SimPageCache> cache_;
   Position reached_;

@@ -37,4 +37,4 @@ class HttpFloodTest(SystemTest):
                         key.data[0] -= 500
                         key.fileobj.sendall(REQUESTS)
         self.assertEqual(cluster.http("b", "GET", "/v1/topology").json(), before)
-        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"w").status, 204)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"w").status, 200)

@@ -204,9 +204,12 @@ class LockCommand(unittest.TestCase):
                 return expected.encode() in shown
             os.write(screen, keys.encode())
             eventually(is_shown, f"the terminal shows {expected!r} after {keys!r}")
-        words = shlex.join(self.words('while read -r n; do echo "got $((n + 1))"; done'))
+        pid_file = self.nodes.folder / "reader.pid"
+        words = shlex.join(self.words(f'echo $$ >{pid_file}; while read -r n; do echo "got $((n + 1))"; done'))
         answer(f"{words}\n1\n", "got 2")
         answer("\x1a", "Stopped")  # Ctrl-Z
+        # Until it has stopped too, it can take the line that is meant for the shell.
+        eventually(lambda: ") T " in pathlib.Path(f"/proc/{int(pid_file.read_text())}/stat").read_text(), "the command has stopped")
         answer("fg\n2\n", "got 3")
         os.write(screen, b"\x03")  # Ctrl-C
         eventually(lambda: not self.record()["found"], "the lock is released")

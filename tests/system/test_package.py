@@ -154,5 +154,6 @@ class AlertRules(SystemTest):
     def test_a_node_reports_every_metric_of_the_rules(self) -> None:
         metrics = self.cluster({"s": ["a"]}, ["a"], secure=True).http("a", "GET", "/metrics").body.decode()
         used = set(re.findall(r"\bdistrikv_\w+", (ROOT / "scripts/prometheus/alerts.yml").read_text()))
-        without_samples = {"distrikv_backup_age_seconds", "distrikv_locked_keys"}  # until a backup, or a lock
+        # These need a backup, a lock, or a replica.
+        without_samples = {"distrikv_backup_age_seconds", "distrikv_locked_keys", "distrikv_replica_wait_duration_seconds_bucket"}
         self.assertEqual(used - set(re.findall(r"(?m)^\w+", metrics)), without_samples)

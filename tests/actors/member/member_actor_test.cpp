@@ -382,6 +382,7 @@ TEST_F(HandingOver, IsGivenUpWhenTheHeirLags) {
   Position reached = head();
   for (int i = 0; i < 8; ++i) EXPECT_EQ(put_now("one of what takes long"), Errc::ok);
   world_.tell(HandOver{7, {}});
+  serve_log();  // the frame that was held
   for (int i = 0; i < 51; ++i) {
     grant(kOtherFolder);
     if (i % 8 == 0) acknowledge({reached.epoch, Seq{++reached.seq.value}}, kOtherFolder);
