@@ -44,15 +44,15 @@ bool SlowLog::Kind::admit(TimePoint now) {
 }
 
 void SlowLog::add(const RequestTrace& trace, std::size_t request_bytes, std::size_t reply_bytes,
-                  TimePoint now, const std::function<ShardId(SlowRequest&)>& describe) {
+                  TimePoint now, const std::function<ShardId(SlowRequest&)>& describe, bool is_part) {
   SlowRequest request{.request_bytes = request_bytes,
                       .reply_bytes = reply_bytes,
                       .is_slow = is_slow(trace.total()),
                       .is_large = is_large(std::max(request_bytes, reply_bytes))};
   if (!request.is_slow && !request.is_large) return;
   std::unique_lock lock(mutex_);
-  if (request.is_slow) slow_requests_.count.add();
-  if (request.is_large) large_requests_.count.add();
+  if (request.is_slow && !is_part) slow_requests_.count.add();
+  if (request.is_large && !is_part) large_requests_.count.add();
   Kind& kind = request.is_large ? large_requests_ : slow_requests_;
   if (!kind.admit(now)) {
     ++omitted_;

@@ -37,9 +37,10 @@ class SlowLog {
 
   /// Counts the request if it is slow or large, and records it if the rate limit allows. `trace` is a result
   /// of attribute(). `describe` is called only then, and fills in what the port knows of the request and its
-  /// client. It returns the shard, or zero for the shard of a request's only key.
+  /// client. It returns the shard, or zero for the shard of a request's only key. `is_part`: it belongs to an
+  /// HTTP request of this node, which is counted instead.
   void add(const RequestTrace& trace, std::size_t request_bytes, std::size_t reply_bytes, TimePoint now,
-           const std::function<ShardId(SlowRequest&)>& describe);
+           const std::function<ShardId(SlowRequest&)>& describe, bool is_part = false);
 
   SlowReport report(const Measures& measures, rpc::SlowDetail detail, TimePoint now) const;
   std::uint64_t slow_count() const { return slow_requests_.count.value(); }

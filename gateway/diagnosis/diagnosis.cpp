@@ -80,8 +80,9 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
         (has_host_name ? ": " + answer.status.error().message : "") +
         ". Start it if it is down (distrikvd --node " + name + " ...), or check its log and the network." +
         (is_heard_by_others(view, *answer.node)
-             ? " Other nodes still hear from it. If it runs behind NAT, name its published rpc port with "
-               "--node, or run this command on a node."
+             ? " Other nodes have just heard from it. If it still runs, it may be too slow to answer: check "
+               "its disk and its load. If it runs behind NAT, name its published rpc port with --node, or "
+               "run this command on a node."
              : "") +
         given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;

@@ -54,7 +54,7 @@ class Networks(SystemTest):
 
         system(f"ip route add unreachable {cluster.hosts['b']}")
         report = cluster.cli("status", "--timeout", "1", through=["a"]).stdout
-        self.assertRegex(report, "! b is unreachable .* Other nodes still hear from it")
+        self.assertRegex(report, "! b is unreachable .* Other nodes have just heard from it")
 
     def test_nodes_with_only_ipv6_form_a_cluster_despite_listen_0_0_0_0(self) -> None:
         cluster = self.machines("a", "b", named=True)

@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import re
+import socket
 import subprocess
 import unittest
 
@@ -91,6 +92,18 @@ class Slow(SystemTest):
             self.assertNotIn("cart/", hidden)
         self.assertEqual(cluster.cli("slow", credentials=shop).returncode, 2)
         self.assertEqual(cluster.http("a", "GET", "/v1/slow", credentials=shop).status, 403)
+
+    def test_a_refused_body_is_recorded_and_every_key_is_visible(self):
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        for key in "-", "%20":
+            self.assertEqual(cluster.http("a", "PUT", f"/v1/kv/{key}", HUGE).status, 201)
+        with socket.create_connection((cluster.hosts["a"], 8080)) as connection:
+            connection.sendall(b"PUT /v1/kv/k HTTP/1.1\r\nHost: a\r\nContent-Length: 1073741824\r\n\r\n")
+            self.assertIn(b" 413 ", connection.recv(100))
+        table = self.succeeds(cluster.cli("slow"))
+        self.assertRegex(table, r"http request +too_large +- +127\.\S+ +1\.0 GiB")
+        self.assertIn("$'-'", table)
+        self.assertIn("$' '", table)
 
     def test_a_request_is_not_slow_for_the_time_that_it_asked_to_wait(self):
         cluster = self.cluster({"s": ["a"]}, ["a"], start=False)

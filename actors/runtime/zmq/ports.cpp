@@ -110,7 +110,7 @@ void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
   if (!is_large && !log.is_slow(trace.total())) return;
   if (!is_rpc) reply.reply.trace = std::make_shared<const RequestTrace>(trace);
   if (origin.connection.empty()) return;
-  log.add(trace, origin.summary.bytes, value_bytes_of(reply.reply), now, [&](SlowRequest& request) {
+  const auto describe = [&](SlowRequest& request) {
     request.api = is_rpc ? "rpc" : "internal";
     request.operation = label_of(origin.asked);
     request.operations = origin.summary.operations;
@@ -121,7 +121,8 @@ void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
       request.client = client->address;
     }
     return origin.summary.shard;
-  });
+  };
+  log.add(trace, origin.summary.bytes, value_bytes_of(reply.reply), now, describe, !is_rpc);
 }
 
 std::string Ports::top_report(rpc::TopDetail detail) const {

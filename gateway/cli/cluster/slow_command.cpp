@@ -15,7 +15,7 @@ namespace dkv::cli {
 
 namespace {
 
-Cell text_cell(const std::string& text) { return {text.empty() ? "-" : printable(text)}; }
+Cell text_cell(const std::string& text) { return {printable_field(text)}; }
 
 std::vector<Cell> slow_row(const std::string& node, const SlowRequest& request, std::uint64_t now_ms) {
   const std::string count = request.operations > 1 ? " x" + std::to_string(request.operations) : "";

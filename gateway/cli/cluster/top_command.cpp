@@ -35,7 +35,7 @@ void add_load_row(Table& table, const Load& load, const std::vector<std::string>
                         {format_size(load.read_bytes / ClusterTraffic::kRateSeconds)},
                         {format_size(load.written_bytes / ClusterTraffic::kRateSeconds)},
                         {format_size(load.largest_value)}};
-  for (const std::string& text : subjects) row.push_back({text.empty() ? "-" : printable(text)});
+  for (const std::string& text : subjects) row.push_back({printable_field(text)});
   table.add(std::move(row));
 }
 

@@ -6,16 +6,31 @@
 
 namespace dkv::cli {
 
-std::string printable(std::string_view bytes) {
-  constexpr std::string_view kOpens = "$'";
-  const bool is_plain = std::all_of(bytes.begin(), bytes.end(), [](char c) { return c >= ' ' && c <= '~'; });
-  if (!bytes.starts_with(kOpens) && (is_plain || escape_controls(bytes) == bytes)) return std::string(bytes);
+namespace {
+
+constexpr std::string_view kQuoteOpens = "$'";
+
+std::string bash_quoted(std::string_view bytes) {
   std::string quoted;
   for (const char byte : bytes) {
     if (byte == '\\' || byte == '\'') quoted += '\\';
     quoted += byte;
   }
-  return std::string(kOpens) + escape_controls(quoted) + '\'';
+  return std::string(kQuoteOpens) + escape_controls(quoted) + '\'';
+}
+
+}  // namespace
+
+std::string printable(std::string_view bytes) {
+  const bool is_plain = std::all_of(bytes.begin(), bytes.end(), [](char c) { return c >= ' ' && c <= '~'; });
+  if (!bytes.starts_with(kQuoteOpens) && (is_plain || escape_controls(bytes) == bytes))
+    return std::string(bytes);
+  return bash_quoted(bytes);
+}
+
+std::string printable_field(std::string_view bytes) {
+  if (bytes.empty()) return "-";
+  return bytes == "-" || bytes.front() == ' ' || bytes.back() == ' ' ? bash_quoted(bytes) : printable(bytes);
 }
 
 }  // namespace dkv::cli

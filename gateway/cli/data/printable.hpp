@@ -11,4 +11,7 @@ namespace dkv::cli {
 /// line break and no tab, and can be pasted into a shell.
 std::string printable(std::string_view bytes);
 
+/// For a column of a table: "-" if there are no bytes. It also quotes a real "-", and a space at either end.
+std::string printable_field(std::string_view bytes);
+
 }  // namespace dkv::cli

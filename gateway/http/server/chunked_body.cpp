@@ -66,7 +66,8 @@ std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
   const auto [at, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
   if (digits.empty() || at != digits.data() + digits.size())
     return bad_chunk("a chunk's size must be a hex number");
-  if (error != std::errc() || left_ > limits_.body_bytes - body_.size()) return too_large_body(limits_);
+  if (error != std::errc() || left_ > limits_.body_bytes - body_.size())
+    return too_large_body(limits_, left_);
   part_ = left_ == 0 ? Part::trailer : Part::data;
   return std::nullopt;
 }

@@ -333,7 +333,7 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
 /// Answers the request whose reply has come.
 void Connection::finish(Responder& responder) {
   if (shared_.slow_log != nullptr)
-    note_if_slow(*shared_.slow_log, pending_, question_.get(), batch_.get(), *reply_, transport_);
+    note_if_slow(*shared_.slow_log, pending_, question_.get(), batch_.get(), *reply_, address_);
   auto outcome = batch_ ? responder.finish(*batch_, *reply_, connection_header(), output_)
                         : responder.finish(*question_, *reply_, connection_header(), output_);
   large_body_ = std::move(outcome.body);
@@ -370,6 +370,8 @@ void Connection::begin_stream() {
 }
 
 void Connection::refuse(Responder& responder, const Refusal& refusal) {
+  if (shared_.slow_log != nullptr && refusal.body_bytes != 0)
+    note_too_large(*shared_.slow_log, refusal.body_bytes, address_);
   // The head may be malformed or incomplete, so look at its bytes.
   const std::string_view head = chunked_ ? std::string_view(chunked_->head) : input_.view();
   responder.refuse(refusal, head.starts_with("HEAD ") || head.starts_with("\r\nHEAD "), output_);

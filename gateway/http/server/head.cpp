@@ -225,7 +225,7 @@ std::optional<Refusal> HeadParser::content_length(std::string_view value) {
   }
   const auto parsed = std::from_chars(value.data(), value.data() + value.size(), head_.content_length);
   if (parsed.ec != std::errc() || head_.content_length > limits_.body_bytes) {
-    return too_large_body(limits_);
+    return too_large_body(limits_, head_.content_length);
   }
   return std::nullopt;
 }
@@ -250,9 +250,10 @@ bool same_name(std::string_view a, std::string_view b) {
                     [](char x, char y) { return lower(x) == lower(y); });
 }
 
-Refusal too_large_body(const HeadLimits& limits) {
+Refusal too_large_body(const HeadLimits& limits, std::size_t bytes) {
   return {413, "too_large",
-          "the body is too large: at most " + std::to_string(limits.body_bytes) + " bytes are allowed"};
+          "the body is too large: at most " + std::to_string(limits.body_bytes) + " bytes are allowed",
+          std::max(bytes, limits.body_bytes + 1)};
 }
 
 std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_view bytes) {

@@ -97,10 +97,11 @@ struct Refusal {
   int status = 400;
   std::string code;  // as in the JSON error body
   std::string message;
+  std::size_t body_bytes = 0;  // of a body that is too large, as far as its size is known
 };
 
-/// Of a body beyond its limit.
-Refusal too_large_body(const HeadLimits& limits);
+/// Of a body beyond its limit. `bytes` is the size that the request has announced.
+Refusal too_large_body(const HeadLimits& limits, std::size_t bytes);
 
 /// Finds the end of a head as bytes arrive, and refuses one over its limits at once, not at its end.
 class HeadScanner {

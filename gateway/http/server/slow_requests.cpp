@@ -9,7 +9,7 @@
 namespace dkv::http {
 
 void note_if_slow(SlowLog& log, const PendingRequest& pending, const KeyRequest* question,
-                  const BatchRequest* batch, const rpc::Reply& reply, const Transport& transport) {
+                  const BatchRequest* batch, const rpc::Reply& reply, const std::string& client) {
   const std::size_t reply_bytes = value_bytes_of(reply);
   const bool is_untraced = pending.is_forwarded || std::holds_alternative<Error>(reply.body);
   if (!reply.trace && !is_untraced && !log.is_large(std::max(pending.body_bytes, reply_bytes))) return;
@@ -24,7 +24,7 @@ void note_if_slow(SlowLog& log, const PendingRequest& pending, const KeyRequest*
   log.add(trace, pending.body_bytes, reply_bytes, runtime::boot_now(), [&](SlowRequest& request) {
     request.api = "http";
     request.outcome = outcome_of(reply);
-    request.client = transport.peer_address();
+    request.client = client;
     if (pending.caller) request.user = pending.caller->name;
     if (batch != nullptr) {
       request.operation = "batch";
@@ -35,6 +35,16 @@ void note_if_slow(SlowLog& log, const PendingRequest& pending, const KeyRequest*
       request.operations = 1;
       request.key = question->owned->key;
     }
+    return ShardId{};
+  });
+}
+
+void note_too_large(SlowLog& log, std::size_t body_bytes, const std::string& client) {
+  log.add({}, body_bytes, 0, runtime::boot_now(), [&](SlowRequest& request) {
+    request.api = "http";
+    request.operation = "request";
+    request.outcome = name_of(Errc::too_large);
+    request.client = client;
     return ShardId{};
   });
 }

@@ -2,9 +2,10 @@
 #pragma once
 
 #include <chrono>
+#include <string>
 
 #include "actors/runtime/slow_log.hpp"
-#include "gateway/http/server/transport.hpp"
+#include "messages/user.hpp"
 
 namespace dkv::http {
 
@@ -21,6 +22,9 @@ struct PendingRequest {
 
 /// One of `question` and `batch` is null. For a fast reply of the local router, it reads no clock.
 void note_if_slow(SlowLog& log, const PendingRequest& pending, const KeyRequest* question,
-                  const BatchRequest* batch, const rpc::Reply& reply, const Transport& transport);
+                  const BatchRequest* batch, const rpc::Reply& reply, const std::string& client);
+
+/// The server has refused a body before it has read the request's user and key.
+void note_too_large(SlowLog& log, std::size_t body_bytes, const std::string& client);
 
 }  // namespace dkv::http
