@@ -1,6 +1,7 @@
 // What a client asks of a key, and what it is told: the same for HTTP, rpc, C++ and Python.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -60,7 +61,8 @@ struct OperationKind {
   std::string_view http_suffix{};
 };
 
-constexpr OperationKind kind_of(OpCode code) {
+namespace detail {
+constexpr OperationKind describe(OpCode code) {
   switch (code) {  // without a default: the compiler names what is missing
     case OpCode::get:
       return {.name = "get", .writes = false, .answers_value = true, .http_method = "GET"};
@@ -92,6 +94,20 @@ constexpr OperationKind kind_of(OpCode code) {
       return {.name = "lease_check", .writes = false, .http_method = ""};
   }
   return {};
+}
+
+/// By code. The first row stands for every unknown code.
+inline constexpr auto kOperationKinds = [] {
+  std::array<OperationKind, static_cast<std::size_t>(OpCode::lease_check) + 1> kinds;
+  for (std::size_t code = 0; code < kinds.size(); ++code) kinds[code] = describe(static_cast<OpCode>(code));
+  return kinds;
+}();
+static_assert(describe(static_cast<OpCode>(kOperationKinds.size())).name.empty(), "a code has no row");
+}  // namespace detail
+
+constexpr const OperationKind& kind_of(OpCode code) {
+  const auto row = static_cast<std::size_t>(code);
+  return detail::kOperationKinds[row < detail::kOperationKinds.size() ? row : 0];
 }
 
 /// The operations on keys are numbered from 1, without gaps.

@@ -19,8 +19,9 @@ Answer answer_without_route(std::string_view method, std::string_view path) {
 
 /// Checks the key that a head names. Leaves invalid requests, and keys in forms, until the body has arrived.
 Result<void> admit_key(const AuthorizedBackend& backend, const Request& request, const Target& target) {
-  auto asked = read_key_request(request, target);
-  return asked ? backend.admit(asked->operation(), asked->once) : Result<void>();
+  KeyRequest asked;
+  if (!read_key_request(asked, request, target)) return {};
+  return backend.admit(asked.operation(), asked.once);
 }
 
 /// A browser's address bar cannot send a token. The dashboard asks for one.
@@ -88,7 +89,7 @@ KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_
   return begun;
 }
 
-Answer Api::finish(const KeyRequest& asked, rpc::Reply reply) {
+Answer Api::finish(const KeyRequest& asked, rpc::Reply&& reply) {
   if (asked.sampled) asked.sampled->finish(reply);
   Answer answer = asked.finish(keys_, std::move(reply));
   let_read(asked.page, answer);

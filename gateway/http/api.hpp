@@ -28,7 +28,7 @@ class Api {
 
   /// The two halves of a request for one key. See KeyApi.
   KeyApi::Begun begin(const Request& request, const Target& target, bool may_wait);
-  Answer finish(const KeyRequest& asked, rpc::Reply reply);
+  Answer finish(const KeyRequest& asked, rpc::Reply&& reply);
 
   /// The first half of a batch, or its refusal.
   std::variant<std::unique_ptr<BatchRequest>, Answer> begin_batch(const Request& request,

@@ -133,6 +133,8 @@ bool ActorThread::wait() {
   awaited_.clear();
   if (ports_ != nullptr) ports_->add_awaited(awaited_);
   if (watch_port_ != nullptr) awaited_.push_back(&watch_port_->awaited());
+  first_wake_ = kNever;
+  for (const Resident& one : residents_) first_wake_ = std::min(first_wake_, one.actor->wake_at());
   const std::chrono::nanoseconds own = patience();
   if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
   const std::chrono::nanoseconds hosted = own == 0ns ? own : hosted_->patience();
@@ -145,7 +147,7 @@ std::chrono::milliseconds ActorThread::patience() const {
   if (!queue_.empty()) return 0ms;
   TimePoint wake = ports_ == nullptr ? give_up_ : std::min(give_up_, ports_->tidy_at());
   if (watch_port_ != nullptr) wake = std::min(wake, watch_port_->tidy_at());
-  for (const Resident& one : residents_) wake = std::min(wake, one.actor->wake_at());
+  wake = std::min(wake, first_wake_);
   if (wake == kNever) return -1ms;
   const TimePoint now = boot_now();
   if (wake > now + kLongWait) wake += kTogether - wake.time_since_epoch() % kTogether;
@@ -153,6 +155,7 @@ std::chrono::milliseconds ActorThread::patience() const {
 }
 
 void ActorThread::run_timers() {
+  if (now_ < first_wake_) return;
   for (Resident& one : residents_) {
     if (one.actor->wake_at() <= now_) {
       handle(one, [&](Actor& actor) { actor.on_wake(now_, effects_); });
@@ -168,16 +171,19 @@ std::vector<Inbox::Order> ActorThread::gather() {
 }
 
 void ActorThread::hand_over() {
-  while (next_ < queue_.size() && next_ < kHandOversPerTurn) {
-    const std::size_t count = std::min(queue_.size() - next_, kAnnouncedMessages);
-    if (count > 1) announce_requests(std::span(queue_).subspan(next_, count));
-    for (const std::size_t end = next_ + count; next_ < end;) {
-      Envelope envelope = std::move(queue_[next_++]);
-      deliver(std::move(envelope));
+  for (std::size_t done = 0; !queue_.empty() && done < kHandOversPerTurn;) {
+    delivering_.swap(queue_);
+    std::span<Envelope> left(delivering_);
+    while (!left.empty() && done < kHandOversPerTurn) {
+      const auto group = left.first(std::min(left.size(), kAnnouncedMessages));
+      if (group.size() > 1) announce_requests(group);
+      for (Envelope& envelope : group) deliver(std::move(envelope));
+      left = left.subspan(group.size());
+      done += group.size();
     }
+    queue_.insert(queue_.begin(), std::move_iterator(left.begin()), std::move_iterator(left.end()));
+    delivering_.clear();
   }
-  queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(next_));
-  next_ = 0;
 }
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
@@ -235,7 +241,10 @@ void ActorThread::carry_out(Resident& resident) {
 
 void ActorThread::route(const Address& from, const Address& to, Message&& message) {
   if (find(to) != nullptr) {
-    queue_.push_back({from, to, std::move(message)});
+    Envelope& envelope = queue_.emplace_back();  // in place: a message is slow to move
+    envelope.from = from;
+    envelope.to = to;
+    envelope.message = std::move(message);
     return;
   }
   if (to.role == Role::client && tell_watchers(message)) return;

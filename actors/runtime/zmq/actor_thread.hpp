@@ -103,8 +103,9 @@ class ActorThread {
   HostedLoop* hosted_ = nullptr;
   std::vector<Awaited*> awaited_;
 
-  std::vector<Envelope> queue_;  // for actors of this thread; those before next_ are done
-  std::size_t next_ = 0;
+  std::vector<Envelope> queue_;       // for actors of this thread
+  std::vector<Envelope> delivering_;  // taken from queue_, so that handlers can add to that
+  TimePoint first_wake_{};            // of the residents, when this turn began
   Effects effects_;
   TimePoint now_{};
   bool is_to_stop_ = false;

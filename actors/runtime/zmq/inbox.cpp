@@ -13,17 +13,17 @@ Inbox::Inbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
 }
 
 template <class What>
-void Inbox::add(std::vector<What>& list, What what) {
+void Inbox::add(std::vector<What>& list, What&& what) {
   bool is_asleep = false;
   {
     const std::lock_guard lock(mutex_);
-    list.push_back(std::move(what));
+    list.push_back(std::forward<What>(what));
     is_asleep = std::exchange(is_asleep_, false);
   }
   if (is_asleep) static_cast<void>(::eventfd_write(bell_.get(), 1));  // it cannot be full
 }
 
-void Inbox::post(Envelope envelope) { add(waiting_, std::move(envelope)); }
+void Inbox::post(Envelope&& envelope) { add(waiting_, std::move(envelope)); }
 void Inbox::post(Order order) { add(orders_, std::move(order)); }
 
 std::vector<Inbox::Order> Inbox::take(std::vector<Envelope>& arrived) {

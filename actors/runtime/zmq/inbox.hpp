@@ -22,7 +22,7 @@ class Inbox {
   Inbox();
 
   // From any thread:
-  void post(Envelope envelope);
+  void post(Envelope&& envelope);
   /// What the thread itself is to do.
   void post(Order order);
 
@@ -37,7 +37,7 @@ class Inbox {
 
  private:
   template <class What>
-  void add(std::vector<What>& list, What what);
+  void add(std::vector<What>& list, What&& what);
 
   const Descriptor bell_;
   std::mutex mutex_;

@@ -30,7 +30,7 @@ void LocalDoor::close() {
   waiting_.clear();
 }
 
-Envelope LocalDoor::envelope_of(std::string connection, rpc::Request request) const {
+Envelope LocalDoor::envelope_of(std::string connection, rpc::Request&& request) const {
   Origin origin{kLocalDoor, std::move(connection), asked_by(request), boot_now()};
   if (!origin.connection.empty()) origin.summary = RequestSummary(request);
   return {{shared_.options.self, Role::client, {}},
@@ -90,7 +90,7 @@ void LocalDoor::submit(std::vector<rpc::Request> requests) {
   if (!refused.empty()) shared_.options.on_replies(std::move(refused));
 }
 
-void LocalDoor::reply(ClientReply reply) {
+void LocalDoor::reply(ClientReply&& reply) {
   if (reply.origin.connection.empty()) {
     replies_.push_back(std::move(reply.reply));
     return;
@@ -111,7 +111,9 @@ void LocalDoor::end_turn() {
     const std::lock_guard lock(mutex_);
     submitted_ -= replies_.size();
   }
+  const std::size_t count = replies_.size();
   shared_.options.on_replies(std::exchange(replies_, {}));
+  replies_.reserve(count);  // the next turn is likely to have as many
 }
 
 std::uint64_t LocalDoor::owed() {

@@ -37,7 +37,7 @@ class LocalDoor {
   /// Returns the number under which the requests wait.
   std::uint64_t submit_in_order(std::vector<rpc::Request> requests, OnReply on_reply);
   // From the main thread:
-  void reply(ClientReply reply);
+  void reply(ClientReply&& reply);
   /// Hands out the replies to what was submitted.
   void end_turn();
   std::uint64_t owed();
@@ -49,7 +49,7 @@ class LocalDoor {
     std::size_t unanswered = 0;
   };
 
-  Envelope envelope_of(std::string connection, rpc::Request request) const;
+  Envelope envelope_of(std::string connection, rpc::Request&& request) const;
 
   Shared& shared_;
   std::vector<rpc::Reply> replies_;  // of this turn, to what was submitted; the main thread's own

@@ -110,7 +110,7 @@ bool FileLock::take_lock_record(OperationResult& record) {
   return unchanged_.has_value();
 }
 
-Answer FileLock::finish(KeyApi& keys, rpc::Reply reply) const {
+Answer FileLock::finish(KeyApi& keys, rpc::Reply&& reply) const {
   if (holder_) return {423, "application/json", *holder_, {}};
   Answer answer = KeyRequest::finish(keys, std::move(reply));
   if (action_ == Action::write || answer.status >= 300) return answer;

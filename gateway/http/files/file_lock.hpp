@@ -28,7 +28,7 @@ class FileLock final : public KeyRequest {
 
   rpc::Request request() const override;
   bool prepare_next_attempt(rpc::Reply& reply) override;
-  Answer finish(KeyApi& keys, rpc::Reply reply) const override;
+  Answer finish(KeyApi& keys, rpc::Reply&& reply) const override;
 
  private:
   enum class Action : std::uint8_t { lock, unlock, force_unlock, write };

@@ -25,7 +25,7 @@ FileRead::FileRead(KeyRequest get, const Request& request, Ttl ttl_of_url, Backe
   if (!is_browser && authorize(request.caller, touch_)) touch_.ttl = ttl_of_url;
 }
 
-Answer FileRead::finish(KeyApi& keys, rpc::Reply reply) const {
+Answer FileRead::finish(KeyApi& keys, rpc::Reply&& reply) const {
   bool may_send_part = !if_range_;
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results != nullptr && results->size() == 1 && results->front().code == Errc::ok) {

@@ -24,8 +24,9 @@ Answer lease_answer(const OperationResult& result, const KeyRequest& asked) {
 
 KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& request, const Target& target,
                             bool may_wait) {
-  auto asked = read_key_request(request, target);
-  if (!asked) return {.answer = answer_to(asked.error())};
+  auto asked = std::make_unique<KeyRequest>();
+  if (const auto read = read_key_request(*asked, request, target); !read)
+    return {.answer = answer_to(read.error())};
   if (asked->code == OpCode::lease_grant && asked->owned->key.empty()) {
     auto key = shard_names_.key_for_lease(may_wait);
     if (!key && !may_wait) return {};
@@ -43,19 +44,19 @@ KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& req
     return {.answer = failure(OperationResult::failed(fits.error().code, fits.error().message), *asked)};
   }
   asked->forward = asked->forward || options_.forwards || request.fields.is_stream;
-  return {.question = std::make_unique<KeyRequest>(std::move(*asked))};
+  return {.question = std::move(asked)};
 }
 
 std::optional<Answer> KeyApi::redirect_without_body(const Request& request, const Target& target) {
   // A form may hold the key: then there is no telling yet, and this is an error.
-  const auto asked = read_key_request(request, target);
-  if (!asked || asked->forward || options_.forwards) return std::nullopt;
-  if (request.method == "GET" || !kind_of(asked->code).takes_value) return std::nullopt;
-  const auto fits = check({asked->code, asked->owned->key, ""}, options_.max_value_bytes);
+  KeyRequest asked;
+  if (!read_key_request(asked, request, target) || asked.forward || options_.forwards) return std::nullopt;
+  if (request.method == "GET" || !kind_of(asked.code).takes_value) return std::nullopt;
+  const auto fits = check({asked.code, asked.owned->key, ""}, options_.max_value_bytes);
   if (!fits) return std::nullopt;
-  const auto owner = shard_names_.owner_elsewhere(asked->owned->key, options_.node_name);
+  const auto owner = shard_names_.owner_elsewhere(asked.owned->key, options_.node_name);
   if (!owner) return std::nullopt;
-  return redirect(*owner, *asked);
+  return redirect(*owner, asked);
 }
 
 bool KeyApi::must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
@@ -63,16 +64,16 @@ bool KeyApi::must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
   return asked.forward && results && !results->empty() && results->front().code == Errc::moved;
 }
 
-Answer KeyRequest::finish(KeyApi& keys, rpc::Reply reply) const {
+Answer KeyRequest::finish(KeyApi& keys, rpc::Reply&& reply) const {
   return keys.finish(*this, std::move(reply));
 }
 
-Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply reply) {
+Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply&& reply) {
   auto result = result_of(asked, std::move(reply));
   return result.code == Errc::ok ? done(std::move(result), asked) : failure(result, asked);
 }
 
-OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply reply) {
+OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply&& reply) {
   if (auto* error = std::get_if<Error>(&reply.body))
     return OperationResult::failed(error->code, std::move(error->message));
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
@@ -82,7 +83,7 @@ OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply reply) {
   return OperationResult::failed(code, "unexpected reply from the node; see its log");
 }
 
-Answer KeyApi::done(OperationResult result, const KeyRequest& asked) {
+Answer KeyApi::done(OperationResult&& result, const KeyRequest& asked) {
   const OperationKind kind = kind_of(asked.code);
   if (!kind.writes) return found(std::move(result), asked);
   if (is_on_lease(asked.code)) return with_shard(lease_answer(result, asked), asked);
@@ -99,7 +100,7 @@ Answer KeyApi::done(OperationResult result, const KeyRequest& asked) {
   return with_shard(std::move(answer), asked);
 }
 
-Answer KeyApi::found(OperationResult result, const KeyRequest& asked) {
+Answer KeyApi::found(OperationResult&& result, const KeyRequest& asked) {
   if (asked.tags.wanted && !asked.tags.wanted->has(result.version)) {
     auto other =
         OperationResult::failed(Errc::condition_failed, "the record's version does not match If-Match");
@@ -137,7 +138,7 @@ Answer KeyApi::failure(const OperationResult& result, const KeyRequest& asked) {
 }
 
 /// Adds what every answer about a key carries.
-Answer KeyApi::with_shard(Answer answer, const KeyRequest& asked) {
+Answer KeyApi::with_shard(Answer&& answer, const KeyRequest& asked) {
   auto name = shard_names_.of(asked.owned->key);
   if (!name.empty()) answer.headers.emplace_back("X-Shard", std::move(name));
   return with_session(std::move(answer), asked.session);

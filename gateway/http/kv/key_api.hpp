@@ -23,7 +23,7 @@ class KeyApi {
   Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait);
   /// Whether another node owns the key and the client wants no redirect.
   static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply);
-  Answer finish(const KeyRequest& asked, rpc::Reply reply);
+  Answer finish(const KeyRequest& asked, rpc::Reply&& reply);
 
   /// The redirect for a write whose body the client holds back, so that the body is sent only once. Nothing
   /// unless the node's current topology gives the key to another node. May block.
@@ -32,11 +32,11 @@ class KeyApi {
   ShardNames& shard_names() { return shard_names_; }
 
  private:
-  static OperationResult result_of(const KeyRequest& asked, rpc::Reply reply);
-  Answer done(OperationResult result, const KeyRequest& asked);
-  Answer found(OperationResult result, const KeyRequest& asked);
+  static OperationResult result_of(const KeyRequest& asked, rpc::Reply&& reply);
+  Answer done(OperationResult&& result, const KeyRequest& asked);
+  Answer found(OperationResult&& result, const KeyRequest& asked);
   Answer failure(const OperationResult& result, const KeyRequest& asked);
-  Answer with_shard(Answer answer, const KeyRequest& asked);
+  Answer with_shard(Answer&& answer, const KeyRequest& asked);
   Answer redirect(const Moved& moved, const KeyRequest& asked);
 
   const ApiOptions options_;

@@ -172,7 +172,7 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
   return take_integer_parameter(parameters, "max", asked.bounds.max);
 }
 
-Result<KeyRequest> read_full(KeyRequest asked, const Request& request, const Target& target) {
+Result<void> read_full(KeyRequest& asked, const Request& request, const Target& target) {
   std::string_view path = target.path.substr(kKeyPrefix.size());
   const auto code = operation_of(asked.is_head ? "GET" : request.method, path);
   if (!code) return code.error();
@@ -193,13 +193,13 @@ Result<KeyRequest> read_full(KeyRequest asked, const Request& request, const Tar
     asked.report_created = true;
     asked.owned->content_type = type_to_keep(request);
   }
-  return asked;
+  return {};
 }
 
 // ---- /get, /set, /delete ----
 
 /// Key, value and modes from the query and, for POST, from a form body or a raw one (the value).
-Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const Target& target) {
+Result<void> read_simple(KeyRequest& asked, const Request& request, const Target& target) {
   asked.is_simple = true;
   asked.code = target.path == "/set" ? OpCode::put : target.path == "/delete" ? OpCode::remove : OpCode::get;
   const bool is_set = asked.code == OpCode::put;
@@ -221,7 +221,7 @@ Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const T
   const auto* key = parameters.find("key");
   if (!key) return Error{Errc::bad_request, "the parameter 'key' is missing"};
   asked.owned->key = *key;
-  if (!is_set) return asked;
+  if (!is_set) return {};
   const auto* value = parameters.find("value");
   if (value && raw_value)
     return Error{Errc::bad_request, "the value is given twice: as a parameter and as the body"};
@@ -231,12 +231,12 @@ Result<KeyRequest> read_simple(KeyRequest asked, const Request& request, const T
     return Error{Errc::bad_request, "the parameter 'value' is missing; an empty value is sent as 'value='"};
   asked.owned->value = value ? *value : std::string(request.body);
   if (!value) asked.owned->content_type = type_to_keep(request);
-  return asked;
+  return {};
 }
 
 // ---- /v1/leases ----
 
-Result<KeyRequest> read_new_lease(KeyRequest asked, const Target& target) {
+Result<void> read_new_lease(KeyRequest& asked, const Target& target) {
   asked.code = OpCode::lease_grant;
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"ttl", "key"}); !added) return added.error();
@@ -250,19 +250,19 @@ Result<KeyRequest> read_new_lease(KeyRequest asked, const Target& target) {
     if (key->empty()) return Error{Errc::bad_request, "the parameter 'key' is empty"};
     asked.owned->key = *key;
   }
-  return asked;
+  return {};
 }
 
-Result<KeyRequest> read_lease_request(KeyRequest asked, const Request& request, const Target& target) {
+Result<void> read_lease_request(KeyRequest& asked, const Request& request, const Target& target) {
   asked.forward = true;
   if (!request.body.empty()) return no_body_expected();
-  if (target.path == kLeasesPath) return read_new_lease(std::move(asked), target);
+  if (target.path == kLeasesPath) return read_new_lease(asked, target);
   if (const auto none = expect_no_parameters(target); !none) return none.error();
   const auto lease = read_lease_id(target.path.substr(kLeaseIdPrefix.size()));
   if (!lease) return lease.error();
   asked.code = request.method == "DELETE" ? OpCode::lease_revoke : OpCode::lease_renew;
   asked.owned->key = lease_key(*lease);
-  return asked;
+  return {};
 }
 
 }  // namespace
@@ -303,15 +303,14 @@ bool KeyRequest::prepare_next_attempt(rpc::Reply& reply) {
   return true;
 }
 
-Result<KeyRequest> read_key_request(const Request& request, const Target& target) {
-  KeyRequest asked;
+Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target) {
   asked.origin = target.origin;
   asked.is_head = request.method == "HEAD";
   asked.is_tls = request.is_tls;
   asked.forward = request.caller != nullptr;  // clients drop Authorization on a redirect
-  if (target.path.starts_with(kKeyPrefix)) return read_full(std::move(asked), request, target);
-  if (target.path.starts_with(kLeasesPath)) return read_lease_request(std::move(asked), request, target);
-  return read_simple(std::move(asked), request, target);
+  if (target.path.starts_with(kKeyPrefix)) return read_full(asked, request, target);
+  if (target.path.starts_with(kLeasesPath)) return read_lease_request(asked, request, target);
+  return read_simple(asked, request, target);
 }
 
 }  // namespace dkv::http

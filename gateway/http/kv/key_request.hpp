@@ -72,10 +72,10 @@ struct KeyRequest {
   /// request() a write over it and returns true. Otherwise leaves the final answer in `reply`.
   virtual bool prepare_next_attempt(rpc::Reply& reply);
   /// The answer to the last reply.
-  virtual Answer finish(KeyApi& keys, rpc::Reply reply) const;
+  virtual Answer finish(KeyApi& keys, rpc::Reply&& reply) const;
 };
 
-/// Errors: bad_request.
-Result<KeyRequest> read_key_request(const Request& request, const Target& target);
+/// Fills in a new `asked`. Errors: bad_request.
+Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target);
 
 }  // namespace dkv::http

@@ -24,14 +24,13 @@ std::optional<Moved> owner_in(const TopologyPtr& topology, std::string_view key)
 }  // namespace
 
 std::string ShardNames::of(std::string_view key) {
-  const auto topology = current();
-  if (!topology) return "";
-  const auto* shard = topology->find_shard(topology->slots[slot_of(key).value]);
+  const SlotId slot = slot_of(key);
+  const std::lock_guard lock(mutex_);
+  const auto* shard = topology_ ? topology_->find_shard(topology_->slots[slot.value]) : nullptr;
   return shard ? shard->name : "";
 }
 
-std::optional<rpc::Request> ShardNames::question() {
-  const auto now = Clock::now();
+std::optional<rpc::Request> ShardNames::question(Clock::time_point now) {
   const std::lock_guard lock(mutex_);
   if (now < ask_at_) return std::nullopt;
   ask_at_ = now + kAskEvery;  // one asks, the others go on with what there is
@@ -61,7 +60,7 @@ void ShardNames::saw_version(std::uint64_t version) {
 }
 
 void ShardNames::refresh_if_old() {
-  if (auto request = question()) learn(backend_.call(std::move(*request), kTimeout, Scope::node));
+  if (auto request = question(Clock::now())) learn(backend_.call(std::move(*request), kTimeout, Scope::node));
 }
 
 std::optional<Moved> ShardNames::owner_elsewhere(std::string_view key, std::string_view node_name) {

@@ -21,7 +21,7 @@ class ShardNames {
   /// By what has been learned last; "" while no topology is known. Never waits.
   std::string of(std::string_view key);
   /// What is to be asked now, so that names are no older than a second: then its reply is to be learned.
-  std::optional<rpc::Request> question();
+  std::optional<rpc::Request> question(std::chrono::steady_clock::time_point now);
   /// False: the reply says no topology.
   bool learn(const rpc::Reply& reply);
   /// Whether question() has one.

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <strings.h>
+#include <charconv>
 
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
@@ -10,11 +10,6 @@
 namespace dkv::http {
 
 namespace {
-
-using Header = std::pair<std::string_view, std::string_view>;
-
-/// More than any answer has: those of its own, and six that all have.
-constexpr std::size_t kMaxHeaders = 32;
 
 constexpr std::pair<int, std::string_view> kReasons[] = {
     {200, "OK"},
@@ -48,18 +43,14 @@ constexpr std::pair<int, std::string_view> kReasons[] = {
     {507, "Insufficient Storage"},
 };
 
+/// More than the status line, Cache-Control, Content-Length and the names of three more headers: 160 at most.
+constexpr std::size_t kMaxFixedHeadBytes = 192;
+
 std::string_view reason(int status) {
   for (const auto& [code, text] : kReasons) {
     if (code == status) return text;
   }
   return "Internal Server Error";
-}
-
-/// The order of a std::multimap that does not tell upper case from lower, which is httplib's.
-bool comes_before(std::string_view a, std::string_view b) {
-  if (const int first = (a.front() | 0x20) - (b.front() | 0x20); first != 0) return first < 0;  // letters
-  const int order = ::strncasecmp(a.data(), b.data(), std::min(a.size(), b.size()));
-  return order < 0 || (order == 0 && a.size() < b.size());
 }
 
 }  // namespace
@@ -83,7 +74,7 @@ Answer plain(int status, std::string_view body) { return {status, "text/plain", 
 
 Answer json_answer(std::string body) { return {200, "application/json", std::move(body), {}}; }
 
-Answer with_session(Answer answer, const std::shared_ptr<Session>& session) {
+Answer with_session(Answer&& answer, const std::shared_ptr<Session>& session) {
   if (session) answer.headers.emplace_back("X-Session", session_text(*session));
   return answer;
 }
@@ -101,39 +92,32 @@ const std::string& DateText::now() {
   return text_;
 }
 
-void append_answer(const Answer& answer, bool head_only, std::string_view connection, std::string_view date,
-                   std::string& output) {
-  const std::string length = std::to_string(answer.body.size());
-  std::array<Header, kMaxHeaders> headers;
-  std::size_t count = 0;
-  const std::string status = std::to_string(answer.status);
-  const std::string_view phrase = reason(answer.status);
-  std::size_t bytes = std::string_view("HTTP/1.1  \r\n\r\n").size() + status.size() + phrase.size();
-  const auto add = [&](std::string_view name, std::string_view value) {
-    if (count == headers.size()) return;
-    auto place = count++;
-    for (; place > 0 && comes_before(name, headers[place - 1].first); --place)
-      headers[place] = headers[place - 1];
-    headers[place] = {name, value};
-    bytes += name.size() + value.size() + 4;
-  };
-  add("Cache-Control", kCacheControl);
-  if (!connection.empty()) add("Connection", connection);
-  if (has_length(answer)) add("Content-Length", length);
-  if (!answer.content_type.empty()) add("Content-Type", answer.content_type);
-  add("Date", date);
-  for (const auto& [name, value] : answer.headers) add(name, value);
+[[gnu::flatten]] void append_answer(const Answer& answer, bool head_only, std::string_view connection,
+                                    std::string_view date, std::string& output) {
   // One resize and plain copies: an append for each piece would cost as much as the lookup of the key.
+  std::size_t most = kMaxFixedHeadBytes + connection.size() + answer.content_type.size() + date.size();
+  for (const auto& [name, value] : answer.headers) most += name.size() + value.size() + 4;
   const std::size_t begin = output.size();
-  output.reserve(begin + bytes + (head_only ? 0 : answer.body.size()));
-  output.resize(begin + bytes);
+  output.reserve(begin + most + (head_only ? 0 : answer.body.size()));
+  output.resize(begin + most);
   char* next = output.data() + begin;
-  const auto put = [&next](auto... pieces) {
+  char* const end = next + most;
+  const auto put = [&next](const auto&... pieces) {
     ((next = std::ranges::copy(std::string_view(pieces), next).out), ...);
   };
-  put("HTTP/1.1 ", std::string_view(status), " ", phrase, "\r\n");
-  for (std::size_t i = 0; i < count; ++i) put(headers[i].first, ": ", headers[i].second, "\r\n");
-  put("\r\n");
+  put("HTTP/1.1 ");
+  next = std::to_chars(next, end, answer.status).ptr;
+  put(" ", reason(answer.status), "\r\nCache-Control: ", kCacheControl);
+  if (!connection.empty()) put("\r\nConnection: ", connection);
+  if (has_length(answer)) {
+    put("\r\nContent-Length: ");
+    next = std::to_chars(next, end, answer.body.size()).ptr;
+  }
+  if (!answer.content_type.empty()) put("\r\nContent-Type: ", answer.content_type);
+  put("\r\nDate: ", date);
+  for (const auto& [name, value] : answer.headers) put("\r\n", name, ": ", value);
+  put("\r\n\r\n");
+  output.resize(static_cast<std::size_t>(next - output.data()));
   if (!head_only) output.append(answer.body);
 }
 

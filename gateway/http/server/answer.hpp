@@ -35,7 +35,7 @@ Answer no_room();
 Answer plain(int status, std::string_view body);
 Answer json_answer(std::string body);
 /// Adds X-Session, unless `session` is null.
-Answer with_session(Answer answer, const std::shared_ptr<Session>& session);
+Answer with_session(Answer&& answer, const std::shared_ptr<Session>& session);
 /// Of a request with a body where none is taken.
 Error no_body_expected();
 

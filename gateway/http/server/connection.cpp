@@ -390,8 +390,8 @@ void Connection::end_without_body() {
 
 /// Whether input has missed its deadline.
 bool Connection::input_is_late() {
+  if (phase_ != Phase::body) return input_deadline_ && Clock::now() > *input_deadline_;
   const auto now = Clock::now();
-  if (phase_ != Phase::body) return input_deadline_ && now > *input_deadline_;
   input_pace_.update(received_bytes(), now);
   return now > input_pace_.deadline();
 }

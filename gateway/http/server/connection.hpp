@@ -142,7 +142,7 @@ class Connection {
   Operation awaited() const;
   PendingRequest& pending() { return pending_; }
   /// The reply to it: serve() goes on from there.
-  void take(rpc::Reply reply) { reply_ = std::move(reply); }
+  void take(rpc::Reply&& reply) { reply_ = std::move(reply); }
 
  private:
   enum class Phase { opening, handshake, head, body, reply, closing, stream };

@@ -159,7 +159,7 @@ std::chrono::nanoseconds EventLoop::patience() {
   if (!waiting_reads_.empty()) until = std::min(until, read_window_ends_);
   if (!waiting_batches_.empty()) until = std::min(until, refuses_batches_at_);
   if (shared_.access != nullptr && shared_.waits != 0) until = std::min(until, Clock::now() + kWaitReview);
-  if (!due_.empty() || !replies_.empty() || may_submit()) return 0ns;
+  if (!due_.empty() || !mail_.replies.empty() || may_submit()) return 0ns;
   if (busy_poll_.polls(Clock::now())) {
     ::sched_yield();  // the client may be waiting for this processor
     return 0ns;
@@ -173,8 +173,6 @@ void EventLoop::read_mail() {
   mailbox_.read(mail_);
   const std::uint64_t generation = shared_.access != nullptr ? shared_.access->generation() : 0;
   if (std::exchange(reviewed_generation_, generation) != generation) review_waits();
-  std::move(mail_.replies.begin(), mail_.replies.end(), std::back_inserter(replies_));
-  mail_.replies.clear();
   for (const std::uint64_t watch : mail_.news) on_news(watch);
   mail_.news.clear();
   if (mail_.stops && !std::exchange(stops_, true)) close_all_but_asking();
@@ -191,13 +189,14 @@ void EventLoop::read_mail() {
 }
 
 void EventLoop::answer_replies(Clock::time_point until) {
-  while (!replies_.empty()) {
-    answer(std::move(replies_.front()));
-    replies_.pop_front();
+  auto reply = mail_.replies.begin();
+  while (reply != mail_.replies.end()) {
+    answer(std::move(*reply++));
     const auto now = Clock::now();
     busy_poll_.answered(now);
-    if (now >= until) return;
+    if (now >= until) break;
   }
+  mail_.replies.erase(mail_.replies.begin(), reply);
 }
 
 // ---- accepting ----
@@ -384,7 +383,8 @@ void EventLoop::close_all_but_asking() {
 void EventLoop::ask(List::iterator held) {
   const bool waits = held->connection->waiting() != nullptr;
   if (held->connection->batch() != nullptr) return waits ? begin_wait(held) : ask_batch(held);
-  if (auto names = api_.shard_names().question()) {
+  const auto now = Clock::now();
+  if (auto names = api_.shard_names().question(now)) {
     names->request_id = kNamesQuestion;
     questions_.push_back(std::move(*names));  // before the other: its reply comes first
   }
@@ -394,10 +394,10 @@ void EventLoop::ask(List::iterator held) {
   if (!kind_of(held->connection->question().code).writes) {
     waiting_reads_.push_back(held->question);
   } else {
-    if (writes_.empty()) gathers_until_ = Clock::now() + kGatherTime;
+    if (writes_.empty()) gathers_until_ = now + kGatherTime;
     writes_.push_back(question_of(*held));
   }
-  const auto now = held->connection->pending().asked_at = Clock::now();
+  held->connection->pending().asked_at = now;
   await(held, now + options_.call_timeout, false);
 }
 
@@ -471,6 +471,7 @@ void EventLoop::submit_reads() {
     reads_ = 0;
   }
   if (reads_ == 0 && !waiting_reads_.empty()) read_window_ends_ = Clock::now() + kReadWindow;
+  questions_.reserve(questions_.size() + std::min(kMostReads - reads_, waiting_reads_.size()));
   for (; reads_ < kMostReads && !waiting_reads_.empty(); waiting_reads_.pop_front()) {
     const auto held = asker(waiting_reads_.front());
     if (held == busy_.end()) continue;  // it has given up
@@ -527,7 +528,7 @@ EventLoop::List::iterator EventLoop::asker(std::uint64_t question) {
   return held != busy_.end() && held->question == question ? held : busy_.end();
 }
 
-void EventLoop::answer(rpc::Reply reply) {
+void EventLoop::answer(rpc::Reply&& reply) {
   if (reply.request_id == kNamesQuestion) {
     static_cast<void>(api_.shard_names().learn(reply));
     return;

@@ -122,7 +122,7 @@ class EventLoop final : private HostedLoop {
   void submit();
   template <class Requests>
   void hand_over(Requests& requests, void (Backend::*send)(Requests));
-  void answer(rpc::Reply reply);
+  void answer(rpc::Reply&& reply);
   void give_up(List::iterator held);
 
   // In event_loop_waits.cpp.
@@ -148,8 +148,7 @@ class EventLoop final : private HostedLoop {
   bool was_stopped_ = false;
 
   // All below belongs to the thread that runs the loop.
-  Mailbox::Mail mail_;
-  std::deque<rpc::Reply> replies_;  // read from the mail, and not answered yet
+  Mailbox::Mail mail_;  // its replies stay until they are answered
   BusyPoll busy_poll_;
   Responder responder_;
   std::unordered_map<int, List::iterator> held_;  // by descriptor

@@ -6,17 +6,23 @@
 
 namespace dkv::http {
 
+namespace {
+
+void move_behind(std::vector<rpc::Reply>& older, std::vector<rpc::Reply>& newer) {
+  if (older.empty()) return older.swap(newer);
+  std::move(newer.begin(), newer.end(), std::back_inserter(older));
+  newer.clear();
+}
+
+}  // namespace
+
 Mailbox::Mailbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (bell_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
 }
 
 void Mailbox::add(std::vector<rpc::Reply> replies) {
   const std::lock_guard lock(mutex_);
-  if (mail_.replies.empty()) {
-    mail_.replies = std::move(replies);
-  } else {
-    std::move(replies.begin(), replies.end(), std::back_inserter(mail_.replies));
-  }
+  move_behind(mail_.replies, replies);
   ring();
 }
 
@@ -53,7 +59,7 @@ bool Mailbox::may_sleep() {
 void Mailbox::read(Mail& mail) {
   const std::lock_guard lock(mutex_);
   sleeps_ = is_new_ = false;
-  mail.replies.swap(mail_.replies);
+  move_behind(mail.replies, mail_.replies);
   mail.connections.swap(mail_.connections);
   mail.news.swap(mail_.news);
   mail.stops = mail_.stops;

@@ -36,7 +36,7 @@ class Mailbox {
   int bell() const { return bell_.get(); }
   /// False: there is mail. Else what comes from now on rings.
   bool may_sleep();
-  /// Takes what is there, into what was read before.
+  /// Takes what is there. Replies go behind those that `mail` still has; its other lists must be empty.
   void read(Mail& mail);
 
  private:

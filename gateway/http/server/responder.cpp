@@ -150,7 +150,7 @@ Answer Responder::run_handler(const RouteMatch& match, const Request& request, B
   }
 }
 
-Answer Responder::within_limits(Answer answer, bool is_head, ByteBudget::Share& share) {
+Answer Responder::within_limits(Answer&& answer, bool is_head, ByteBudget::Share& share) {
   if (answer.room) {
     if (answer.body.size() > kSmallBytes) share = std::move(*answer.room);
     return answer;

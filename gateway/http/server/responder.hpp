@@ -59,7 +59,7 @@ class Responder {
   Answer run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share);
   /// Takes a share for a large body that is going to be sent. Only reads have one without room, so refusing
   /// it loses nothing.
-  Answer within_limits(Answer answer, bool is_head, ByteBudget::Share& share);
+  Answer within_limits(Answer&& answer, bool is_head, ByteBudget::Share& share);
 
   Api& api_;
   Shared& shared_;

@@ -38,6 +38,8 @@ std::string list(std::span<const std::string_view> names) {
 }  // namespace
 
 Result<std::string> percent_decode(std::string_view encoded, bool plus_is_space) {
+  if (encoded.find('%') == encoded.npos && (!plus_is_space || encoded.find('+') == encoded.npos))
+    return std::string(encoded);
   std::string decoded;
   decoded.reserve(encoded.size());
   for (std::size_t i = 0; i < encoded.size(); ++i) {
