@@ -115,7 +115,7 @@ Result<FrameBounds> decode_frame_bounds(std::string_view bytes) {
   return FrameBounds{head.prev, head.after(count)};
 }
 
-void FramePacker::add(const Event& event) {
+[[gnu::flatten]] void FramePacker::add(const Event& event) {
   const std::size_t fields = fields_of(event);
   Packer out(events_);
   out.array(fields).uint(static_cast<std::uint64_t>(event.type)).bytes(event.key).bytes(event.value);

@@ -177,7 +177,10 @@ void ActorThread::hand_over() {
     while (!left.empty() && done < kHandOversPerTurn) {
       const auto group = left.first(std::min(left.size(), kAnnouncedMessages));
       if (group.size() > 1) announce_requests(group);
-      for (Envelope& envelope : group) deliver(std::move(envelope));
+      for (Envelope& envelope : group) {
+        deliver(std::move(envelope));
+        envelope.message = Message();  // frees at once what the actor has not taken
+      }
       left = left.subspan(group.size());
       done += group.size();
     }
@@ -276,7 +279,12 @@ bool ActorThread::tell_watchers(const Message& message) {
 }
 
 ActorThread::Resident* ActorThread::find(const Address& address) {
-  const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
+  // All residents are of one node, so one number orders them.
+  const auto rank = [](const Address& of) {
+    return static_cast<std::uint64_t>(of.role) << 32 | of.shard.value;
+  };
+  const auto place = std::ranges::lower_bound(residents_, rank(address), {},
+                                              [&](const Resident& one) { return rank(one.address); });
   return place != residents_.end() && place->address == address ? &*place : nullptr;
 }
 

@@ -6,7 +6,7 @@ namespace dkv::http {
 
 namespace {
 
-/// Of an answer with a value.
+/// Of a successful answer.
 constexpr std::size_t kMostHeaders = 7;
 
 Answer lease_answer(const OperationResult& result, const KeyRequest& asked) {
@@ -89,6 +89,7 @@ Answer KeyApi::done(OperationResult&& result, const KeyRequest& asked) {
   if (is_on_lease(asked.code)) return with_shard(lease_answer(result, asked), asked);
   if (asked.is_simple) return with_shard(plain(200, "OK"), asked);
   Answer answer{204, "", "", {}};
+  answer.headers.reserve(kMostHeaders);
   if (asked.code != OpCode::remove) answer.headers.emplace_back("ETag", etag(result.version));
   if (asked.report_created) answer.status = result.created ? 201 : 200;
   if (kind.answers_value) {

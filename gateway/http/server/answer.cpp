@@ -1,6 +1,5 @@
 #include "gateway/http/server/answer.hpp"
 
-#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -102,9 +101,8 @@ const std::string& DateText::now() {
   output.resize(begin + most);
   char* next = output.data() + begin;
   char* const end = next + most;
-  const auto put = [&next](const auto&... pieces) {
-    ((next = std::ranges::copy(std::string_view(pieces), next).out), ...);
-  };
+  const auto put_one = [&next](std::string_view piece) { next += piece.copy(next, piece.size()); };
+  const auto put = [&put_one](const auto&... pieces) { (put_one(pieces), ...); };
   put("HTTP/1.1 ");
   next = std::to_chars(next, end, answer.status).ptr;
   put(" ", reason(answer.status), "\r\nCache-Control: ", kCacheControl);
