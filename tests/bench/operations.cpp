@@ -153,7 +153,7 @@ class Door {
         shared_{{}, http::ByteBudget(kMaxValueBytes), http::ByteBudget(kMaxValueBytes)},
         api_({"first", kMaxValueBytes, 5s, kMaxValueBytes}, silent_, shared_.answers),
         responder_(api_, shared_) {
-    if (auto names = api_.shard_names().question())
+    if (auto names = api_.shard_names().question(std::chrono::steady_clock::now()))
       static_cast<void>(api_.shard_names().learn(nodes.ask(std::move(*names))));
     int ends[2];
     DKV_ASSERT(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
