@@ -101,7 +101,8 @@ class Convergence(CopyTest):
         """One last write for each shard shows that nothing more is to come."""
         ends = {f"k/end/{id(seen)}/{number}".encode() for number in range(40)}
         client.put_many(dict.fromkeys(ends, ""))
-        missing, is_synced = set(ends), any(event.kind == "synced" for event in seen)
+        marks = [event.kind for event in seen if event.kind in ("reset", "synced")]
+        missing, is_synced = set(ends), marks[-1] == "synced"
         while missing or not is_synced:
             seen.append(event := next(events))
             if event.kind == "reset":
