@@ -1,0 +1,154 @@
+"""Faults of a machine that keeps running. Each is a context that ends the fault.
+
+They act below the system calls, so they work for any program. Use them only in private mount and network namespaces.
+A node's network namespace has its name, and its link is eth0 there and to-NAME here.
+"""
+
+import contextlib
+import ctypes
+import importlib.util
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+
+from named_machines import system
+
+SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+Fault = contextlib.AbstractContextManager[None]
+
+
+def absence() -> str | None:
+    """Why this system cannot make all these faults, or None if it can."""
+    if not all(os.access(device, os.R_OK | os.W_OK) for device in ("/dev/fuse", "/dev/loop-control")):
+        return "sick machines need root, FUSE and loop devices"
+    if not (importlib.util.find_spec("fusepy") and all(map(shutil.which, ("mkfs.ext4", "nft", "tc")))):
+        return "sick machines need the packages of scripts/install-dependencies --tests"
+    return None
+
+
+class Disk:
+    """An ext4 file system at `folder`, on a loop device whose file comes from disk_server.py. A healthy sync takes `sync_s`."""
+
+    def __init__(self, folder: pathlib.Path, size_bytes: int, sync_s: float = 0) -> None:
+        self.folder = folder
+        self._healthy = {"sync_s": sync_s, "hangs": False, "fails_reads": False}
+        image = folder.with_name(f"{folder.name}.image")
+        with open(image, "xb") as file:
+            file.truncate(size_bytes)
+        system("mkfs.ext4 -q -b 4096 -i 32768 -m 0 -E lazy_journal_init=1", image)
+        # As the last process in this mount namespace, the server would wait for itself to unmount the disk. So it gets its own.
+        self._server = subprocess.Popen(
+            ["unshare", "--mount", sys.executable, "-B", pathlib.Path(__file__).with_name("disk_server.py"), image],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
+        self._await_server()
+        device = subprocess.check_output(["nsenter", f"--target={self._server.pid}", "--mount", "losetup", "--find", "--show",
+                                          image], text=True).strip()
+        try:
+            system("mount -n -t ext4 -o noinit_itable", device, folder)
+        finally:
+            system("losetup --detach", device)  # takes effect once the file system is unmounted
+        self._set(self._healthy)
+
+    def close(self) -> None:
+        self._set(self._healthy)
+        system("umount -n -l", self.folder)
+        self._server.communicate()
+
+    def _await_server(self) -> None:
+        if not self._server.stdout.readline():
+            raise OSError(f"the server of the disk {self.folder} exited with {self._server.wait()}")
+
+    def _set(self, fields: dict[str, float]) -> None:
+        self._server.stdin.write(json.dumps(fields).encode() + b"\n")
+        self._await_server()
+
+    @contextlib.contextmanager
+    def _changed(self, field: str, value: float) -> Iterator[None]:
+        self._set({field: value})
+        try:
+            yield
+        finally:
+            self._set({field: self._healthy[field]})
+
+    def slow(self, sync_s: float) -> Fault:
+        """Each flush of the device takes this long, and other requests wait behind it."""
+        return self._changed("sync_s", sync_s)
+
+    def hung(self) -> Fault:
+        """No request ends. A process that waits for one exits only afterwards, even if it is killed."""
+        return self._changed("hangs", True)
+
+    @contextlib.contextmanager
+    def unreadable(self, pid: int | None = None) -> Iterator[None]:
+        """Reads fail with EIO. The files are dropped from the page cache, with the pages that process `pid` has mapped."""
+        paths = [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]
+        with self._changed("fails_reads", True):
+            if pid:
+                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                    self._page_out(pid)
+            for path in paths:
+                with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            yield
+
+    def _page_out(self, pid: int) -> None:
+        maps = pathlib.Path(f"/proc/{pid}/maps").read_text(encoding="utf-8").splitlines()
+        process = os.pidfd_open(pid)
+        for line in maps:
+            if f" {self.folder}/" in line:
+                start, end = (int(address, 16) for address in line.split()[0].split("-"))
+                ctypes.CDLL(None).syscall(SYS_PROCESS_MADVISE, process, (ctypes.c_size_t * 2)(start, end - start), 1, MADV_PAGEOUT, 0)
+        os.close(process)
+
+
+@contextlib.contextmanager
+def full_disk(folder: pathlib.Path, leave_bytes: int = 0) -> Iterator[None]:
+    """Another program takes the free space of the file system that is mounted at `folder`."""
+    assert folder.is_mount(), f"{folder} shares its file system"
+    ballast = folder / "ballast"
+    try:
+        with open(ballast, "ab") as file:
+            while (excess := shutil.disk_usage(folder).free - leave_bytes) > 0:
+                try:
+                    os.posix_fallocate(file.fileno(), ballast.stat().st_size, (excess + 1) // 2)
+                except OSError:  # the node took the rest
+                    break
+        yield
+    finally:
+        ballast.unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def missing_volume(folder: pathlib.Path) -> Iterator[None]:
+    """The volume is not mounted: `folder` is empty, and what is written there is gone afterwards. Stop the node at both ends."""
+    system(f"mount -n -t tmpfs -o size={shutil.disk_usage(folder).total} none", folder)
+    try:
+        yield
+    finally:
+        system("umount -n -l", folder)
+
+
+@contextlib.contextmanager
+def thin_link(node: str, inbound: bool = False) -> Iterator[None]:
+    """Limits what the node sends to 4 Mbit/s, or else what it receives."""
+    tc, device = ("tc", f"to-{node}") if inbound else (f"tc -n {node}", "eth0")
+    system(f"{tc} qdisc add dev {device} root tbf rate 4mbit burst 16kb latency 200ms")
+    try:
+        yield
+    finally:
+        system(f"{tc} qdisc delete dev {device} root")
+
+
+@contextlib.contextmanager
+def lost_large_packets(node: str, most_bytes: int = 1400) -> Iterator[None]:
+    """The switch silently drops the node's larger packets, as with a wrong MTU."""
+    system("nft", f'table netdev mtu-{node} {{ chain sent {{ type filter hook ingress device "to-{node}" priority 0; '
+                  f"ip length > {most_bytes} drop; }}; }}")
+    try:
+        yield
+    finally:
+        system(f"nft delete table netdev mtu-{node}")
