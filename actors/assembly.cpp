@@ -120,7 +120,8 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address router{node, Role::router, {}};
   actors.push_back(
       {"main", router,
-       std::make_unique<RouterActor>(router, options.primary.max_value_bytes, options.disk_health)});
+       std::make_unique<RouterActor>(router, options.primary.max_value_bytes, options.disk_health,
+                                     options.problems)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});

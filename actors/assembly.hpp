@@ -56,6 +56,8 @@ struct NodeOptions {
     return std::make_shared<CopyHealth>();
   };
   std::function<DiskHealth()> disk_health{};
+  /// NodeStatus::problems. Called on the main thread, so it must not wait.
+  std::function<std::vector<std::string>()> problems{};
   UserPolicy user_policy{};
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };

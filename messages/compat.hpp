@@ -90,9 +90,16 @@ inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
 /// The same for format 6. It has this meaning in peer::RegisterPoll::request too, which every release
 /// answers.
 inline constexpr std::uint64_t kAsksForTransactions = std::uint64_t{1} << 59;
+/// The same for format 7.
+inline constexpr std::uint64_t kAsksForResilience = std::uint64_t{1} << 57;
+inline constexpr std::uint64_t kFormatQuestions =
+    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
 inline constexpr std::uint64_t kRevokedLease = 0;
+
+/// Whether the node reads topology format 7. 0.2.0 is the only older release that reports its disk.
+inline bool knows_resilience(const NodeStatus& node) { return node.disk && node.version != "0.2.0"; }
 
 // The two meanings of MemberStatus::lag_events.
 

@@ -265,6 +265,7 @@ bool is_complete(const Control& control) {
     case ControlAction::raise_epochs:
     case ControlAction::set_min_in_sync:
     case ControlAction::enable_transactions:
+    case ControlAction::enable_resilience:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:
@@ -314,8 +315,8 @@ void list_maintenance(auto& io, Is<ReadMode> auto& read, Is<Maintenance> auto& m
 }
 
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
-std::size_t detail_fields(bool whole, bool second, bool third, bool fourth) {
-  return !whole ? 0 : fourth ? 4 : third ? 3 : second ? 2 : 1;
+std::size_t detail_fields(bool whole, bool second, bool third, bool fourth, bool fifth) {
+  return !whole ? 0 : fifth ? 5 : fourth ? 4 : third ? 3 : second ? 2 : 1;
 }
 
 void list_detail(auto& io, Is<Request> auto& m) {
@@ -324,13 +325,18 @@ void list_detail(auto& io, Is<Request> auto& m) {
   auto& third = is_status ? m.with_disk : m.with_founders;
   auto& fourth = is_status ? m.with_trust : m.reads_transactions_format;
   const auto& required_by_fourth = is_status ? third : second;
-  const std::size_t count =
-      io.varying_array(detail_fields(m.whole, second, third, fourth && required_by_fourth));
+  auto& fifth = is_status ? m.with_problems : m.reads_resilience_format;
+  const auto fields = [&] {
+    return detail_fields(m.whole, second, third, fourth && required_by_fourth,
+                         fifth && required_by_fourth && (is_status || fourth));
+  };
+  const std::size_t count = io.varying_array(fields());
   if (count >= 1) io.elements(m.whole);
   if (count >= 2) io.elements(second);
   if (count >= 3) io.elements(third);
   if (count >= 4) io.elements(fourth);
-  io.require(count == detail_fields(m.whole, second, third, fourth && required_by_fourth));
+  if (count >= 5) io.elements(fifth);
+  io.require(count == fields());
 }
 
 /// The part of a request that its type requires. The reader creates it.

@@ -106,8 +106,9 @@ enum class ControlAction : std::uint8_t {
   set_zone = 23,             ///< `node` is in the zone that `names` holds, or in none if that is empty
   set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included
   enable_transactions = 25,  ///< sets Topology::transactions, for good
+  enable_resilience = 26,    ///< sets Topology::resilience, for good
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::enable_transactions;
+inline constexpr ControlAction kLastControlAction = ControlAction::enable_resilience;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -203,6 +204,10 @@ struct Request {
   bool with_founders = false;
   /// Of the topology: the caller reads format 6. Requires `reads_extended_format`. Older releases refuse it.
   bool reads_transactions_format = false;
+  /// Of the topology: the caller reads format 7. Requires `reads_transactions_format`. 0.2.0 refuses it.
+  bool reads_resilience_format = false;
+  /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
+  bool with_problems = false;
   /// Not on the wire: the router notes an atomic batch's home, so that its outcome can be prefetched.
   std::optional<SlotId> home{};
   std::vector<Operation> operations;

@@ -151,6 +151,8 @@ struct NodeStatus {
   std::optional<SecurityStatus> security{};  // over rpc, only with Request::whole
   std::optional<NodeUsage> usage{};          // over rpc, only with Request::with_usage
   std::optional<DiskHealth> disk{};          // over rpc, only with Request::with_disk
+  /// Of the node as a whole, each with what to do. Over rpc, only with Request::with_problems.
+  std::vector<std::string> problems{};
   bool operator==(const NodeStatus&) const = default;
 };
 

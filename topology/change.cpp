@@ -28,6 +28,8 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   shard->gained = before.gained;
   shard->gained_from = before.gained_from;
   shard->gained_upto = before.gained_upto;
+  shard->writes_alone = next.resilience && shard->in_sync.empty() && shard->replicas.size() >= 2 &&
+                        (shard->writes_alone || before.replicas.size() < 2);
   return {};
 }
 
@@ -35,7 +37,14 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   next.nodes = edit.nodes;
   next.leaving = edit.leaving;
   if (edit.users) next.users = *edit.users;
-  if (edit.min_in_sync) next.min_in_sync = *edit.min_in_sync;
+  if (edit.min_in_sync) {
+    next.min_in_sync = *edit.min_in_sync;
+    next.allows_one_copy = next.resilience && next.min_in_sync == 1;
+  }
+  if (edit.enables_resilience) {
+    next.transactions = next.resilience = true;
+    next.allows_one_copy = false;
+  }
   if (edit.enables_transactions) next.transactions = true;
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};

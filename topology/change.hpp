@@ -42,6 +42,7 @@ struct LayoutEdit {
   std::optional<std::vector<User>> users{};  // all of them, if they change
   std::optional<std::uint32_t> min_in_sync{};
   bool enables_transactions = false;
+  bool enables_resilience = false;
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

@@ -22,12 +22,14 @@ constexpr std::uint64_t kUsersFormat = 4;
 constexpr std::uint64_t kExtendedFormat = 5;
 /// With transactions. It has the fields of format 5.
 constexpr std::uint64_t kTransactionsFormat = 6;
+/// With the rules for sick machines.
+constexpr std::uint64_t kResilienceFormat = 7;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxUserTokens = 6 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 20 + kMaxNodes * 10 +
-                                   kMaxShards * (12 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
+constexpr std::size_t kMaxTokens = 22 + kMaxNodes * 10 +
+                                   kMaxShards * (13 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens;
 
 /// The fields that a shard's encoding and the cluster's id share.
@@ -99,9 +101,14 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.elements(at_most(m.min_in_sync, UINT32_MAX));
   io.array(m.nodes.size());
   for (auto& node : m.nodes) io.elements(text_of_at_most(node.zone, kMaxNameBytes));
+  if (format < kResilienceFormat) return;
+  io.elements(m.allows_one_copy);
+  io.array(m.shards.size());
+  for (auto& shard : m.shards) io.elements(shard.writes_alone);
 }
 
 std::uint64_t format_of(const Topology& topology) {
+  if (topology.resilience) return kResilienceFormat;
   if (topology.transactions) return kTransactionsFormat;
   if (needs_extended_format(topology)) return kExtendedFormat;
   if (!topology.users.empty()) return kUsersFormat;
@@ -110,6 +117,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
+  if (format == kResilienceFormat) return 18;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
 }
 
@@ -187,14 +195,15 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kTransactionsFormat) {
+  if (format < kFormatVersion || format > kResilienceFormat) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 6"};
+                                          " is not supported; this release reads formats 2 to 7"};
   }
   if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
   Topology topology;
-  topology.transactions = format == kTransactionsFormat;
+  topology.transactions = format >= kTransactionsFormat;
+  topology.resilience = format >= kResilienceFormat;
   FieldReader reader(in);
   list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

@@ -11,8 +11,15 @@ inline bool needs_extended_format(const Topology& topology) {
   return topology.transactions || topology.min_in_sync > 1 || has_zones(topology);
 }
 
+/// What 0.2.0 can read of it.
+inline void strip_resilience(Topology& topology) {
+  topology.resilience = topology.allows_one_copy = false;
+  for (ShardInfo& shard : topology.shards) shard.writes_alone = false;
+}
+
 /// What an older release can read of it.
 inline void strip_extensions(Topology& topology) {
+  strip_resilience(topology);
   topology.transactions = false;
   topology.min_in_sync = 1;
   for (NodeInfo& node : topology.nodes) node.zone.clear();

@@ -138,10 +138,11 @@ Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
   const std::uint64_t wanted = compat::min_in_sync(command);
   if (wanted < 1 || wanted > kMaxMinInSync)
     return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
-  if (wanted == topology.min_in_sync) return Step{};
+  const bool overrides_default = wanted == 1 && topology.resilience && !topology.allows_one_copy;
+  if (wanted == topology.min_in_sync && !overrides_default) return Step{};
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
-    if (wanted < topology.min_in_sync) break;
+    if (wanted <= topology.min_in_sync) break;
     if (const std::size_t copies = staying_copies(topology, shard).size(); copies < wanted)
       return refusal("shard " + shard.name + " has " + counted_copies(copies) + ", and would need " +
                      std::to_string(wanted) + ". First run: distrikv shard add-copy " + shard.name + " NODE");
@@ -408,6 +409,13 @@ Planned enable_transactions(const Topology& topology) {
   return checked(topology, std::move(change));
 }
 
+Planned enable_resilience(const Topology& topology) {
+  if (topology.resilience && !topology.allows_one_copy) return Step{};
+  TopologyChange change = layout_of(topology);
+  change.layout->enables_resilience = true;
+  return checked(topology, std::move(change));
+}
+
 /// Always 0 for a command that has a single step.
 std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
   if (command.action == rpc::ControlAction::remove_node) {
@@ -489,6 +497,8 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (change.placement) return describe(topology, *change.placement, weight);
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
+  if (change.layout->enables_resilience)
+    return "shards with three copies need two for a write, and no node can be downgraded";
   if (change.layout->enables_transactions)
     return "transactions are enabled, after which no node can be downgraded";
   if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
@@ -547,6 +557,8 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return set_min_in_sync(topology, command);
     case rpc::ControlAction::enable_transactions:
       return enable_transactions(topology);
+    case rpc::ControlAction::enable_resilience:
+      return enable_resilience(topology);
     default:
       return next_slots_step(topology, command, folders);
   }

@@ -70,6 +70,9 @@ struct ShardInfo {
   Epoch gained{};                       // that began when it was last given slots of another shard; 0: never
   ShardId gained_from{};                // that one,
   Position gained_upto{};               // whose events up to there may concern those slots
+  /// Format 7: G1 is suspended until a replica is in sync. Set by a forced promotion, or when a primary that
+  /// was already alone gets its second replica.
+  bool writes_alone = false;
   bool operator==(const ShardInfo&) const = default;
 };
 
@@ -115,6 +118,10 @@ struct Topology {
   std::uint32_t min_in_sync = 1;
   /// Format 6: every node knows transactions and the operations that came with them. Never cleared.
   bool transactions = false;
+  /// Format 7: every node knows the rules G1 to G4 for sick machines. Implies `transactions`. Never cleared.
+  bool resilience = false;
+  /// An operator has set min_in_sync to 1, which overrides G1. Only format 7 stores it.
+  bool allows_one_copy = false;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

@@ -79,7 +79,7 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
 }
 
 void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from, Effects&) {
-  answer(from, peer::RegisterState{message.process, message.request & ~compat::kAsksForTransactions,
+  answer(from, peer::RegisterState{message.process, message.request & ~compat::kFormatQuestions,
                                    identity(), state_.accepted, topology_unless(message.known)});
   if (message.known >= chosen_.ballot) polled_by_.insert(from.node);
   if (from.node == self_.node && ++own_polls_ % kSilentPolls == 0) inform_silent_nodes();
@@ -124,8 +124,7 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
 }
 
 void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects&) {
-  const std::uint64_t request =
-      message.request & ~(compat::kAsksForExtendedFormat | compat::kAsksForTransactions);
+  const std::uint64_t request = message.request & ~compat::kFormatQuestions;
   answers_.emplace_back(from, peer::NodeState{message.process, request, state_.incarnation});
 }
 

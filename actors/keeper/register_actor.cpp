@@ -116,7 +116,7 @@ void RegisterActor::ask_again(TimePoint now, Effects& out) {
   ask_again_at_ = now + kAskAgainInterval;
   for (const NodeId node : of_unknown_release())
     out.send(keeper_at(node),
-             peer::RegisterPoll{options_.process, kReleasePoll | compat::kAsksForTransactions, {}});
+             peer::RegisterPoll{options_.process, kReleasePoll | compat::kFormatQuestions, {}});
   for (const NodeId keeper : round_->silent()) {
     if (round_->accepting()) {
       out.send(keeper_at(keeper), peer::RegisterAccept{round_->ballot(), round_->proposed_bytes()});
@@ -193,10 +193,15 @@ Topology RegisterActor::begun_anew(Effects& out) const {
   const std::uint64_t change = SplitMix64(options_.process ^ round_->ballot().counter).next() | 1;
   Topology first = *file_;
   first.change = change;
-  first.transactions = first.transactions || std::ranges::all_of(first.nodes, [&](const NodeInfo& node) {
-                         const auto reads = reads_format_6_.find(node.id);
-                         return reads != reads_format_6_.end() && reads->second;
-                       });
+  const auto all_read = [&](std::uint64_t question) {
+    return std::ranges::all_of(first.nodes, [&](const NodeInfo& node) {
+      const auto unread = unread_formats_.find(node.id);
+      return unread != unread_formats_.end() && (unread->second & question) == 0;
+    });
+  };
+  first.transactions = first.transactions || all_read(compat::kAsksForTransactions);
+  first.resilience = first.resilience || all_read(compat::kAsksForResilience);
+  first.allows_one_copy = first.allows_one_copy && first.resilience;
   const TopologyPtr& newest = round_->newest() || file_->change == 0 ? round_->newest() : file_;
   if (newest) {
     first = successor_of(*newest, change);
@@ -327,13 +332,13 @@ void RegisterActor::give_up_silent(Effects& out) {
 
 // ---- what nodes remember
 
-/// The nodes that must still say whether they read format 6. None, unless this round may bootstrap the
+/// The nodes that must still say which formats they read. None, unless this round may bootstrap the
 /// cluster.
 std::vector<NodeId> RegisterActor::of_unknown_release() const {
   std::vector<NodeId> nodes;
   if (!options_.starts_with_transactions || file_->change != 0 || round_->newest()) return nodes;
   for (const NodeInfo& node : file_->nodes) {
-    if (!reads_format_6_.contains(node.id) && !given_up_.contains(node.id)) nodes.push_back(node.id);
+    if (!unread_formats_.contains(node.id) && !given_up_.contains(node.id)) nodes.push_back(node.id);
   }
   return nodes;
 }
@@ -477,7 +482,7 @@ void RegisterActor::begin_poll(TimePoint now, Effects& out) {
 void RegisterActor::handle(peer::RegisterState& message, const Address& from, TimePoint now, Effects& out) {
   if (message.process != options_.process) return;
   if ((message.request & kReleasePoll) != 0) {
-    reads_format_6_[from.node] = message.request == kReleasePoll;
+    unread_formats_[from.node] = message.request & compat::kFormatQuestions;
     if (may_begin_anew()) propose(now, out);
     return;
   }

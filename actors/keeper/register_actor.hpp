@@ -32,7 +32,7 @@ struct RegisterOptions {
   std::uint64_t process = 0;  // different in every run: makes its ballots its own
   RegisterRules rules;
   std::vector<Address> listeners;  // local: get TopologyChanged and RegisterReach; others ask by Listen
-  /// A cluster that this node bootstraps has Topology::transactions, unless one of its nodes is too old.
+  /// A cluster that this node bootstraps has the newest topology format that all its nodes read.
   bool starts_with_transactions = false;
 };
 
@@ -119,7 +119,7 @@ class RegisterActor final : public Actor {
   Balloted known_;  // the newest that is known to be chosen
   /// Nodes without a keeper's seat that have told what they remember, since a round was last through.
   std::set<NodeId> recalled_;
-  std::map<NodeId, bool> reads_format_6_;  // asked only before a bootstrap
+  std::map<NodeId, std::uint64_t> unread_formats_;  // the questions that each echoed before a bootstrap
   bool seeks_all_ = true;      // R21: no majority of the keepers has its folders
   std::set<NodeId> answered_;  // what an operator wants to know who is there
   std::set<NodeId> given_up_;  // by an operator: they are not waited for

@@ -29,8 +29,12 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
 }
 }  // namespace
 
-RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health)
-    : self_(self), max_value_bytes_(max_value_bytes), disk_health_(std::move(disk_health)) {}
+RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health,
+                         std::function<std::vector<std::string>()> problems)
+    : self_(self),
+      max_value_bytes_(max_value_bytes),
+      disk_health_(std::move(disk_health)),
+      problems_(std::move(problems)) {}
 
 void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (std::holds_alternative<MemberStarted>(envelope.message)) {
@@ -147,6 +151,7 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
+  if (!request.reads_resilience_format) strip_resilience(visible);
   if (!request.reads_transactions_format) visible.transactions = false;
   if (!request.reads_extended_format) strip_extensions(visible);
   return encode(visible);
@@ -337,6 +342,7 @@ void RouterActor::query_status(ClientRequest message, Effects& out) {
   if (message.request.whole && message.request.with_trust) gathering.status.security->trust.emplace();
   if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
   if (message.request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
+  if (message.request.with_problems && problems_) gathering.status.problems = problems_();
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)

@@ -399,7 +399,7 @@ using AnyMessage = std::variant<
     peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
     MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote,
     LoadPages, PagesLoaded, CompactStore, CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged,
-    peer::DamageReport, peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews>;
+    peer::DamageReport, peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -89,8 +89,7 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  constexpr std::uint64_t kFormatQuestions = compat::kAsksForExtendedFormat | compat::kAsksForTransactions;
-  if (message.process != process_ || (message.request & kFormatQuestions) != 0) return;
+  if (message.process != process_ || (message.request & compat::kFormatQuestions) != 0) return;
   upgraded_.insert(from.node);
   for (Command& command : commands_) {
     if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
@@ -230,8 +229,10 @@ bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
          !topology_->transactions;
 }
 
-/// The question that every node must answer first, if the command raises the format to 5 or 6. Else 0.
+/// The question that every node must answer first, if the command raises the format above 4. Else 0.
 std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
+  if (wanted.action == rpc::ControlAction::enable_resilience)
+    return topology_->resilience ? 0 : compat::kAsksForResilience;
   if (wanted.action == rpc::ControlAction::enable_transactions)
     return topology_->transactions ? 0 : compat::kAsksForTransactions;
   return uses_extended_format(wanted) && !needs_extended_format(*topology_) ? compat::kAsksForExtendedFormat
@@ -241,6 +242,7 @@ std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
 /// A node that cannot read the topology counts as down. Zones that were added to the topology file reach the
 /// register with the first change.
 std::uint64_t StewardActor::format_question() const {
+  if (topology_->resilience) return compat::kAsksForResilience;
   if (topology_->transactions) return compat::kAsksForTransactions;
   return !topology_->is_changed() && has_zones(*topology_) ? compat::kAsksForExtendedFormat : 0;
 }
@@ -248,7 +250,6 @@ std::uint64_t StewardActor::format_question() const {
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
   if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
-  if (topology_->transactions) return {};  // no older release can serve in this cluster
   std::vector<NodeId> unknown;
   const std::uint64_t format = needed_format(command.wanted);
   if (const bool users = needs_user_support(command.wanted); users || format != 0) {
@@ -258,11 +259,13 @@ Result<void> StewardActor::check_releases(const Command& command) const {
     if (unknown.empty()) return {};
     const std::string what = users                                    ? "users can be changed"
                              : format == compat::kAsksForTransactions ? "transactions can be enabled"
+                             : format == compat::kAsksForResilience   ? "the resilience rules can be enabled"
                                                                       : "zones and min_in_sync can be set";
     return Error{Errc::unavailable,
                  what + " once every node runs a release that supports them; no answer from " +
                      node_names(*topology_, unknown) + ". Start, upgrade or remove them"};
   }
+  if (topology_->transactions) return {};  // no older release can serve in this cluster
   if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};
   if (topology_->min_in_sync > 1)
     return {};  // it is part of the cluster's id, so no older release has joined

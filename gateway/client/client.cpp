@@ -46,7 +46,7 @@ rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool wi
   request.type = rpc::Type::status;
   request.whole = whole;
   request.with_usage = with_usage;
-  request.with_disk = with_disk;
+  request.with_disk = request.with_problems = with_disk;
   request.with_trust = with_trust;
   return request;
 }
@@ -61,7 +61,8 @@ std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
   for (auto& answer : dispatcher.ask_each(std::move(questions), Clock::now() + deadline))
     statuses.push_back(body_of<NodeStatus>(std::move(answer)));
   if (!request.whole) return statuses;
-  for (bool* detail : {&request.with_trust, &request.with_disk, &request.with_usage, &request.whole}) {
+  for (bool* detail :
+       {&request.with_problems, &request.with_trust, &request.with_disk, &request.with_usage, &request.whole}) {
     if (std::exchange(*detail, false)) break;
   }
   // Without credentials, the security status alone is of no use.
@@ -353,6 +354,7 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = request.reads_extended_format = request.reads_transactions_format = true;
+  request.reads_resilience_format = true;
   request.with_founders = with_founders;
   const auto send = [&, until = Clock::now() + deadline_] {
     return body_of<rpc::TopologyReply>(
@@ -360,8 +362,8 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   };
   auto reply = send();
   // An older release refuses the details that it lacks.
-  for (bool* detail :
-       {&request.reads_transactions_format, &request.with_founders, &request.reads_extended_format}) {
+  for (bool* detail : {&request.reads_resilience_format, &request.reads_transactions_format,
+                       &request.with_founders, &request.reads_extended_format}) {
     if (!reply && reply.error().code == Errc::bad_request && std::exchange(*detail, false)) reply = send();
   }
   if (!reply) return reply.error();

@@ -87,6 +87,7 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
         given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;
   }
+  for (const std::string& problem : answer.status->problems) problems.push_back("node " + name + ": " + problem);
   if (answer.status->isolated) {
     problems.push_back(name +
                        " is isolated: it cannot reach a majority of the keepers, so it receives no topology "

@@ -261,6 +261,7 @@ std::string status_json(const NodeStatus& status) {
     json["keepers"].push_back(
         {{"node", keeper.node}, {"reached", keeper.reached}, {"silent_ms", keeper.silent_ms}});
   for (const auto& member : status.members) json["members"].push_back(member_json(member));
+  if (!status.problems.empty()) json["problems"] = status.problems;
   if (status.disk) {
     json["disk"] = {{"recent_repairs", status.disk->recent_repairs},
                     {"failing", status.disk->is_failing},

@@ -83,6 +83,7 @@ const std::vector<Route>& routes() {
       {kKeepersPath, {"PUT"}, kAdmins, handle_layout},
       {kMinInSyncPath, {"PUT"}, kAdmins, handle_layout},
       {kEnableTransactionsPath, {"PUT"}, kAdmins, handle_layout},
+      {kEnableResiliencePath, {"PUT"}, kAdmins, handle_layout},
       {kShardsPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kRebalancePath, {"POST"}, kAdmins, handle_layout},
       {"/v1/users", {"GET", "HEAD"}, kAdmins, handle_show_users},

@@ -73,9 +73,9 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
       m.members, [](const MemberStatus& member) { return member.transactions != TransactionStatus{}; });
   const bool has_leases = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.key_leases != KeyLeaseStatus{}; });
-  const std::size_t with_disk = has_leases ? 13 : has_transactions ? 12 : 11;
+  const std::size_t with_disk = !m.problems.empty() ? 14 : has_leases ? 13 : has_transactions ? 12 : 11;
   const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 13);
+  io.require(count >= 8 && count <= 14);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
@@ -92,6 +92,7 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   if (count < 13) return;
   io.array(m.members.size());
   for (auto& member : m.members) io.elements(member.key_leases);
+  if (count >= 14) io.elements(texts_of_at_most(m.problems, kAnyCount, kMaxRequestBytes));
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

@@ -112,6 +112,9 @@ void list_fields(auto& io, Is<KeyLeaseState> auto& m) { io(m.lease, at_most(m.le
 void list_fields(auto& io, Is<KeyLeaseNews> auto& m) {
   io(Feature{6}, m.shard, m.from, m.asks, at_most(m.leases, kMaxKeyLeaseStates));
 }
+void list_fields(auto& io, Is<CopyCondition> auto& m) {
+  io(Feature{7}, m.shard, m.is_busy, m.is_slow, m.is_low, m.is_full, m.given_up, m.moves);
+}
 
 namespace {
 

@@ -19,7 +19,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 6;
+inline constexpr std::uint64_t kNewestFeature = 7;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -460,6 +460,19 @@ struct KeyLeaseNews {
   bool operator==(const KeyLeaseNews&) const = default;
 };
 
+/// Replica to primary, in answer to each heartbeat while it has something to report. See
+/// actors/member/README.md, "Sick machines".
+struct CopyCondition {
+  ShardId shard{};
+  bool is_busy = false;  // it has been waiting for its own disk
+  bool is_slow = false;  // as a primary, its node was much slower than the replicas
+  bool is_low = false;   // its disk has little room
+  bool is_full = false;  // its disk has no room for growth
+  Epoch given_up{};      // the last epoch that a sick primary gave up, as far as the sender knows
+  std::uint64_t moves = 0;  // how many were given up in a row
+  bool operator==(const CopyCondition&) const = default;
+};
+
 /// A message's type on the wire is its position in this list, counted from 1. So only append to it.
 using Body =
     std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
@@ -467,7 +480,7 @@ using Body =
                  RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
                  PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
                  NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
-                 SourceChecked, Identity, TransactionStep, KeyLeaseNews>;
+                 SourceChecked, Identity, TransactionStep, KeyLeaseNews, CopyCondition>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

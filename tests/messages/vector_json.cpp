@@ -334,6 +334,11 @@ peer::Body body_of(const json& meaning) {
     const json& report = meaning.at("damage_report");
     return peer::DamageReport{ShardId{report.at("shard")}, report.at("process"), report.at("incarnation")};
   }
+  if (meaning.contains("copy_condition")) {
+    const json& copy = meaning.at("copy_condition");
+    return peer::CopyCondition{ShardId{copy.at("shard")}, copy.at("busy"), copy.at("slow"), copy.at("low"),
+                               copy.at("full"), Epoch{copy.at("given_up")}, copy.at("moves")};
+  }
   if (meaning.contains("source_checked")) {
     const json& answer = meaning.at("source_checked");
     return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};

@@ -25,7 +25,7 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "rebalance --stop",   "user add",          "user grant",
     "user revoke",        "user rotate",       "user remove",
     "raise epochs",       "node zone",         "min-in-sync",
-    "enable transactions"};
+    "enable transactions", "enable resilience"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.

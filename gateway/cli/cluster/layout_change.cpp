@@ -84,6 +84,8 @@ class Sender {
     // Only a node that does not know this command rejects it. Another one can name all that are too old.
     if (command.action == rpc::ControlAction::enable_transactions && answer.error().code == Errc::bad_request)
       answer = Error{Errc::unavailable, node_ + " runs a release without transactions. Upgrade every node"};
+    if (command.action == rpc::ControlAction::enable_resilience && answer.error().code == Errc::bad_request)
+      answer = Error{Errc::unavailable, node_ + " runs a release before 0.3.0. Upgrade every node"};
     if (!compat::step_in_progress(answer.error())) {
       ++failures_[std::exchange(node_, {})];
     } else if (const auto topology = observer.whole_topology_of(node_)) {

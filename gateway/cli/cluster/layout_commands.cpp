@@ -195,6 +195,8 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
     {&kEnableGroup, "transactions", rpc::ControlAction::enable_transactions, [](Usage&, LayoutInput&) {},
      "Enable transactions once all nodes are upgraded; bars downgrades", "distrikv enable transactions\n"},
+    {&kEnableGroup, "resilience", rpc::ControlAction::enable_resilience, [](Usage&, LayoutInput&) {},
+     "Require two of three copies, and avoid sick nodes; bars downgrades", "distrikv enable resilience\n"},
 };
 
 class LayoutCommand final : public Command {

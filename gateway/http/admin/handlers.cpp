@@ -61,6 +61,7 @@ Cluster
   curl -X PUT 'HOST/v1/nodes/pune?zone=west'             set a node's zone
   curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
   curl -X PUT HOST/v1/enable/transactions                enable transactions after an upgrade
+  curl -X PUT HOST/v1/enable/resilience                  enable the rules for sick machines after an upgrade
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
   curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
   curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it
@@ -98,7 +99,7 @@ std::string ready_text(const NodeStatus& status) {
 rpc::Reply local_status(const Context& context) {
   rpc::Request request;
   request.type = rpc::Type::status;
-  request.with_disk = true;
+  request.with_disk = request.with_problems = true;
   return context.backend.call(std::move(request), context.options.call_timeout);
 }
 

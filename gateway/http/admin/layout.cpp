@@ -195,7 +195,8 @@ Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& paramete
 
 Result<rpc::Control> read_enable(const Target& target, Parameters& parameters) {
   if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
-  return rpc::Control{rpc::ControlAction::enable_transactions, "", ""};
+  using enum rpc::ControlAction;
+  return rpc::Control{target.path == kEnableResiliencePath ? enable_resilience : enable_transactions, "", ""};
 }
 
 }  // namespace
@@ -211,6 +212,7 @@ Result<rpc::Control> read_layout(const Request& request, const Target& target,
                  : target.path == kRebalancePath          ? read_rebalance(target, parameters)
                  : target.path == kMinInSyncPath          ? read_min_in_sync(target, parameters)
                  : target.path == kEnableTransactionsPath ? read_enable(target, parameters)
+                 : target.path == kEnableResiliencePath   ? read_enable(target, parameters)
                                                           : read_keepers(target, parameters);
   if (!command) return command;
   const auto only_tells = read_flag(parameters, "dry-run");

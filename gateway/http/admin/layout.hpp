@@ -13,6 +13,7 @@ inline constexpr std::string_view kCopiesPath = "/v1/copies/";
 inline constexpr std::string_view kKeepersPath = "/v1/keepers";
 inline constexpr std::string_view kMinInSyncPath = "/v1/min-in-sync";
 inline constexpr std::string_view kEnableTransactionsPath = "/v1/enable/transactions";
+inline constexpr std::string_view kEnableResiliencePath = "/v1/enable/resilience";
 inline constexpr std::string_view kShardsPath = "/v1/shards/";
 inline constexpr std::string_view kRebalancePath = "/v1/rebalance";
 

@@ -108,7 +108,7 @@ class Cluster:
             return TOPOLOGY, [self.version_at(name), self.topology(name, is_whole=body[:1] == [True])]
         if type_ == STATUS:
             self.on_status(name)
-            return STATUS, self.status(name, with_disk=body[2:] == [True])
+            return STATUS, self.status(name, with_disk=body[2:3] == [True])
         if type_ != CONTROL:
             return ERROR, [BAD_REQUEST, "unknown request type"]  # as an older release answers
         self.controls.append((name, *body))
