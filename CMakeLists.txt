@@ -71,6 +71,8 @@ if(DKV_SANITIZE)
   # -g1: names and lines, which is what reports show; full debug information doubles the build's time.
   target_compile_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE} -fno-sanitize-recover=all -g1)
   target_link_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE})
+  # Instrumentation causes false warnings. The other builds check the same sources strictly.
+  target_compile_options(dkv_options INTERFACE -Wno-error)
   if(DKV_SANITIZE MATCHES "undefined")
     # Checks of every access to a member, a quarter of the time to compile, that find nothing here which the others
     # do not: a null pointer and a wrong size end in AddressSanitizer, nothing is cast to where it may not lie.

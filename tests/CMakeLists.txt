@@ -57,9 +57,13 @@ function(dkv_test NAME)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
+  if(ARG_LABEL STREQUAL "sim")
+    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3") # scripts/test runs it at a low priority
+  endif()
   # COST: the long ones first, so that none is left for one processor in the end.
   if(NOT DKV_SANITIZE)
-    gtest_discover_tests(${NAME} DISCOVERY_MODE PRE_TEST
+    # The build lists the tests, because ctest may start while other programs are still being linked.
+    gtest_discover_tests(${NAME} DISCOVERY_MODE POST_BUILD DISCOVERY_TIMEOUT 600
       PROPERTIES LABELS "${ARG_LABEL}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT})
     return()
   endif()
@@ -71,14 +75,14 @@ function(dkv_test NAME)
 endfunction()
 
 # dkv_python_tests(PREFIX LABEL): each test_*.py of this folder is one test to ctest, named PREFIX.test_*. They run the
-# programs from the build folder.
+# programs from the build folder. scripts/test starts tests with the label "programs" before the C++ tests are built.
 function(dkv_python_tests PREFIX LABEL)
   file(GLOB modules CONFIGURE_DEPENDS test_*.py)
   foreach(path ${modules})
     cmake_path(GET path STEM module)
     add_test(NAME ${PREFIX}.${module} COMMAND /usr/bin/python3 -m unittest -v ${module} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-    set_tests_properties(${PREFIX}.${module} PROPERTIES LABELS ${LABEL} TIMEOUT 400 COST 500
-      ENVIRONMENT "DKV_PROGRAMS=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_SOURCE_DIR}/gateway/python;PYTHONDONTWRITEBYTECODE=1")
+    set_tests_properties(${PREFIX}.${module} PROPERTIES LABELS "${LABEL};programs" TIMEOUT 900 COST 500
+      ENVIRONMENT "DKV_PROGRAMS=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONPATH=${PROJECT_SOURCE_DIR}/gateway/python:${PROJECT_SOURCE_DIR}/tests/system;PYTHONDONTWRITEBYTECODE=1")
   endforeach()
 endfunction()
 

@@ -2,6 +2,7 @@
 """Lints the sources that are not in older-files.txt, which is beside this program. Prints what it finds, and fails then.
 
     lint.py cpp BUILD     clang-tidy by .clang-tidy; BUILD is a configured build folder
+    lint.py format        clang-format by .clang-format; with --fix it rewrites the files
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
     lint.py javascript    tsc on gateway/ui and gateway/typescript: types, and unused or unreachable code
@@ -94,6 +95,8 @@ def tidy(files: list[str], flags: list[str]) -> bool:
 
 
 def main() -> bool:
+    if sys.argv[1:2] == ["format"]:
+        return passes("clang-format", *(["-i"] if "--fix" in sys.argv else ["--dry-run", "--Werror"]), *sources("cpp"))
     if len(sys.argv) < 2 or sys.argv[1] not in SUFFIXES.values():
         sys.exit(__doc__)
     files = sources(sys.argv[1])

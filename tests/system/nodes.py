@@ -1,4 +1,4 @@
-"""A cluster of real nodes on a loopback network of its own, for the system tests and the chaos test.
+"""A cluster of real nodes on a loopback network of its own, for all tests that are written in Python.
 
 DKV_PROGRAMS names the folder of the programs under test.
 """
@@ -224,6 +224,12 @@ class Cluster:
     def wait_ready(self, *nodes: str) -> None:
         for node in nodes:
             eventually(lambda: self.http(node, "GET", "/readyz").status == 200, f"{node} is ready")
+
+    def wait_for_successors(self, *nodes: str) -> None:
+        """Until these nodes know an in-sync replica of every shard."""
+        for node in nodes:
+            eventually(lambda: all(shard["in_sync"] for shard in self.http(node, "GET", "/v1/topology").json()["shards"]),
+                       f"{node} knows an in-sync replica of every shard")
 
     def wait_healthy(self) -> None:
         eventually(lambda: "All is well" in self.cli("status").stdout, "status reports no problem")
