@@ -27,12 +27,13 @@ sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench"), str(HERE.p
 
 import nodes  # noqa: E402
 from browser import COOKIE, EVENTS, FETCH, FORM, IMAGE, NEW_LINES, TEXT, Browser  # noqa: E402
-from cluster import NAMES, RING, Cluster  # noqa: E402
 from dashboard import Dashboard  # noqa: E402
 from own_network import LAN, enter_own_network  # noqa: E402
 from proxy import Proxy  # noqa: E402
 from typescript_page import TypeScriptPage  # noqa: E402
 
+NAMES = ("node-1", "node-2", "node-3")
+RING = {"shard-1": ("node-1", "node-2"), "shard-2": ("node-2", "node-3"), "shard-3": ("node-3", "node-1")}
 PAGE = "127.0.0.1:8000"  # which may write
 HAPROXY, NGINX = "127.0.0.1:8002", "127.0.0.1:8003"
 SILENCE_SECONDS = 60  # of a client; then it has failed
@@ -150,7 +151,7 @@ class OnACluster(unittest.TestCase):
     network = ""
     options: tuple[str, ...] = ()
     kinds: dict[str, Kind] = {}
-    cluster: Cluster
+    cluster: nodes.Cluster
     clients: dict[str, Client]
     running: contextlib.ExitStack
 
@@ -164,12 +165,17 @@ class OnACluster(unittest.TestCase):
     @classmethod
     def start(cls) -> None:
         """What the clients ask."""
-        cls.cluster = cls.running.enter_context(
-            Cluster(FOLDER / cls.__name__, PROGRAMS, RING, network=cls.network, options=cls.options))
+        folder = FOLDER / cls.__name__
+        folder.mkdir()
+        cls.cluster = cls.running.enter_context(contextlib.closing(nodes.Cluster(folder, RING, NAMES, network=f"{cls.network}.")))
+        cls.cluster.options = list(cls.options)
+        cls.cluster.start(*NAMES)
+        cls.cluster.wait_ready(*NAMES)
+        cls.cluster.wait_for_successors(*NAMES)
 
     def together(self, step: Callable[[str, Client, list[str]], None], but: str = "") -> None:
         """step(name, client, doors): the addresses at which it asks, which are those of all nodes but one."""
-        doors = [f"{node.host}:8080" for name, node in self.cluster.nodes.items() if name != but]
+        doors = [f"{host}:8080" for name, host in self.cluster.hosts.items() if name != but]
         with ThreadPoolExecutor(len(self.clients)) as threads:
             done = {name: threads.submit(step, name, client, [self.kinds[name].door] if self.kinds[name].door else doors)
                     for name, client in self.clients.items()}
@@ -179,7 +185,7 @@ class OnACluster(unittest.TestCase):
 
     def paths(self, prefix: str) -> dict[str, str]:
         """A key's path for each shard."""
-        asked = http.client.HTTPConnection(f"{self.network}.1:8080", timeout=SILENCE_SECONDS)
+        asked = http.client.HTTPConnection(f"{self.cluster.hosts[NAMES[0]]}:8080", timeout=SILENCE_SECONDS)
         found: dict[str, str] = {}
         number = 0
         while len(found) < len(RING):
@@ -244,10 +250,10 @@ class OnACluster(unittest.TestCase):
 
     def test_writes_through_a_failover(self) -> None:
         """Clients write while a primary dies, and send again what was not acknowledged. Then all of it is there, once."""
-        shard = self.cluster.shard("shard-1")
-        primary = self.cluster.nodes[shard["primary"]]
+        shards = self.cluster.http(NAMES[0], "GET", "/v1/topology").json()["shards"]
+        [primary] = (shard["primary"] for shard in shards if shard["name"] == "shard-1")
         paths = {name: self.paths(f"{name}/failover/")["shard-1"] for name in self.clients}
-        killer = threading.Timer(1, primary.kill)
+        killer = threading.Timer(1, self.cluster.kill, [primary])
 
         def step(name: str, client: Client, doors: list[str]) -> None:
             path = paths[name]
@@ -263,11 +269,12 @@ class OnACluster(unittest.TestCase):
 
         killer.start()
         try:
-            self.together(step, but=shard["primary"])
+            self.together(step, but=primary)
         finally:
             killer.join()
-            primary.start()
-            self.cluster.wait_until_in_sync()
+            self.cluster.start(primary)
+            self.cluster.wait_ready(primary)
+            self.cluster.wait_for_successors(*NAMES)
 
     def write_once(self, client: Client, doors: list[str], method: str, path: str, body: Optional[str], name: str) -> str:
         """Until it is acknowledged, at one node after the other."""
@@ -290,7 +297,7 @@ class OnACluster(unittest.TestCase):
         path = self.paths("mine/")["shard-1"]
         page = f"{self.network}.9:8000"
         with page_at(page), Browser() as browser:
-            for door in (f"{node.host}:8080" for node in self.cluster.nodes.values()):
+            for door in (f"{host}:8080" for host in self.cluster.hosts.values()):
                 browser.open(f"http://{door}/set?key={path.removeprefix('/v1/kv/')}&value=mine")
                 self.assertEqual(browser.click("button"), self.network == LAN)
                 browser.wait_for_text("OK")
@@ -300,7 +307,7 @@ class OnACluster(unittest.TestCase):
                     self.assertEqual(browser.run(IMAGE, url), "error")
                 for method, url in (("PUT", path), ("DELETE", path), ("POST", f"/set{query}"), ("GET", f"/set{query}")):
                     self.assertIn("error", browser.run(FETCH, method, f"http://{door}{url}", {}, None))
-                self.assertEqual(self.cluster.nodes["node-1"].ask(f"{path}?forward=true"), b"mine")
+                self.assertEqual(self.cluster.http("node-1", "GET", f"{path}?forward=true").body, b"mine")
 
 
 class Forwarding(OnACluster):

@@ -2,20 +2,13 @@
 
 import contextlib
 import threading
-import time
 from collections.abc import Callable, Iterator
 
 import distrikv
 from keys import SPREAD, Keys, expect, raises
+from nodes import eventually
 
 LONG = 600  # seconds: no lease expires, and no wait ends by itself
-
-
-def until(condition: Callable[[], object]) -> None:
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end, "it did not happen within a minute"
-        time.sleep(0.01)
 
 
 @contextlib.contextmanager
@@ -36,7 +29,7 @@ def a_lease_holds_keys_on_any_shards(keys: Keys) -> None:
         expect(keys.put(SPREAD[0], b"detached"), "ok")
         assert keys.get(SPREAD[1]).ttl_ms == 1000 * LONG
         assert keys.other.get_record(keys.prefix + SPREAD[1]).lease == lease.id
-    until(lambda: keys.other.count(keys.prefix) == 1)
+    eventually(lambda: keys.other.count(keys.prefix) == 1, "the keys of the lease are deleted")
     expect(keys.get(SPREAD[0]), "ok", b"detached")
     expect(keys.leased("put", b"late", lease.id, value=b"v"), "lease_ended")
     expect(keys.get(b"late"), "not_found")
@@ -49,7 +42,7 @@ def a_touch_and_a_batch_take_a_lease(keys: Keys) -> None:
         for answer in keys.batch(*puts, spread=True):
             expect(answer, "ok")
         expect(keys.batch({"op": "touch", "key": b"plain", "lease": lease.id}, atomic=False)[0], "ok")
-    until(lambda: keys.other.count(keys.prefix) == 0)
+    eventually(lambda: keys.other.count(keys.prefix) == 0, "the keys of the lease are deleted")
     assert [answer.code for answer in keys.batch(*puts, spread=True)] == ["aborted", "lease_ended"]
     expect(keys.get(b"plain"), "not_found")
 
@@ -63,7 +56,7 @@ def a_lease_is_alive_until_it_is_revoked(keys: Keys) -> None:
     for _ in range(2):
         lease.revoke()
     assert not lease.alive()
-    until(lambda: keys.get(b"k").code == "not_found")
+    eventually(lambda: keys.get(b"k").code == "not_found", "the keys of the lease are deleted")
 
 
 def a_wait_ends_with_a_change_or_its_timeout(keys: Keys) -> None:
@@ -110,7 +103,7 @@ def a_lost_lock_writes_and_releases_nothing(keys: Keys) -> None:  # K1
     keys.other.put(key, "successor")
     with raises(distrikv.ConditionFailed):
         door.fenced_put(lock, keys.prefix + b"guarded", b"lost")
-    until(lambda: not lock.held())
+    eventually(lambda: not lock.held(), "the lock is lost")
     assert not lock.release()
     expect(keys.get(b"guarded"), "ok", b"held")
     expect(keys.get(b"lock"), "ok", b"successor")

@@ -2,7 +2,7 @@
 
     run.py --http HOST:PORT --rpc HOST:PORT --programs FOLDER
 
-PYTHONPATH must hold gateway/python. Prints a table, case by door: the calls that it took; "-" where the door cannot say
+PYTHONPATH must hold gateway/python and tests/system. Prints a table, case by door: the calls that it took; "-" where the door cannot say
 what the case asks; FAILED. Exit codes: 0 all hold, 1 not.
 """
 

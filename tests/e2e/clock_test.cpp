@@ -150,11 +150,12 @@ TEST_P(WrongClock, ARecordEndsWhenItsTimeIsOver) {
 class ReleasedClock : public WrongClock {
  protected:
   void SetUp() override {
-    const std::filesystem::path releases = DKV_SOURCE "/../shared/released";
-    if (!has_library() || !std::filesystem::is_directory(releases))
-      GTEST_SKIP() << "libfaketime is missing, or there are no releases in " << releases;
+    const std::filesystem::path release = released_programs("b7c07b5");
+    if (!has_library()) GTEST_SKIP() << "libfaketime is missing";
+    if (!std::filesystem::is_directory(release))
+      GTEST_SKIP() << "release b7c07b5 is not built: run scripts/build-releases";
     set_clocks(0s);
-    std::filesystem::copy_file(releases / "b7c07b5/distrikvd", cluster_.folder() / "released");
+    std::filesystem::copy_file(release / "distrikvd", cluster_.folder() / "released");
     cluster_.set_node_program(cluster_.folder() / "released");
     start(kCity, 0);
   }

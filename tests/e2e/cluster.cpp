@@ -1,5 +1,6 @@
 #include "tests/e2e/cluster.hpp"
 
+#include <arpa/inet.h>
 #include <cstdio>
 #include <cstdlib>
 #include <gtest/gtest.h>
@@ -30,14 +31,36 @@ std::string last_lines(const std::string& text, int count) {
   return at == 0 || at == std::string::npos ? text : text.substr(at + 1);
 }
 
+/// Binds the address that tests/system/nodes.py binds too. The socket stays open until the process ends.
+bool reserve_network(const std::string& network) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(7000);
+  ::inet_pton(AF_INET, (network + "254").c_str(), &address.sin_addr);
+  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return true;
+  ::close(fd);
+  return false;
+}
+
 }  // namespace
 
 std::string program(const std::string& name) { return std::string(DKV_PROGRAMS) + "/" + name; }
 
+std::filesystem::path released_programs(const std::string& commit) {
+  const std::filesystem::path source = DKV_SOURCE;
+  const std::filesystem::path built = source / "build/released" / commit;
+  return std::filesystem::is_directory(built) ? built : source / "../shared/released" / commit;
+}
+
 std::string next_network() {
-  static int count = 0;
-  const int number = static_cast<int>(::getpid()) + 7919 * count++;
-  return "127." + std::to_string(1 + (number >> 8) % 254) + "." + std::to_string(number & 255) + ".";
+  std::random_device random;
+  for (int attempt = 0; attempt < 100; ++attempt) {
+    std::string network =
+        "127." + std::to_string(1 + random() % 254) + "." + std::to_string(random() % 256) + ".";
+    if (reserve_network(network)) return network;
+  }
+  throw std::runtime_error("no loopback network is free");
 }
 
 Layout layout_of(const std::filesystem::path& topology) {

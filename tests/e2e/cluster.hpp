@@ -17,13 +17,14 @@ namespace dkv::e2e {
 
 /// The programs under test.
 std::string program(const std::string& name);
+/// The folder of a release's programs. It may be missing: scripts/build-releases makes it.
+std::filesystem::path released_programs(const std::string& commit);
 
 /// Nodes of india.toml: the primaries, and all.
 inline const std::vector<std::string> kCities = {"delhi", "mumbai", "hyderabad", "chennai"};
 std::vector<std::string> all_nodes();
 
-/// "127.x.y.": a network of this process's own, another one at each call. Made from the process id, so
-/// that neighbouring processes share none; 127.0 is left to users.
+/// "127.x.y.": a new network that no other test gets while this process runs. 127.0 is left to users.
 std::string next_network();
 
 /// What a test's choices follow from: DISTRIKV_SEED of the environment, or else by chance.

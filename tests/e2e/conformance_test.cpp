@@ -13,7 +13,8 @@ TEST(Conformance, EveryDoorAnswersAlike) {
       run({"/usr/bin/python3", DKV_SOURCE "/tests/conformance/run.py", "--http",
            cluster.http("mumbai-replica"), "--rpc", cluster.rpc("chennai"), "--programs", DKV_PROGRAMS},
           {.input = "",
-           .environment = {"PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" DKV_SOURCE "/gateway/python"},
+           .environment = {"PYTHONDONTWRITEBYTECODE=1",
+                           "PYTHONPATH=" DKV_SOURCE "/gateway/python:" DKV_SOURCE "/tests/system"},
            .timeout = 200s});
   std::printf("%s", done.out.c_str());
   EXPECT_EQ(done.code, 0) << done.err;

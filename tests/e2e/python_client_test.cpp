@@ -12,9 +12,10 @@ TEST(PythonClient, PassesItsTestsAgainstALiveCluster) {
   ASSERT_TRUE(cluster.start_and_wait(all_nodes()));
   std::string nodes;
   for (const std::string& node : all_nodes()) nodes += (nodes.empty() ? "" : ",") + cluster.rpc(node);
+  // The test python_client runs the modules that need no cluster.
   const Finished tests =
-      run({"/usr/bin/python3", "-m", "unittest", "discover", "--verbose", "--start-directory",
-           DKV_SOURCE "/tests/gateway/python", "--pattern", "test_*.py"},
+      run({"sh", "-ec", "cd \"$0\"; exec /usr/bin/python3 -m unittest -v $(grep -l DISTRIKV_NODES test_*.py)",
+           DKV_SOURCE "/tests/gateway/python"},
           {.input = "",
            .environment = {"DISTRIKV_NODES=" + nodes, "PYTHONDONTWRITEBYTECODE=1",
                            "PYTHONPATH=" DKV_SOURCE "/gateway/python"},

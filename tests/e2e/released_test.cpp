@@ -1,6 +1,6 @@
 // What was released keeps working: today's nodes open the data folders of each release, serve its clients,
 // and run beside its nodes while these are replaced one after the other. The data is in tests/e2e/released.
-// The programs are in ../shared/released, beside the checkout; tests that need them are skipped without them.
+// Tests that need the released programs are skipped until scripts/build-releases has built them.
 #include <algorithm>
 #include <functional>
 #include <gtest/gtest.h>
@@ -19,7 +19,6 @@ const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = DKV_SOURCE "/tests/e2e/released";
-const fs::path kReleasedPrograms = DKV_SOURCE "/../shared/released";
 
 /// A release's three nodes, on copies of its data folders. At first node-1 leads shard-1, and so on.
 class ReleasedCluster : public Cluster {
@@ -30,7 +29,7 @@ class ReleasedCluster : public Cluster {
     const Finished unpacked = run({"tar", "-xf", kReleasedData / release / archive, "-C", folder()});
     if (unpacked.code != 0) throw std::runtime_error("cannot unpack the data folders: " + unpacked.err);
     for (const std::string& node : kReleasedNodes) endpoints_.push_back(rpc(node));
-    const fs::path programs = kReleasedPrograms / release;
+    const fs::path programs = released_programs(release);
     if (!fs::is_directory(programs)) return;
     fs::create_directories(released("python"));
     for (const std::string name : {"distrikvd", "distrikv"}) fs::copy_file(programs / name, released(name));
@@ -124,8 +123,8 @@ class Released : public testing::Test {
  protected:
   void SetUp() override {
     for (const std::string& release : kReleases) {
-      if (!fs::is_directory(kReleasedPrograms / release))
-        GTEST_SKIP() << "the programs of release " << release << " are not in ../shared/released";
+      if (!fs::is_directory(released_programs(release)))
+        GTEST_SKIP() << "release " << release << " is not built: run scripts/build-releases";
     }
   }
 };

@@ -191,8 +191,8 @@ TEST_F(Scripts, ProgramsThatDistrikvBinNamesAreNotBuilt) {
 
 TEST_F(Scripts, EveryScriptExplainsItselfAndRefusesUnknownOptions) {
   for (const std::string name :
-       {"add-shard", "build", "install-dependencies", "load-test", "namespaces", "package", "remove-all",
-        "remove-shard", "run-multi", "soak", "stop", "test"}) {
+       {"add-shard", "build", "build-releases", "install-dependencies", "load-test", "namespaces", "package",
+        "remove-all", "remove-shard", "run-multi", "soak", "stop", "test"}) {
     const std::string path = std::string(DKV_SOURCE) + "/scripts/" + name;
     const Finished help = run({path, "--help"});
     EXPECT_EQ(help.code, 0) << name;

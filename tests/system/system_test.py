@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from collections.abc import Iterator
 
-from nodes import PATIENCE_S, ROOT, Cluster
+from nodes import PATIENCE_S, ROOT, Cluster, eventually
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
 RELEASES = ("b7c07b5", "670e94f", "1bbb26c")
@@ -40,6 +40,9 @@ class SystemTest(unittest.TestCase):
         for node in cluster.processes:
             print(f"---- {node}", *cluster.log(node).splitlines()[-15:], sep="\n", file=sys.stderr)
 
+    def wait_for_line(self, cluster: Cluster, node: str, text: str, count: int = 1) -> None:
+        eventually(lambda: cluster.log(node).count(text) >= count, f"{node} logs {text!r}")
+
     def succeeds(self, result):
         """Returns the output of a command that must exit with 0."""
         self.assertEqual(result.returncode, 0, f"{result.args}\n{result.stdout}{result.stderr}")
@@ -64,10 +67,10 @@ class SystemTest(unittest.TestCase):
 
     def release(self, commit):
         """The folder with the programs and the Python client of a release. Skips the test if it is missing."""
-        folder = ROOT.parent / "shared/released" / commit
-        if not folder.is_dir():
-            self.skipTest(f"the programs of release {commit} are not in ../shared/released")
-        return folder
+        for folder in ROOT / "build/released" / commit, ROOT.parent / "shared/released" / commit:
+            if folder.is_dir():
+                return folder
+        self.skipTest(f"release {commit} is not built: run scripts/build-releases")
 
     def released_package(self, commit):
         spec = importlib.util.spec_from_file_location(f"distrikv_{commit}",

@@ -40,9 +40,6 @@ class AddressesTest(SystemTest):
             eventually(lambda: cluster.http(node, "POST", "/v1/batch", batch).body.count(b"value-") == len(KEYS),
                        f"{node} reads all shards")
 
-    def wait_for_line(self, cluster, node, text):
-        eventually(lambda: text in cluster.log(node), f"{node} logs {text!r}")
-
     def test_a_secure_cluster_with_names_returns_after_every_address_has_changed(self):
         cluster = self.machines(secure=True)
         cluster.start("a", "b", "c")

@@ -47,9 +47,6 @@ class InitialHostsTest(SystemTest):
             "--initial-hosts", hosts, *cluster.options, *self.options.get(node, [])]
         return cluster
 
-    def wait_for_line(self, cluster, node, text, count=1):
-        eventually(lambda: cluster.log(node).count(text) >= count, f"{node} logs {text!r}")
-
     def founders(self, cluster, node):
         return eventually(lambda: sorted((cluster.data(node) / "founders").read_text().split()), f"{node} has founders")
 

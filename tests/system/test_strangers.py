@@ -30,9 +30,6 @@ class Strangers(SystemTest):
         cluster.wait_healthy()
         self.assertEqual(self.succeeds(cluster.cli("scan")), "".join(f"{key}\t{value}\n" for key in KEYS))
 
-    def wait_for_line(self, cluster: Cluster, node: str, text: str) -> None:
-        eventually(lambda: text in cluster.log(node), f"{node} logs {text}")
-
     def take_over_b(self, first: Cluster, second: Cluster) -> None:
         """Node b of the second cluster hears the first cluster before its own."""
         first.kill("b")
@@ -49,7 +46,7 @@ class Strangers(SystemTest):
         self.succeeds(first.cli("shard", "remove-copy", "s1", "b", "--copies", "1"))
         self.take_over_b(first, second)
         self.assert_serves(second, "second")
-        self.assertRegex(second.log("b"), r"ignoring node \d at [\d.]+:7003: it belongs to another cluster")
+        self.assertRegex(second.log("b"), r"ignoring node \d+ at [\d.]+:7003: it belongs to another cluster")
 
         second.kill("a", "b")
         second.start("b", source=["--join", first.rpc("a")])

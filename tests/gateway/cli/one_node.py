@@ -8,8 +8,9 @@ import os
 import pathlib
 import subprocess
 import tempfile
-import time
 import unittest
+
+from nodes import Cluster
 
 PROGRAMS = os.environ["DKV_PROGRAMS"]
 
@@ -22,25 +23,13 @@ class OneNodeTest(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(folder.cleanup)
         cls.folder = pathlib.Path(folder.name)
-        host = "127.%d.%d.78" % (1 + (os.getpid() >> 8) % 254, os.getpid() & 255)
-        cls.node = f"{host}:7001"
-        topology = cls.folder / "one.toml"
-        topology.write_text(f'[cluster]\nname = "c"\n[[node]]\nname = "a"\nhost = "{host}"\n'
-                            '[[shard]]\nname = "s"\nprimary = "a"\nstore = "memory"\n', encoding="utf-8")
-        cls.admin, security = "", []
-        if cls.is_secure:
-            secrets = cls.folder / "secrets"
-            subprocess.check_output([os.path.join(PROGRAMS, "distrikv"), "credentials", "new", secrets, "--topology", topology])
-            cls.admin, security = secrets / "admin.json", ["--credentials", secrets / "nodes/a"]
-        with open(cls.folder / "log", "wb") as log:
-            node = subprocess.Popen([os.path.join(PROGRAMS, "distrikvd"), "--topology", topology, "--node", "a",
-                                     "--data", cls.folder / "data", *security], stdin=subprocess.DEVNULL, stderr=log)
-        cls.addClassCleanup(node.wait)
-        cls.addClassCleanup(node.kill)
-        ends = time.monotonic() + 60
-        while cls.distrikv("get", "nothing", "--timeout", "1").returncode != 1:
-            if node.poll() is not None or time.monotonic() > ends:
-                raise RuntimeError((cls.folder / "log").read_text(encoding="utf-8"))
+        cls.cluster = Cluster(cls.folder, {"s": ["a"]}, ["a"], name="c", secure=cls.is_secure)
+        cls.addClassCleanup(cls.cluster.close)
+        with cls.cluster.topology_file.open("a", encoding="utf-8") as topology:
+            topology.write('store = "memory"\n')
+        cls.node, cls.admin = cls.cluster.rpc("a"), cls.cluster.credentials or ""
+        cls.cluster.start("a")
+        cls.cluster.wait_ready("a")
 
     @classmethod
     def distrikv(cls, *arguments, text=b""):

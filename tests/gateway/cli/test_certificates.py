@@ -14,6 +14,7 @@ import distrikv
 import msgpack
 import zmq
 from distrikv.credentials import CredentialsSource
+from nodes import eventually
 from one_node import PROGRAMS, OneNodeTest
 
 DAY = 86400
@@ -152,33 +153,27 @@ class RenewalTest(OneNodeTest):
         with distrikv.Client(self.node, 60, credentials=self.admin) as client:
             return client.status(self.node)["security"]
 
-    def wait_until(self, condition):
-        deadline = time.monotonic() + 60
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, self.problems())
-            time.sleep(0.1)
-
     def test_a_node_keeps_its_certificate_until_the_new_one_works(self):
         before = self.served(), self.security()["certificate_expires"]
         for cause, flaw in ("has expired", {"ends": -60}), ("too weak", {"digest": "sha1"}):
             self.install(self.certify("bad", **flaw))
-            self.wait_until(lambda cause=cause: cause in self.problems())
+            eventually(lambda cause=cause: cause in self.problems(), "status reports the problem")
             self.assertEqual((self.served(), self.security()["certificate_expires"]), before)
         self.install(certify(self.folder / "unnamed", self.ca, "basicConstraints=CA:FALSE", name=self.host))
-        self.wait_until(lambda: f"not valid for {self.host}" in self.problems())
+        eventually(lambda: f"not valid for {self.host}" in self.problems(), "status reports the problem")
         self.assertEqual(self.served(), before[0])
         begins = int(time.time()) + 3
         early = self.certify("early", begins=3)
         self.install(early)
-        self.wait_until(lambda: self.served() == joined(early / "cert.pem"))
+        eventually(lambda: self.served() == joined(early / "cert.pem"), "the node serves the certificate")
         self.assertGreaterEqual(time.time(), begins)
-        self.wait_until(lambda: not self.problems())
+        eventually(lambda: not self.problems(), "status reports no problem")
 
     def test_the_expiry_warning_scales_with_the_lifetime(self):
         for days_used, warnings in (12, 1), (1, 0):
             short = self.certify("short", begins=-days_used * DAY, ends=(14 - days_used) * DAY)
             self.install(short)
-            self.wait_until(lambda short=short: self.served() == joined(short / "cert.pem"))
+            eventually(lambda short=short: self.served() == joined(short / "cert.pem"), "the node serves the certificate")
             self.assertEqual(self.problems().count("distrikv credentials issue DIR --node a"), warnings)
 
     def test_only_the_valid_path_decides_the_expiry(self):
@@ -190,9 +185,9 @@ class RenewalTest(OneNodeTest):
         own = joined(leaf / "cert.pem")
         (leaf / "cert.pem").write_text(own + joined(unrelated / "cert.pem"))
         self.install(leaf)
-        self.wait_until(lambda: self.served() == own)
+        eventually(lambda: self.served() == own, "the node serves the certificate")
         self.assertAlmostEqual(self.security()["certificate_expires"], time.time() + 200 * DAY, delta=DAY)
-        self.wait_until(lambda: not self.security()["problems"])
+        eventually(lambda: not self.security()["problems"], "status reports the problem")
 
     def test_a_key_beside_a_certificate_is_never_passed_on(self):
         both = self.certify("both")
@@ -201,7 +196,7 @@ class RenewalTest(OneNodeTest):
             (self.installed / name).write_text(joined(both / "key.pem") + own)
         with_key = joined(self.ca / "cert.pem", self.ca / "key.pem")
         (self.installed / "ca.pem").write_text(with_key)
-        self.wait_until(lambda: self.served() == own)
+        eventually(lambda: self.served() == own, "the node serves the certificate")
         login = CredentialsSource(self.admin).current
         with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
             socket.linger, socket.rcvtimeo, socket.curve_serverkey = 0, 60_000, login.server_keys[0]

@@ -7,67 +7,30 @@ DKV_PROGRAMS names the folder of the built programs.
 import glob
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
-import time
 import unittest
-import urllib.request
+
+from nodes import Cluster, eventually
 
 PROGRAMS = os.environ["DKV_PROGRAMS"]
 PAGE = 4096
 MIB = 1 << 20
 
 
-def host_of(number):
-    return "127.%d.%d.%d" % (1 + (os.getpid() >> 8) % 254, os.getpid() & 255, number)
+def fill(cluster):
+    """Until the log has several segments, and the store a checkpoint."""
+    def put(key, value):
+        return cluster.http("a", "PUT", f"/v1/kv/{key}", value).status < 300
 
-
-class Node:
-    """A primary with small limits, so that it soon has several segments and a checkpoint."""
-
-    def __init__(self, folder):
-        self.host = host_of(79)
-        self.data = os.path.join(folder, "data")
-        topology = os.path.join(folder, "one.toml")
-        with open(topology, "w", encoding="utf-8") as file:
-            file.write(f'[cluster]\nname = "c"\n[[node]]\nname = "a"\nhost = "{self.host}"\n'
-                       '[[shard]]\nname = "s"\nprimary = "a"\n')
-        self.process = subprocess.Popen(
-            [os.path.join(PROGRAMS, "distrikvd"), "--topology", topology, "--node", "a", "--data", self.data,
-             "--log-level", "error", "--memtable", "1MiB", "--memtable-log", "2MiB", "--log-segment", "1MiB"])
-        self.wait_until(lambda: self.ask("GET", "/readyz"))
-
-    def ask(self, method, path, body=None):
-        request = urllib.request.Request(f"http://{self.host}:8080{path}", data=body, method=method)
-        try:
-            with urllib.request.urlopen(request, timeout=30) as answer:
-                return answer.read()
-        except OSError:
-            return None
-
-    @staticmethod
-    def wait_until(condition):
-        ends = time.monotonic() + 60
-        while not condition():
-            if time.monotonic() > ends:
-                raise TimeoutError("the node does not get there")
-            time.sleep(0.01)
-
-    def fill(self):
-        for i in range(300):
-            size = 40_000 if i % 3 == 0 else 900
-            if self.ask("PUT", "/v1/kv/key-%03d" % i, bytes([i % 251]) * size) is None:
-                raise RuntimeError("a write was refused")
-        for i in range(0, 300, 7):
-            self.ask("DELETE", "/v1/kv/key-%03d" % i)
-
-    def has_checkpoints(self):
-        return os.path.getsize(os.path.join(self.data, "shard-s", "store", "data.mdb")) > 2 * MIB
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait(timeout=30)
+    for i in range(300):
+        assert put("key-%03d" % i, bytes([i % 251]) * (40_000 if i % 3 == 0 else 900)), "a write was refused"
+    for i in range(0, 300, 7):
+        cluster.http("a", "DELETE", "/v1/kv/key-%03d" % i)
+    store = cluster.data("a") / "shard-s/store/data.mdb"
+    eventually(lambda: put("more", b"m" * 50_000) and store.stat().st_size > 2 * MIB, "the store has a checkpoint")
 
 
 def check(data, *options):
@@ -93,16 +56,16 @@ class CheckTest(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(cls.folder.cleanup)
-        node = Node(cls.folder.name)
-        try:
-            node.fill()
-            Node.wait_until(lambda: node.ask("PUT", "/v1/kv/more", b"m" * 50_000) is not None
-                            and node.has_checkpoints())
-            cls.in_use = check(node.data)
-            cls.pid = node.process.pid
-        finally:
-            node.stop()
-        cls.sound = node.data
+        cluster = Cluster(pathlib.Path(cls.folder.name), {"s": ["a"]}, ["a"], name="c")
+        cls.addClassCleanup(cluster.close)
+        cluster.options = ["--memtable", "1MiB", "--memtable-log", "2MiB", "--log-segment", "1MiB"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        fill(cluster)
+        cls.in_use = check(cluster.data("a"))
+        cls.pid = cluster.processes["a"].pid
+        cluster.stop("a")
+        cls.sound = str(cluster.data("a"))
 
     def setUp(self):
         folder = tempfile.TemporaryDirectory()

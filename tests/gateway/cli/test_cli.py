@@ -6,11 +6,13 @@ DKV_PROGRAMS names the folder of the built programs.
 
 import json
 import os
+import pathlib
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
+
+from nodes import Cluster
 
 PROGRAMS = os.environ["DKV_PROGRAMS"]
 NOBODY = "127.0.0.1:1"
@@ -113,33 +115,21 @@ class NodeTest(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
-        self.data = os.path.join(folder.name, "data")
-        self.file = os.path.join(folder.name, "one.toml")
-        host = "127.%d.%d.77" % (1 + (os.getpid() >> 8) % 254, os.getpid() & 255)
-        with open(self.file, "w", encoding="utf-8") as file:
-            file.write(f'[cluster]\nname = "c"\n[[node]]\nname = "a"\nhost = "{host}"\n'
-                       '[[shard]]\nname = "s"\nprimary = "a"\n')
+        self.cluster = Cluster(pathlib.Path(folder.name), {"s": ["a"]}, ["a"])
+        self.addCleanup(self.cluster.close)
 
     def test_an_empty_data_folder_is_wrong_usage(self):
         for option in (["--data", ""], ["--data="]):
-            finished = run("distrikvd", "--topology", self.file, "--node", "a", *option)
+            finished = run("distrikvd", "--topology", self.cluster.topology_file, "--node", "a", *option)
             self.assertEqual(finished.returncode, 2, finished.stderr)
             self.assertIn(b"--data", finished.stderr)
 
     def test_what_it_logs_to_a_closed_stderr_goes_nowhere(self):
-        node = subprocess.Popen(
-            ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh", os.path.join(PROGRAMS, "distrikvd"), "--topology",
-             self.file, "--node", "a", "--data", self.data])
-        try:
-            lock = os.path.join(self.data, "lock")
-            ends = time.monotonic() + 60
-            while not (os.path.exists(lock) and os.path.getsize(lock) > 0) and time.monotonic() < ends:
-                time.sleep(0.01)
-            opened = [os.readlink(f"/proc/{node.pid}/fd/{stream}") for stream in (0, 1, 2)]
-            self.assertEqual(opened, ["/dev/null"] * 3)
-        finally:
-            node.kill()
-            node.wait()
+        self.cluster.launcher = lambda _: ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"]
+        self.cluster.start("a")
+        self.cluster.wait_ready("a")
+        opened = [os.readlink(f"/proc/{self.cluster.processes['a'].pid}/fd/{stream}") for stream in (0, 1, 2)]
+        self.assertEqual(opened, ["/dev/null"] * 3)
 
 
 if __name__ == "__main__":

@@ -65,7 +65,7 @@ class SecureNodeTest(OneNodeTest):
         self.assertEqual(done.returncode, 3, done.stderr)
         self.cli("user", "add", "lost", "--out", self.folder / "missing/lost.json", code=2)
         self.assertIn("token of user admin", self.cli("user", "add", "lost", "--out", self.admin, code=2))
-        self.cli("user", "add", "lost", "--out", self.folder / "one.toml", code=2)
+        self.cli("user", "add", "lost", "--out", self.cluster.topology_file, code=2)
         self.assertIsNone(self.user("lost"))
 
     def test_an_admin_rotates_its_own_token_and_finishes_after_an_interruption(self):
