@@ -90,7 +90,8 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   const MemberOptions member_options{limits.copy,          limits.primary,
                                      replica_options,      options.timing,
                                      options.process,      storage->incarnation,
-                                     options.member_rules, options.crash_loop ? kSteadyTime : Duration{}};
+                                     options.member_rules, options.crash_loop ? kSteadyTime : Duration{},
+                                     options.verdicts};
   std::vector<PlacedActor> actors;
   const Address clock{node, Role::clock, shard.id};
   if (options.shares_time) {

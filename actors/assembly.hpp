@@ -46,6 +46,7 @@ struct NodeOptions {
   bool starts_with_transactions = false;  // see RegisterOptions
   LeaseTiming timing;
   MemberRules member_rules;
+  std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
   /// This process comes after kCrashLoop others that have crashed.
   bool crash_loop = false;
   /// At its start: what the clocks of volatile shards begin with.

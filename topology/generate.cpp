@@ -122,9 +122,10 @@ Result<void> check_redundancy(const GenerateOptions& options) {
     if (std::count(options.zones.begin(), options.zones.end(), zone) > 1)
       return refused("zones: \"" + zone + "\" appears twice");
   }
-  if (options.min_in_sync >= 1 && options.min_in_sync <= options.replicas + 1) return {};
+  const std::uint32_t minimum = options.min_in_sync.value_or(1);
+  if (minimum >= 1 && minimum <= options.replicas + 1) return {};
   return refused("min-in-sync: must be 1 to " + std::to_string(options.replicas + 1) +
-                 ", the copies of a shard, not " + std::to_string(options.min_in_sync));
+                 ", the copies of a shard, not " + std::to_string(minimum));
 }
 
 std::string cluster_table(const Topology& topology, const GenerateOptions& options) {
@@ -133,7 +134,7 @@ std::string cluster_table(const Topology& topology, const GenerateOptions& optio
   std::string table = "[cluster]\nname = \"" + options.name + "\"\nkeepers = " + quoted_list(keepers) + "\n";
   if (options.failover != Failover::standard)
     table += "failover = \"" + std::string(name_of(options.failover)) + "\"\n";
-  if (options.min_in_sync > 1) table += "min_in_sync = " + std::to_string(options.min_in_sync) + "\n";
+  if (options.min_in_sync) table += "min_in_sync = " + std::to_string(*options.min_in_sync) + "\n";
   return table;
 }
 

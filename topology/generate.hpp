@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,7 +30,7 @@ struct GenerateOptions {
   StoreKind store = StoreKind::lmdb;
   Failover failover = Failover::standard;
   std::vector<std::string> zones{};
-  std::uint32_t min_in_sync = 1;
+  std::optional<std::uint32_t> min_in_sync{};
   std::string name = "cluster";
   std::vector<GenerateHost> hosts{};  // instead of `base` and `zones`
   ServicePorts ports{};

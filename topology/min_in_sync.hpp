@@ -15,8 +15,19 @@ inline constexpr std::uint32_t kMaxMinInSync = kMaxReplicas + 1;
 /// The primary's included.
 inline std::size_t copies_in_sync(const ShardInfo& shard) { return shard.in_sync.size() + 1; }
 
+/// It can lose a machine and still have two durable copies.
+inline bool has_spare_copy(const ShardInfo& shard) {
+  return shard.store != StoreKind::memory && shard.replicas.size() >= 2;
+}
+
+/// G1: unless min_in_sync is set, such a shard needs two copies for a write.
+inline std::size_t copies_for_write(const Topology& topology, const ShardInfo& shard) {
+  const bool is_default = topology.resilience && topology.min_in_sync == 1 && !topology.allows_one_copy;
+  return is_default && has_spare_copy(shard) && !shard.writes_alone ? 2 : topology.min_in_sync;
+}
+
 inline bool has_too_few_in_sync(const Topology& topology, const ShardInfo& shard) {
-  return copies_in_sync(shard) < topology.min_in_sync;
+  return copies_in_sync(shard) < copies_for_write(topology, shard);
 }
 
 /// "1 copy", "2 copies".
@@ -27,7 +38,8 @@ inline std::string counted_copies(std::size_t count) {
 /// "shard delhi has 1 copy in sync, and min_in_sync is 2".
 inline std::string describe_shortage(const Topology& topology, const ShardInfo& shard) {
   return "shard " + shard.name + " has " + counted_copies(copies_in_sync(shard)) +
-         " in sync, and min_in_sync is " + std::to_string(topology.min_in_sync);
+         (topology.min_in_sync > 1 ? " in sync, and min_in_sync is " : " in sync, and a write needs ") +
+         std::to_string(copies_for_write(topology, shard));
 }
 
 }  // namespace dkv

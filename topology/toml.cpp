@@ -70,7 +70,7 @@ struct FileShard {
 struct File {
   std::string cluster;
   Failover failover = Failover::standard;
-  std::uint32_t min_in_sync = 1;
+  std::uint32_t min_in_sync = 0;  // not given
   std::optional<std::vector<At<std::string>>> keepers;
   Place keepers_place;
   std::vector<FileNode> nodes;
@@ -330,7 +330,7 @@ void read_cluster(const toml::table& root, File& file, Mistakes& mistakes) {
   file.keepers = in.names("keepers");
   file.keepers_place = in.place("keepers");
   file.failover = in.choice("failover", failovers) == 0 ? Failover::standard : Failover::fast;
-  file.min_in_sync = static_cast<std::uint32_t>(in.number("min_in_sync", kMaxMinInSync, 1).value);
+  file.min_in_sync = static_cast<std::uint32_t>(in.number("min_in_sync", kMaxMinInSync, 0).value);
 }
 
 /// Reads the tables [[key]] by `read`; there are 1 to `max` of them.
@@ -482,7 +482,8 @@ Topology make_topology(File file) {
   Topology topology;
   topology.name = file.cluster;
   topology.failover = file.failover;
-  topology.min_in_sync = file.min_in_sync;
+  topology.min_in_sync = std::max(file.min_in_sync, 1U);
+  topology.allows_one_copy = file.min_in_sync == 1;
   sort_by_name(file.nodes);
   sort_by_name(file.shards);
   std::map<std::string, NodeId> ids;

@@ -80,6 +80,10 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
     return {.reply = {request.request_id, ReadCharge::refusal()}};
   const Seq head_before = state_.head.seq;
   begin(now);
+  const bool accepts_one_copy =
+      request.ack == AckMode::local && state_.topology->min_in_sync == 1 &&
+      std::ranges::none_of(request.operations, [](const Operation& one) { return is_on_lease(one.code); });
+  if (accepts_one_copy) records_.accept_one_copy();
   Results executed;
   executed.reserve(request.operations.size());
   if (request.atomic) {
@@ -91,7 +95,8 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
     run_each(request, now, executed, out);
   }
   Response response = make_response(request, std::move(executed));
-  if (state_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
+  response.accepts_one_copy = accepts_one_copy;
+  if (records_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
   // A paced renewal would use up its holder's trust in the lease.
   const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
   if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))

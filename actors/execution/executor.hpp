@@ -34,6 +34,7 @@ struct Response {
   Seq depends_on{};                  // send it once this event is committed,
   AckMode ack = AckMode::committed;  // or, if this is `local`, on the primary's disk
   bool has_writes = false;           // if it can never be sent, the outcome is unknown
+  bool accepts_one_copy = false;     // G1: the request has ack=local
   std::size_t bytes = 0;             // approximate size in memory
   TimePoint not_before{};            // set if it appended events; slows writers during a checkpoint
 };

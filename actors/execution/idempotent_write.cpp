@@ -37,7 +37,7 @@ std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& reco
   // An expired outcome needs no delete, because the new one replaces it.
   if (!*found || state_.copy.clock().is_over((*found)->expires_ms, now_)) return std::nullopt;
   // R25: the first attempt may be on too few disks. A refusal would claim that it had no effect.
-  if (state_.lacks_copies()) {
+  if (records.lacks_copies()) {
     return fail_all({Errc::unknown_outcome, "an earlier attempt of this write cannot be confirmed: " +
                                                 describe_shortage(*state_.topology, *state_.shard)});
   }

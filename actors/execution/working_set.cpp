@@ -118,7 +118,7 @@ Result<void> WorkingSet::confirm_expired(std::string_view key) {
 // ---- writes
 
 std::optional<Error> WorkingSet::refusal(bool adds_data, std::size_t value_bytes) const {
-  if (state_.lacks_copies()) {
+  if (lacks_copies()) {
     return Error{Errc::unavailable, describe_shortage(*state_.topology, *state_.shard) +
                                         "; writes are refused until a replica is back in sync"};
   }

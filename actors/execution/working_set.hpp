@@ -41,7 +41,12 @@ class WorkingSet {
   void begin(TimePoint now) {
     now_ = now;
     depends_on_ = {};
+    accepts_one_copy_ = false;
   }
+  /// G1: this request's writes need no replica.
+  void accept_one_copy() { accepts_one_copy_ = true; }
+  /// R25, G1: this request must not write.
+  bool lacks_copies() const { return !accepts_one_copy_ && state_.lacks_copies(); }
 
   // Reads. Errors: corrupt, io_error.
 
@@ -119,6 +124,7 @@ class WorkingSet {
 
   PrimaryState& state_;
   Journal& journal_;
+  bool accepts_one_copy_ = false;
   WriteBatch batch_;
   bool has_pending_markers_ = false;  // puts or deletes
   TimePoint now_{};

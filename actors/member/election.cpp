@@ -87,6 +87,7 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
     next.in_sync.clear();
     next.folders.clear();
   }
+  if (proposed_.is_forced) next.writes_alone = true;  // G1
   set_folder(next, self, view_.incarnation);
   propose_epoch(kind, std::move(next), head, out);
   if (proposer_.is_taking_over()) last_takeover_ = proposer_.pending()->id;

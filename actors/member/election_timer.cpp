@@ -38,8 +38,10 @@ TimePoint ElectionTimer::take_over_at() const {
   if (!view_.is_eligible() && view_.rules.in_sync_only) return kNever;
   // When a partition heals, the primary needs time to be heard again.
   const TimePoint reconnected = view_.connected_since + view_.timing.reconnect_time();
-  // A damaged copy is the last resort.
-  const Duration reluctance = view_.health->is_damaged() ? view_.timing.grace / 2 : Duration{};
+  // A damaged copy is the last resort, and one on a sick disk the last but one.
+  const Duration reluctance = view_.health->is_damaged() ? view_.timing.grace / 2
+                              : view_.has_sick_disk      ? view_.timing.grace / 4
+                                                         : Duration{};
   return std::max(silent_since_ + view_.timing.grace, reconnected) + reluctance +
          stagger(rank_in(view_.shard->in_sync, view_.self.node));
 }

@@ -31,6 +31,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
 void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (!attempt_) stop_.is_active() ? start_for_stop(in_sync, now) : start_for_removal(in_sync, now);
   if (!attempt_ && !stop_.is_active() && view_.health->is_damaged()) start_for_damage(in_sync, now);
+  if (!attempt_ && !stop_.is_active()) start_for_sickness(in_sync, now, out);
   if (!attempt_ && !stop_.is_active()) start_for_return(in_sync, now);
   if (!is_draining()) return;
   const NodeId to = attempt_->to;
@@ -42,7 +43,7 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (in_sync.is_damaged(to, now)) return abandon(" is damaged; the primary is unchanged");
   if (now >= attempt_->deadline) return abandon(" did not catch up within 5 s; the primary is unchanged");
   if (proposer_.pending() || now >= in_sync.lease_ends_at(now)) return;
-  if (in_sync.is_drained_to(to) || !view_.rules.stop_first) propose(out);
+  if (in_sync.is_drained_to(to) || !view_.rules.stop_first) propose(in_sync, now, out);
 }
 
 void Handover::start_for_stop(const InSyncSet& in_sync, TimePoint now) {
@@ -75,10 +76,21 @@ void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
   attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
 }
 
+void Handover::start_for_sickness(const InSyncSet& in_sync, TimePoint now, Effects& out) {
+  if (now < sickness_retry_at_ || view_.isolated || proposer_.pending()) return;
+  const auto to = in_sync.policy().refuge(now);
+  if (!to || !in_sync.is_serving(now)) return;
+  const std::string reason = in_sync.policy().reason_to_leave(view_.self.node, now);
+  view_.log(LogLevel::warning, "this node" + reason + ": handing over and leaving the in-sync set", out);
+  sickness_retry_at_ = now + 2 * kDrainTimeout;
+  attempt_ = Attempt{.requester = {}, .to = *to, .deadline = now + kDrainTimeout, .leaves = true};
+}
+
 void Handover::start_for_return(const InSyncSet& in_sync, TimePoint now) {
   if (lender_ == NodeId{} || return_attempts_ >= kMaxReturnAttempts || now < return_retry_at_) return;
   if (view_.isolated || proposer_.pending() || contains(view_.topology->leaving, lender_)) return;
   if (!in_sync.can_succeed(lender_, now) || !in_sync.is_serving(now)) return;
+  if (!in_sync.policy().allows_return(lender_, now)) return;
   ++return_attempts_;
   return_retry_at_ = now + 2 * kDrainTimeout;
   attempt_ = Attempt{std::nullopt, lender_, now + kDrainTimeout};
@@ -98,12 +110,17 @@ void Handover::on_topology(const ShardInfo* before) {
   if (!contains(shard.replicas, lender_)) lender_ = {};
 }
 
-void Handover::propose(Effects& out) {
+void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   ShardInfo next = *view_.shard;
   next.primary = attempt_->to;
   for (auto* nodes : {&next.replicas, &next.in_sync}) {
     std::erase(*nodes, attempt_->to);
     nodes->push_back(view_.self.node);
+  }
+  if (attempt_->leaves) {
+    backoff_.note_move(next.epoch, now);
+    // Another copy may have failed during the drain.
+    if (in_sync.policy().reason_to_leave(view_.self.node, now) != nullptr) next.in_sync.pop_back();
   }
   stop_.on_handover_proposed();
   proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends);

@@ -1,6 +1,6 @@
 // A primary's voluntary transfer of its shard to an in-sync replica: on an operator's request, before a
 // planned stop, back to the node that stopped, because the node is being removed, or because its copy is
-// damaged. It drains all requests before it asks the register (R16).
+// damaged or its disk is sick. It drains all requests before it asks the register (R16).
 #pragma once
 
 #include <optional>
@@ -15,8 +15,8 @@ namespace dkv {
 
 class Handover {
  public:
-  Handover(const ShardView& view, Proposer& proposer, PlannedStop& stop)
-      : view_(view), proposer_(proposer), stop_(stop) {}
+  Handover(const ShardView& view, Proposer& proposer, PlannedStop& stop, MoveBackoff& backoff)
+      : view_(view), proposer_(proposer), stop_(stop), backoff_(backoff) {}
 
   /// While this holds, the member must refuse all requests.
   bool is_active() const { return attempt_.has_value(); }
@@ -39,22 +39,26 @@ class Handover {
     NodeId to;
     TimePoint deadline;  // for proposing
     bool lends = false;  // see is_loan()
+    bool leaves = false;  // G4: this copy also leaves the in-sync set
   };
 
   bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }
   void start_for_stop(const InSyncSet& in_sync, TimePoint now);
   void start_for_removal(const InSyncSet& in_sync, TimePoint now);
   void start_for_damage(const InSyncSet& in_sync, TimePoint now);
+  void start_for_sickness(const InSyncSet& in_sync, TimePoint now, Effects& out);
   void start_for_return(const InSyncSet& in_sync, TimePoint now);
-  void propose(Effects& out);
+  void propose(const InSyncSet& in_sync, TimePoint now, Effects& out);
   void finish(Errc code, std::string text, Effects& out);
 
   const ShardView& view_;
   Proposer& proposer_;
   PlannedStop& stop_;
+  MoveBackoff& backoff_;
   std::optional<Attempt> attempt_;
   TimePoint removal_retry_at_{};
   TimePoint damage_retry_at_{};
+  TimePoint sickness_retry_at_{};
   NodeId lender_;  // it handed the shard over at a planned stop, and gets it back; 0: nobody
   unsigned return_attempts_ = 0;
   TimePoint return_retry_at_{};

@@ -17,18 +17,20 @@ constexpr Duration kRevocationDelay = 200ms;
 }  // namespace
 
 InSyncSet::InSyncSet(const ShardView& view, const Term& term, const SourceCheck& sources, Proposer& proposer,
-                     PrimaryActor& primary)
+                     PrimaryActor& primary, const OwnCondition& own, const MoveBackoff& backoff)
     : view_(view),
       term_(term),
       sources_(sources),
       proposer_(proposer),
       primary_(primary),
       lease_(view.timing.lease),
+      policy_(view, term, *this, primary, own, backoff),
       counted_(view.shard->in_sync) {}
 
 void InSyncSet::on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now) {
   const auto sent = term_.sent_at(grant, now);
   if (!sent) return;
+  policy_.on_grant(node, now);
   Replica& replica = replicas_[node];
   if (replica.incarnation != grant.incarnation) {
     // What the previous folder acknowledged does not count for this one.
@@ -49,6 +51,7 @@ bool InSyncSet::on_ack(NodeId node, const peer::ReplicaAck& ack) {
   if (replica.incarnation == 0) replica.incarnation = ack.incarnation;
   if (replica.incarnation != ack.incarnation) return false;
   replica.acked_epoch = ack.epoch;
+  policy_.on_ack(node, ack.process);
   return true;
 }
 
@@ -66,11 +69,14 @@ void InSyncSet::update_counted() {
 }
 
 void InSyncSet::review(TimePoint now, Effects& out) {
-  if (proposer_.pending()) return;
+  if (proposer_.pending() || policy_.is_quiet()) return;
   // R18: a primary whose own disk has stalled must not drop the replicas that could take over.
   if (!primary_.moves(now) && primary_.waits_for_own_log() && view_.rules.quiet) return;
   for (const NodeId node : view_.shard->in_sync) {
-    if (const char* reason = reason_to_drop(node, now)) return drop(node, reason, out);
+    const char* reason = reason_to_drop(node, now);
+    if (reason != nullptr && !primary_.went_back(node) && policy_.give_way(now, out)) return;      // G2
+    if (reason == nullptr && view_.rules.drop_early) reason = policy_.reason_to_leave(node, now);  // G3
+    if (reason != nullptr) return drop(node, reason, now, out);
   }
   review_candidate(now, out);
 }
@@ -87,20 +93,22 @@ const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
   return nullptr;
 }
 
-void InSyncSet::drop(NodeId node, const char* reason, Effects& out) {
+void InSyncSet::drop(NodeId node, const char* reason, TimePoint now, Effects& out) {
   view_.log(LogLevel::warning,
             "replica " + view_.node_name(node) + reason + ": dropping it from the in-sync set", out);
   ShardInfo next = *view_.shard;
   std::erase(next.in_sync, node);
   proposer_.propose(Proposal::Kind::drop, node, std::move(next), out);
   replicas_[node].readmit_from = primary_.published().seq;
+  if (!is_stopping(node) && !primary_.went_back(node)) policy_.on_dropped(node, now);
   primary_.forget(node);  // R24: it must report its position again when it returns
   update_counted();
 }
 
 /// R15: a replica is counted first, and proposed once it has every event that was published before.
 void InSyncSet::review_candidate(TimePoint now, Effects& out) {
-  if (candidate_ && (now >= lease_.until(*candidate_) || blocks_commits(*candidate_, now))) {
+  if (candidate_ && (now >= lease_.until(*candidate_) || blocks_commits(*candidate_, now) ||
+                     policy_.holds_back(*candidate_, now))) {
     replicas_[*candidate_].readmit_from = primary_.published().seq;
     candidate_.reset();  // safe, because it has not been proposed
     update_counted();
@@ -115,6 +123,7 @@ void InSyncSet::review_candidate(TimePoint now, Effects& out) {
   ShardInfo next = *view_.shard;
   next.in_sync.push_back(*candidate_);
   set_folder(next, *candidate_, replicas_[*candidate_].incarnation);
+  policy_.on_admitted(*candidate_, now);
   proposer_.propose(Proposal::Kind::admit, *candidate_, std::move(next), out);
 }
 
@@ -123,7 +132,7 @@ bool InSyncSet::blocks_commits(NodeId node, TimePoint now) const {
 }
 
 bool InSyncSet::is_admissible(NodeId node, TimePoint now) const {
-  if (view_.is_in_sync(node) || now >= lease_.until(node)) return false;
+  if (view_.is_in_sync(node) || now >= lease_.until(node) || policy_.holds_back(node, now)) return false;
   const auto found = replicas_.find(node);
   if (found == replicas_.end()) return false;
   const Replica& replica = found->second;

@@ -11,6 +11,7 @@
 
 #include "actors/member/lease.hpp"
 #include "actors/member/proposer.hpp"
+#include "actors/member/sick_policy.hpp"
 #include "actors/member/source_check.hpp"
 #include "actors/member/term.hpp"
 
@@ -22,7 +23,10 @@ class InSyncSet {
  public:
   /// Lives for one term. `primary` must start out counting the in-sync replicas of the view.
   InSyncSet(const ShardView& view, const Term& term, const SourceCheck& sources, Proposer& proposer,
-            PrimaryActor& primary);
+            PrimaryActor& primary, const OwnCondition& own, const MoveBackoff& backoff);
+
+  SickPolicy& policy() { return policy_; }
+  const SickPolicy& policy() const { return policy_; }
 
   void on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now);
   /// Returns false if the acknowledgement comes from a replaced folder and must be discarded.
@@ -39,6 +43,8 @@ class InSyncSet {
   /// The primary has a lease, and its writes are committing.
   bool is_serving(TimePoint now) const;
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
+  /// Commits have waited for `node` for so long that it must be dropped.
+  bool blocks_commits(NodeId node, TimePoint now) const;
   bool is_stopping(NodeId node) const;
   /// D1: `node` reports damage.
   bool is_damaged(NodeId node, TimePoint now) const;
@@ -63,9 +69,8 @@ class InSyncSet {
 
   /// For the log. Null if the replica is healthy.
   const char* reason_to_drop(NodeId node, TimePoint now) const;
-  void drop(NodeId node, const char* reason, Effects& out);
+  void drop(NodeId node, const char* reason, TimePoint now, Effects& out);
   void review_candidate(TimePoint now, Effects& out);
-  bool blocks_commits(NodeId node, TimePoint now) const;
   bool is_admissible(NodeId node, TimePoint now) const;
 
   const ShardView& view_;
@@ -74,6 +79,7 @@ class InSyncSet {
   Proposer& proposer_;
   PrimaryActor& primary_;
   PrimaryLease lease_;
+  SickPolicy policy_;
   std::map<NodeId, Replica> replicas_;
   std::vector<NodeId> counted_;
   std::optional<NodeId> candidate_;  // counted, but not yet in sync

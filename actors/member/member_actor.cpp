@@ -15,8 +15,8 @@ namespace dkv {
 MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptions options)
     : store_(std::move(store)),
       options_(std::move(options)),
-      view_{self,           options_.process,    options_.incarnation, options_.timing,
-            options_.rules, options_.copy.health},
+      view_{self,           options_.process,     options_.incarnation, options_.timing,
+            options_.rules, options_.copy.health, options_.verdicts},
       grantor_(view_, *options_.copy.clock),
       election_(view_, grantor_, stop_, proposer_, surveyor_,
                 ElectionTimer(view_, *options_.copy.clock, options_.lets_others_go_first)) {}
@@ -56,7 +56,7 @@ void MemberActor::on_wake(TimePoint now, Effects& out) {
 
 TimePoint MemberActor::wake_at() const {
   TimePoint wake = role() == nullptr ? kNever : role()->wake_at();
-  if (is_leading()) wake = std::min(wake, term_.wake_at());
+  if (is_leading()) wake = std::min({wake, term_.wake_at(), in_sync_->policy().wake_at()});
   if (replica_ && !repair_.is_released()) wake = std::min(wake, election_.wake_at(*replica_));
   return std::min(wake, repair_.wake_at());
 }
@@ -64,7 +64,9 @@ TimePoint MemberActor::wake_at() const {
 void MemberActor::on_turn_end(TimePoint now, Effects& out) {
   if (view_.shard != nullptr) tick_repair(now, out);
   if (role() == nullptr) return;
-  if (is_leading() && term_.is_deposed()) step_down(out);
+  if (is_leading() && term_.is_deposed()) step_down(now, out);
+  condition_.tick(copy(), replica_.get(), now);
+  view_.has_sick_disk = condition_.is_sick();
   if (replica_ && !repair_.is_released()) {
     if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
   }
@@ -96,12 +98,14 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
             out);
   primary_ = std::make_unique<PrimaryActor>(view_.self, std::move(all), options_.primary, mandate.epoch,
                                             view_.shard->in_sync, out);
-  in_sync_ = std::make_unique<InSyncSet>(view_, term_, sources_, proposer_, *primary_);
+  in_sync_ = std::make_unique<InSyncSet>(view_, term_, sources_, proposer_, *primary_, condition_, backoff_);
 }
 
 void MemberActor::tick_primary(TimePoint now, Effects& out) {
+  in_sync_->policy().tick(now, out);
   if (primary_->has_failed()) return;  // R18: without heartbeats, a replica takes over
   if (in_sync_->is_serving(now)) term_.note_progress(now);
+  term_.set_quiet(in_sync_->policy().is_quiet(), now);
   term_.tick(now, out);
   // A stopping primary must not become the only copy that can lead.
   if (!stop_.is_active() || stop_.live_successor(*in_sync_, now)) in_sync_->review(now, out);
@@ -113,7 +117,8 @@ void MemberActor::tick_primary(TimePoint now, Effects& out) {
 }
 
 void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
-  if (proposer_.pending() || handover_.is_active() || stop_.is_active()) return;
+  if (proposer_.pending() || handover_.is_active() || stop_.is_active() || in_sync_->policy().is_quiet())
+    return;
   // M3: any change of the source's state invalidates the destination's proposal.
   if (primary_->is_hold_overdue(now))
     return proposer_.propose(Proposal::Kind::resume_slots, view_.self.node, *view_.shard, out);
@@ -129,7 +134,8 @@ void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
   proposer_.propose(Proposal::Kind::acquire_slots, view_.self.node, *view_.shard, out, std::move(change));
 }
 
-void MemberActor::step_down(Effects& out) {
+void MemberActor::step_down(TimePoint now, Effects& out) {
+  if (in_sync_->policy().is_quiet()) backoff_.note_move(term_.epoch(), now);
   const std::string reason = view_.is_registered_primary() ? "the shard has entered a new epoch"
                                                            : "another node is the shard's primary now";
   view_.log(LogLevel::warning, "stepping down: " + reason, out);
@@ -194,6 +200,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   if (!was_member && is_member(*shard, self.node)) out.send({self.node, Role::router, {}}, MemberStarted{});
   election_.on_topology(before, now);
   handover_.on_topology(before);
+  backoff_.on_topology(before, now);
   repair_.on_topology();
   if (store_ == nullptr) return;
   if (role() == nullptr)
@@ -221,6 +228,7 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   election_.restart_timer(now);
   const bool is_stalled = !replica_->makes_progress(now) && view_.rules.quiet;  // R18
   repair_.report(from, now, out);
+  condition_.report(from, out);
   if (repair_.is_leaving()) {
     grantor_.revoke_last(out);
   } else if (!stop_.is_active() && !is_stalled) {
@@ -231,6 +239,13 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
 
 bool MemberActor::handle(peer::LeaseGrant& message, const Address& from, TimePoint now, Effects&) {
   if (is_leading()) in_sync_->on_grant(from.node, message, now);
+  return true;
+}
+
+bool MemberActor::handle(peer::CopyCondition& message, const Address& from, TimePoint now, Effects&) {
+  if (!is_leading()) return true;
+  backoff_.learn(message.given_up, message.moves, now);
+  in_sync_->policy().on_condition(from.node, message, now);
   return true;
 }
 
@@ -402,6 +417,7 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
   MemberStatus status;
   if (primary_) {
     status = primary_->status(now);
+    if (is_leading()) in_sync_->policy().explain(now, status.problem);
   } else if (replica_) {
     status = replica_->status(now);
     election_.explain(*replica_, status);

@@ -29,6 +29,8 @@ struct MemberOptions {
   MemberRules rules;
   /// R18: from its start, when its process is one of several that crashed soon.
   Duration lets_others_go_first{0};
+  /// Shared by the members of one process.
+  std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
 };
 
 class MemberActor final : public Actor {
@@ -68,6 +70,7 @@ class MemberActor final : public Actor {
   bool handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out);
   bool handle(peer::Heartbeat& message, const Address& from, TimePoint now, Effects& out);
   bool handle(peer::LeaseGrant& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(peer::CopyCondition& message, const Address& from, TimePoint now, Effects& out);
   bool handle(peer::ReplicaAck& message, const Address& from, TimePoint now, Effects& out);
   bool handle(peer::CopyQuery& message, const Address& from, TimePoint now, Effects& out);
   bool handle(peer::CopyState& message, const Address& from, TimePoint now, Effects& out);
@@ -110,7 +113,7 @@ class MemberActor final : public Actor {
   void tick_primary(TimePoint now, Effects& out);
   void tick_repair(TimePoint now, Effects& out);
   void propose_migration_step(TimePoint now, Effects& out);
-  void step_down(Effects& out);
+  void step_down(TimePoint now, Effects& out);
   void become_replica(TimePoint now, Effects& out);
 
   std::shared_ptr<Store> store_;
@@ -123,7 +126,9 @@ class MemberActor final : public Actor {
   LeaseGrantor grantor_;
   Election election_;
   Term term_{view_};
-  Handover handover_{view_, proposer_, stop_};
+  MoveBackoff backoff_{view_};
+  OwnCondition condition_{view_, backoff_};
+  Handover handover_{view_, proposer_, stop_, backoff_};
   CompactionRequests compactions_{view_.self};
   Repair repair_{view_};
   SourceCheck sources_{view_};

@@ -20,6 +20,13 @@ struct MemberRules {
   SafetyRule let_go_first{};     // R18: a primary that crashes in a loop lets another lead
   SafetyRule vouched_first{};    // R22: a restarted member leads only after others have told what they have
   SafetyRule contains_all{};     // R22: a copy that the register does not name has all that the others have
+  SafetyRule two_against_one{};  // G2: a primary whose replicas all fail suspects itself
+  SafetyRule blame_slow_disks{};  // G2: unless they report slow disks
+  SafetyRule drop_early{};        // G3: a sick replica is dropped before its lease ends
+  SafetyRule keep_two{};          // G3: only while two sound copies remain
+  SafetyRule probation{};         // G3: it returns after it has kept pace
+  SafetyRule leave_sick_disk{};   // G4: a primary with a sick disk gives way
+  SafetyRule back_off{};          // G5: a constant fault moves a shard at most twice in ten minutes
   SafetyRule live_heir{};        // a stopping primary hands over only to a replica that has answered since
   SafetyRule sound_heir{};       // D1: no handover to a replica that reports damage
   SafetyRule scrub_first{};      // D2: a copy is rebuilt only from a primary that has just passed a scrub

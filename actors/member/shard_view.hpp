@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "actors/member/lease_timing.hpp"
+#include "actors/member/node_verdicts.hpp"
 #include "actors/member/rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/store/copy_health.hpp"
@@ -22,10 +23,12 @@ struct ShardView {
   LeaseTiming timing;
   MemberRules rules;
   std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
+  std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
 
   TimePoint started_at{};
   bool isolated = true;         // from a majority of the keepers
   TimePoint connected_since{};  // to that majority
+  bool has_sick_disk = false;   // G4
   TopologyPtr topology{};
   /// Points into `topology`. Null until the first topology arrives; all functions below require it.
   const ShardInfo* shard = nullptr;
@@ -33,6 +36,10 @@ struct ShardView {
   bool is_registered_primary() const { return shard->primary == self.node; }
   bool is_in_sync(NodeId node) const { return contains(shard->in_sync, node); }
   bool is_volatile() const { return shard->store == StoreKind::memory; }
+  /// G2 to G4 apply.
+  bool avoids_sick_nodes() const {
+    return topology->resilience && !is_volatile() && !shard->replicas.empty();
+  }
   /// False if the register names another folder for this node, or none.
   bool has_registered_folder() const { return knows_folder(*shard, self.node, incarnation); }
   /// The register says that this folder holds every committed event.

@@ -8,6 +8,7 @@ namespace dkv {
 void Term::begin(Epoch new_epoch, TimePoint serving_from, TimePoint now) {
   advance(new_epoch, now);
   began_at_ = ticked_at_ = awake_since_ = now;
+  is_quiet_ = false;
   serves_from_ = serving_from;
   progress_at_ = std::max(now, serving_from);
 }
@@ -15,6 +16,11 @@ void Term::begin(Epoch new_epoch, TimePoint serving_from, TimePoint now) {
 void Term::advance(Epoch new_epoch, TimePoint now) {
   epoch_ = new_epoch;
   heartbeat_at_ = now;
+}
+
+void Term::set_quiet(bool is_quiet, TimePoint now) {
+  if (is_quiet_ && !is_quiet) heartbeat_at_ = awake_since_ = progress_at_ = now;
+  is_quiet_ = is_quiet;
 }
 
 void Term::tick(TimePoint now, Effects& out) {
@@ -40,7 +46,7 @@ TimePoint Term::grants_due_at() const {
 }
 
 bool Term::is_stuck(TimePoint now) const {
-  return view_.rules.quiet && now - progress_at_ >= view_.timing.patience;
+  return is_quiet_ || (view_.rules.quiet && now - progress_at_ >= view_.timing.patience);
 }
 
 bool Term::is_nearly_stuck(TimePoint now) const {

@@ -20,6 +20,8 @@ class Term {
   void tick(TimePoint now, Effects& out);
   /// The primary is able to commit.
   void note_progress(TimePoint now) { progress_at_ = now; }
+  /// G2, G4: a quiet primary counts as stuck. Afterwards its replicas get time to grant leases again.
+  void set_quiet(bool is_quiet, TimePoint now);
   void schedule_heartbeat(TimePoint at) { heartbeat_at_ = at; }
 
   /// The epoch that this process leads or led last. 0 if there is none.
@@ -43,6 +45,7 @@ class Term {
  private:
   const ShardView& view_;
   Epoch epoch_;
+  bool is_quiet_ = false;
   TimePoint began_at_{};
   TimePoint serves_from_{};
   TimePoint heartbeat_at_{};

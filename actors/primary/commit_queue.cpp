@@ -79,6 +79,7 @@ void CommitQueue::seal(Effects& out) {
   if (open_frame_.count() == 0) return;
   FrameBytes bytes = open_frame_.finish(state_.self.shard, state_.epoch, sealed_, commit_);
   in_flight_bytes_ += bytes->size();
+  logged_bytes_ += bytes->size();
   out.send(state_.log_address(), AppendFrame{bytes, state_.head});
   frames_.push_back({sealed_, state_.head, std::move(bytes), std::exchange(open_waiters_, {}),
                      std::exchange(open_writes_, 0)});

@@ -107,6 +107,8 @@ class CommitQueue final : public Journal, public Outbox {
   Position visible() const;
   /// The size of the sealed, uncommitted frames.
   std::size_t in_flight_bytes() const { return in_flight_bytes_; }
+  /// The size of all frames that were ever sealed.
+  std::uint64_t logged_bytes() const { return logged_bytes_; }
   bool has_frames() const { return !frames_.empty(); }
   /// Everything is committed, except what a full disk holds back, and no reply waits for the open frame.
   bool is_drained() const;
@@ -153,6 +155,7 @@ class CommitQueue final : public Journal, public Outbox {
   TimePoint held_until_ = kNever;
   std::deque<Frame> frames_;
   std::size_t in_flight_bytes_ = 0;
+  std::uint64_t logged_bytes_ = 0;
   std::vector<PendingMessage> messages_;
   std::size_t message_bytes_ = 0;
 

@@ -80,6 +80,10 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   bool went_back(NodeId node) const { return replicas_.went_back(node, commits_.commit()); }
   /// The last event sent to the replicas.
   Position published() const { return commits_.published(); }
+  /// The last event on the local disk.
+  Seq durable() const { return commits_.durable().seq; }
+  std::uint64_t logged_bytes() const { return commits_.logged_bytes(); }
+  std::size_t in_flight_bytes() const { return commits_.in_flight_bytes(); }
   bool has_failed() const { return phase_ == Phase::failed; }
   /// R18: it is serving, and its writes are committing or only wait for disk space.
   bool moves(TimePoint now) const;

@@ -65,8 +65,9 @@ void ReplyQueue::fail_queued(const std::string& reason, Effects& out) {
 
 void ReplyQueue::fail_queued_writes(const std::string& reason, Effects& out) {
   suspend();
-  const auto first = std::stable_partition(
-      ready_.begin(), ready_.end(), [](const PendingReply& reply) { return !reply.response.has_writes; });
+  const auto first = std::stable_partition(ready_.begin(), ready_.end(), [](const PendingReply& reply) {
+    return !reply.response.has_writes || reply.response.accepts_one_copy;
+  });
   std::vector<PendingReply> failed(std::make_move_iterator(first), std::make_move_iterator(ready_.end()));
   ready_.erase(first, ready_.end());
   fail(failed, reason, out);

@@ -66,6 +66,7 @@ class ReplicaActor : public Actor {
 
   /// The copy's content, and how far it got.
   ShardCopy& copy() { return state_.copy; }
+  const ReplicaLog& log() const { return log_; }
   Position head() const { return log_.head(); }
   /// What it knows to be committed.
   Seq commit() const { return log_.commit(); }

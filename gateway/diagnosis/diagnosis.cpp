@@ -5,6 +5,7 @@
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
+#include "gateway/diagnosis/resilience_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
@@ -12,6 +13,7 @@
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/plan.hpp"
 
 namespace dkv {
@@ -166,7 +168,7 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
         "shard " + shard.name + ": the replica on " + replica.node +
         " is not in sync yet, so it cannot take over. It joins the in-sync set once it has caught up.");
   }
-  if (!in_sync.empty() || view.topology->min_in_sync > 1) return;
+  if (!in_sync.empty() || copies_for_write(*view.topology, shard) > 1) return;
   problems.push_back("shard " + shard.name +
                      ": no replica is in sync, so new writes are stored only on the primary and failover is "
                      "not possible." +
@@ -533,6 +535,7 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
   add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
+  add_resilience_findings(view, diagnosis);
   return diagnosis;
 }
 

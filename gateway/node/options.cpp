@@ -195,7 +195,7 @@ void add_port_options(CLI::App& app, ServicePorts& ports) {
 struct InitialInput {
   std::vector<std::string> hosts;
   std::uint32_t shards = 0;  // 0: one per host
-  std::uint32_t min_in_sync = 1;
+  std::optional<std::uint32_t> min_in_sync;
 };
 
 void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& input) {
@@ -213,7 +213,7 @@ void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& in
       ->needs(hosts)
       ->group(group);
   app.add_option("--initial-min-in-sync", input.min_in_sync, "Copies that must be in sync for a write")
-      ->option_text("N=1")
+      ->option_text("N")
       ->needs(hosts)
       ->group(group);
   app.add_option("--cluster-name", options.cluster_name,

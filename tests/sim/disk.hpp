@@ -12,6 +12,7 @@
 #include "actors/runtime/disk.hpp"
 #include "actors/runtime/time.hpp"
 #include "tests/sim/random.hpp"
+#include "tests/sim/sickness.hpp"
 
 namespace dkv::sim {
 
@@ -19,6 +20,7 @@ namespace dkv::sim {
 struct Stopwatch {
   TimePoint now{};
   Duration spent{};
+  Sickness sickness{};  // of the node whose turn it is
 };
 
 struct FileState {

@@ -51,6 +51,7 @@ bool is_expected(const std::string& alarm) {
   constexpr const char* kExpected[] = {
       "the disk is full",                  // limit_disks
       "taking over",                       // crashes, freezes, cuts
+      "pausing heartbeats",                //
       "stepping down",                     //
       "in-sync set",                       //
       "has lost its folder",               // wipes

@@ -649,9 +649,10 @@ const std::vector<Scenario>& scenarios() {
 }
 
 const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-                          &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
-                          &damage_scenarios(), &transaction_scenarios(), &lease_scenarios()}) {
+  for (const auto* all :
+       {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+        &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
+        &transaction_scenarios(), &lease_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -661,7 +662,7 @@ const Scenario* find_scenario(const std::string& name) {
 
 FailoverResult run_scenario(const Scenario& scenario, const std::function<void(NodeOptions&)>& breaks,
                             const backup::Rules& backup_rules, const HolderRules& holder_rules) {
-  const std::size_t members = scenario.shards * scenario.members;
+  const std::size_t members = (scenario.shares_nodes ? 1 : scenario.shards) * scenario.members;
   const std::size_t first_keeper = scenario.first_keeper == 0 ? members + 1 : scenario.first_keeper;
   const std::size_t nodes = std::max(members, first_keeper + scenario.keepers - 1);
   auto topology = simulated_nodes(4711, nodes, first_keeper, scenario.keepers);
@@ -671,15 +672,17 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
     shard.id = ShardId{id};
     shard.name = "shard-" + std::to_string(id);
     shard.store = scenario.store;
+    if (scenario.shares_nodes) node = 0;
     shard.primary = NodeId{++node};
-    while (node < id * scenario.members) shard.replicas.push_back(NodeId{++node});
+    while (node % scenario.members != 0) shard.replicas.push_back(NodeId{++node});
   }
   topology->slots.fill(kShard);
+  topology->resilience = scenario.resilience;
   if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;
   if (breaks) breaks(options);
-  FailoverCluster cluster(1, topology, options);
+  FailoverCluster cluster(scenario.seed, topology, options);
   cluster.backup_rules() = backup_rules;
   cluster.leases().rules = holder_rules;
   scenario.script(cluster);

@@ -20,6 +20,9 @@ struct Scenario {
   std::size_t shards = 1;        // all slots are the first one's
   bool has_readers = false;
   bool spreads_slots = false;  // over all shards instead
+  bool shares_nodes = false;   // all shards are on the first one's nodes
+  bool resilience = false;
+  std::uint64_t seed = 1;
 };
 
 const std::vector<Scenario>& scenarios();
@@ -29,6 +32,7 @@ const std::vector<Scenario>& folder_scenarios();
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
+const std::vector<Scenario>& sick_scenarios();
 const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();

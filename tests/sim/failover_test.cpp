@@ -54,6 +54,8 @@ INSTANTIATE_TEST_SUITE_P(All, FailoverScenario, testing::ValuesIn(scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Commands, FailoverScenario, testing::ValuesIn(command_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Sick, FailoverScenario, testing::ValuesIn(sick_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Outcomes, FailoverScenario, testing::ValuesIn(outcome_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenarios()),

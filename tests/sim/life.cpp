@@ -50,7 +50,7 @@ TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology mak
   TopologyPtr topology = make(random);
   while (spans_shards(options) && topology->shards.size() == 1) topology = make(random);
   auto changed = std::make_shared<Topology>(*topology);
-  changed->transactions = !options.upgraded;
+  changed->transactions = changed->resilience = !options.upgraded;
   return changed;
 }
 

@@ -9,6 +9,7 @@
 #include "tests/sim/folder_run.hpp"
 #include "tests/sim/layout_run.hpp"
 #include "tests/sim/mutations.hpp"
+#include "tests/sim/sick_run.hpp"
 #include "tests/sim/traffic.hpp"
 
 namespace {
@@ -34,6 +35,8 @@ struct Options {
   bool min_in_sync = false;
   bool transactions = false;
   bool upgraded = false;
+  bool sick = false;
+  bool one_sick = false;
   bool leases = false;
   bool calm = false;
 };
@@ -67,6 +70,8 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   const FailoverResult result = asked.damage         ? run_damage(options)
                                 : folders            ? run_folders(options)
                                 : layout             ? run_layout(options)
+                                : asked.sick         ? run_sick(options)
+                                : asked.one_sick     ? run_one_sick(options)
                                 : asked.min_in_sync  ? run_min_in_sync(options)
                                 : asked.transactions ? run_transactions(options)
                                 : asked.leases       ? run_sharded(options)
@@ -157,6 +162,8 @@ int main(int argc, char** argv) {
                "other lives: nodes, copies, keepers' seats and shards are added and removed by command");
   app.add_flag("--damage", options.damage, "stores are damaged, and must be repaired");
   app.add_flag("--min-in-sync", options.min_in_sync, "every write needs two copies, and no folder is lost");
+  app.add_flag("--sick", options.sick, "slow and hung disks, thin links and lost large packets");
+  app.add_flag("--one-sick", options.one_sick, "the same on one of three nodes, and the others must serve");
   app.add_flag("--mixed", options.mixed, "every third seed is of the first kind, every fifth of the second");
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
   bool mutations_wanted = false;
@@ -178,9 +185,10 @@ int main(int argc, char** argv) {
   if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all : {&scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-                            &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
-                            &damage_scenarios(), &transaction_scenarios(), &lease_scenarios()}) {
+    for (const auto* all :
+         {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
+          &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
+          &transaction_scenarios(), &lease_scenarios()}) {
       for (const Scenario& one : *all) {
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }

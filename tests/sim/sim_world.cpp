@@ -69,6 +69,7 @@ void SimWorld::start(NodeId id) {
   set_clock(node);
   NodeOptions options = options_;
   options.process = random_.next();
+  options.verdicts = std::make_shared<NodeVerdicts>();
   options.machine = machine_time(node);
   options.crash_loop = node.crashes >= kCrashLoop;
   options.scrub.next_step_at = std::make_shared<std::atomic<TimePoint>>();
@@ -290,6 +291,7 @@ void SimWorld::heal() {
   interceptor_ = {};
   cuts_.clear();
   delays_.clear();
+  for (auto& [id, node] : nodes_) node.sickness = {};
   for (const auto& [id, node] : nodes_) unlimit_disks(id);
   start_all();
 }
@@ -417,7 +419,7 @@ void SimWorld::begin_turn(const Turn& turn) {
 void SimWorld::take_turn(NodeId id, Thread& thread) {
   Node& node = nodes_.at(id);
   thread.turn_at = kNever;
-  watch_ = {now_, kTurnCost};
+  watch_ = {now_, kTurnCost, node.sickness};
   read_costs_.is_main_thread = read_costs_.usual != Duration{} && &thread == &node.threads.at("main");
   const TimePoint local = local_time(node);
   Effects effects;
@@ -504,9 +506,26 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
 
 // ---- network
 
+std::optional<Duration> SimWorld::time_on_links(NodeId from, NodeId to, std::size_t bytes) {
+  constexpr Duration kLongestQueue = 2s;
+  Duration total{};
+  for (const NodeId id : {from, to}) {
+    Node& node = nodes_.at(id);
+    if (bytes > node.sickness.largest_message) return std::nullopt;
+    if (node.sickness.time_per_byte == Duration{}) continue;
+    TimePoint& free_at = id == from ? node.sends_from : node.receives_from;
+    if (free_at > now_ + kLongestQueue) return std::nullopt;
+    free_at = std::max(free_at, now_) + static_cast<Duration::rep>(bytes) * node.sickness.time_per_byte;
+    total += free_at - now_;
+  }
+  return total;
+}
+
 template <class Deliver>
-void SimWorld::through_network(NodeId from, NodeId to, bool may_duplicate, Deliver deliver_one) {
+void SimWorld::through_network(NodeId from, NodeId to, std::size_t bytes, Deliver deliver_one) {
   if (cuts_.contains({from, to}) || random_.chance(faults_.drop_per_million)) return;
+  const auto on_links = time_on_links(from, to, bytes);
+  if (!on_links) return;
   // A node that crashes while a turn waits for its disk has not sent that turn's messages.
   std::shared_ptr<bool> was_sent;
   if (watch_.spent > kTurnCost) {
@@ -515,13 +534,13 @@ void SimWorld::through_network(NodeId from, NodeId to, bool may_duplicate, Deliv
       *was_sent = nodes_.at(from).generation == generation;
     });
   }
-  const int copies = may_duplicate && random_.chance(faults_.duplicate_per_million) ? 2 : 1;
+  const int copies = random_.chance(faults_.duplicate_per_million) ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
     const Duration most = random_.chance(faults_.slow_per_million) ? faults_.slow_most : faults_.usual_most;
     const auto extra = delays_.find({from, to});
     const Duration later = extra == delays_.end() ? Duration{} : extra->second;
     const bool corrupt = faults_.corrupt_per_million > 0 && random_.chance(faults_.corrupt_per_million);
-    this->at(now_ + watch_.spent + later + random_.between(Duration{50us}, most),
+    this->at(now_ + watch_.spent + later + *on_links + random_.between(Duration{50us}, most),
              [deliver_one, corrupt, was_sent] {
                if (!was_sent || *was_sent) deliver_one(corrupt);
              });
@@ -549,7 +568,7 @@ void SimWorld::send_over_network(const Address& from, const Address& to, Message
       },
       message);
   const auto bytes = std::make_shared<const std::string>(peer::encode(sent));
-  through_network(from.node, to.node, true, [this, from, to, bytes](bool corrupt) {
+  through_network(from.node, to.node, bytes->size(), [this, from, to, bytes](bool corrupt) {
     auto received = peer::decode(corrupt ? with_flipped_bit(*bytes) : *bytes);
     DKV_ASSERT(received.has_value() != corrupt);
     if (corrupt || (to.role == Role::registrar && now_ < nodes_.at(to.node).uninformed_until)) return;
@@ -580,7 +599,7 @@ void SimWorld::publish(const Address& from, const FrameBytes& frame) {
       connect_subscription(key, subscription);
     if (subscription.connected_at > now_ || !is_known(key.first.node, from.node)) continue;
     const Address to = key.first;
-    through_network(from.node, to.node, true,
+    through_network(from.node, to.node, frame->size(),
                     [this, from, to, frame, generation = subscription.subscriber_generation](bool corrupt) {
                       if (nodes_.at(to.node).generation != generation) return;
                       auto bytes =

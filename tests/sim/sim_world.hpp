@@ -100,6 +100,8 @@ class SimWorld {
   void stall_disk(NodeId node, ShardId shard, Duration longer) {
     nodes_.at(node).folders[shard].platter.sync_stalls = longer;
   }
+  /// It lasts over restarts, until the next call or heal().
+  void set_sickness(NodeId node, const Sickness& sickness) { nodes_.at(node).sickness = sickness; }
   /// Until its next start, syncs of its keeper fail.
   void break_keeper_disk(NodeId node) { nodes_.at(node).folders[ShardId{}].platter.sync_fails = true; }
   /// What a checkpoint takes for each of its records, from now on.
@@ -194,6 +196,9 @@ class SimWorld {
     TimePoint started_at{};
     std::uint64_t crashes = 0;  // of processes in a row that did not last
     TimePoint frozen_until{};
+    Sickness sickness;
+    TimePoint sends_from{};  // when its link has passed on what is queued
+    TimePoint receives_from{};
     TimePoint uninformed_until{};
     // Its clock, since `clock_set` in true time.
     TimePoint clock_set{};
@@ -269,7 +274,9 @@ class SimWorld {
   void publish(const Address& from, const FrameBytes& frame);
   /// `deliver` is called with whether a bit of it is to be flipped.
   template <class Deliver>
-  void through_network(NodeId from, NodeId to, bool may_duplicate, Deliver deliver);
+  void through_network(NodeId from, NodeId to, std::size_t bytes, Deliver deliver);
+  /// How long sick links delay a message. Nothing if they lose it.
+  std::optional<Duration> time_on_links(NodeId from, NodeId to, std::size_t bytes);
   std::string with_flipped_bit(std::string bytes);
   void connect_subscription(const std::pair<Address, NodeId>& key, Subscription& subscription);
   void trace(const Envelope& envelope);

@@ -185,7 +185,8 @@ class TopologyNewCommand final : public Command {
                 "Spread each shard's nodes, and the keepers, over these zones. With --hosts: the zone of "
                 "each host")
         .not_empty();
-    usage.option("--min-in-sync", "N", min_in_sync_, "Copies that must be in sync for a write (default: 1)");
+    usage.option("--min-in-sync", "N", min_in_sync_,
+                 "Copies that must be in sync for a write (default: 2 of 3, else 1)");
   }
 
   Result<int> run(const GlobalOptions& /*options*/) override {
@@ -193,7 +194,7 @@ class TopologyNewCommand final : public Command {
     if (!wanted) return report(wanted.error(), false);
     wanted->store = store_;
     wanted->failover = failover_;
-    wanted->min_in_sync = min_in_sync_;
+    if (min_in_sync_ != kNotGiven) wanted->min_in_sync = min_in_sync_;
     wanted->name = name_;
     const auto text = generate_toml(*wanted);
     if (!text) return report(text.error(), false);
@@ -230,7 +231,8 @@ class TopologyNewCommand final : public Command {
   StoreKind store_ = StoreKind::lmdb;
   Failover failover_ = Failover::standard;
   std::string zones_;
-  std::uint32_t min_in_sync_ = 1;
+  static constexpr std::uint32_t kNotGiven = UINT32_MAX;
+  std::uint32_t min_in_sync_ = kNotGiven;
 };
 
 }  // namespace

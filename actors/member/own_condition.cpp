@@ -1,0 +1,48 @@
+#include "actors/member/own_condition.hpp"
+
+#include <algorithm>
+
+#include "actors/replica/replica_actor.hpp"
+
+namespace dkv {
+
+namespace {
+constexpr Duration kBusySync = 300ms;
+constexpr Duration kBusyMemory = 2s;
+// A shorter shortage usually ends with the next checkpoint.
+constexpr Duration kLastingShortage = 1s;
+// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
+constexpr std::uint64_t kLowRoomBytes = std::uint64_t{64} << 20;
+}  // namespace
+
+void OwnCondition::tick(const ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
+  if (!view_.avoids_sick_nodes()) return;
+  if (replica != nullptr && waits_for_disk(*replica, now)) busy_until_ = now + kBusyMemory;
+  full_from_ = copy.disk_is_full() ? std::min(full_from_, now + kLastingShortage) : kNever;
+  const std::uint64_t moves = backoff_.moves(now);
+  condition_ = {.is_busy = replica != nullptr &&
+                           (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),
+                .is_slow = view_.verdicts->is_sick(view_.self.node, now),
+                .is_low = full_from_ != kNever || copy.room_for_moves() < kLowRoomBytes,
+                .is_full = now >= full_from_,
+                .given_up = moves == 0 ? Epoch{} : backoff_.given_up(),
+                .moves = moves};
+}
+
+bool OwnCondition::waits_for_disk(const ReplicaActor& replica, TimePoint now) {
+  const ReplicaLog& log = replica.log();
+  if (log.durable() >= std::min(awaited_, log.head())) {
+    awaited_ = log.head();
+    awaited_since_ = now;
+  }
+  return now - awaited_since_ >= kBusySync || !log.has_room();
+}
+
+void OwnCondition::report(const Address& primary, Effects& out) const {
+  if (condition_ == peer::CopyCondition{}) return;
+  peer::CopyCondition message = condition_;
+  message.shard = view_.self.shard;
+  out.send(primary, message);
+}
+
+}  // namespace dkv

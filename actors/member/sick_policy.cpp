@@ -1,0 +1,188 @@
+#include "actors/member/sick_policy.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/member/in_sync_set.hpp"
+
+namespace dkv {
+
+namespace {
+// A dropped replica that was heard so recently still counts as a witness against the primary.
+constexpr Duration kWitnessLifetime = 5s;
+// Enough to drop the replicas that did not take over.
+constexpr Duration kSuspicionPause = 10s;
+}  // namespace
+
+void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now) {
+  Replica& replica = replicas_[node];
+  replica.condition = condition;
+  replica.reported_at = replica.heard_at = now;
+}
+
+void SickPolicy::on_ack(NodeId node, std::uint64_t process) {
+  Replica& replica = replicas_[node];
+  if (std::exchange(replica.process, process) != process) replica.probation = {};
+}
+
+void SickPolicy::tick(TimePoint now, Effects& out) {
+  if (!view_.avoids_sick_nodes()) {
+    is_hung_ = false;
+    return suspected_at_.reset();
+  }
+  pace_.tick(now >= term_.began_at() + view_.timing.lease, now);
+  for (const NodeId node : view_.shard->replicas) {
+    if (view_.is_in_sync(node)) continue;
+    Probation& probation = replicas_[node].probation;
+    const peer::CopyCondition condition = condition_of(node, now);
+    if (condition.is_slow || condition.is_full) probation.begin(now);
+    if (condition.is_full || pace_.lags(node) || !has_fresh_grant(node, now)) probation.restart(now);
+  }
+  if (suspected_at_) review_suspicion(now, out);
+  review_own_disk(now, out);
+}
+
+// ---- the copies
+
+peer::CopyCondition SickPolicy::condition_of(NodeId node, TimePoint now) const {
+  if (node == view_.self.node) return own_.get();
+  const auto found = replicas_.find(node);
+  const bool is_current = found != replicas_.end() && now - found->second.reported_at < view_.timing.lease;
+  return is_current ? found->second.condition : peer::CopyCondition{};
+}
+
+const char* SickPolicy::sickness_of(NodeId node, TimePoint now) const {
+  if (!view_.avoids_sick_nodes()) return nullptr;
+  const peer::CopyCondition condition = condition_of(node, now);
+  if (condition.is_full) return " has a full disk";
+  if (view_.verdicts->is_stalled(node, now)) return " has stalled";
+  if (condition.is_slow || view_.verdicts->is_slow(node, now)) return " is much slower than the other copies";
+  return nullptr;
+}
+
+bool SickPolicy::has_fresh_grant(NodeId node, TimePoint now) const {
+  return now < term_.grants_due_at() || now + view_.timing.lease / 2 < in_sync_.grant_ends_at(node);
+}
+
+bool SickPolicy::is_responsive(NodeId node, TimePoint now) const {
+  return has_fresh_grant(node, now) && !pace_.is_delayed(node, now) && !in_sync_.blocks_commits(node, now);
+}
+
+/// Requires the primary or an in-sync replica.
+bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
+  if (sickness_of(node, now) != nullptr || (needs_room && condition_of(node, now).is_low)) return false;
+  if (node == view_.self.node) return !view_.health->is_damaged();
+  return is_responsive(node, now) && !in_sync_.is_stopping(node) && !in_sync_.is_damaged(node, now);
+}
+
+/// Enough other copies are in sync and sound, and `node` is not the only one outside their zone.
+bool SickPolicy::may_spare(NodeId node, TimePoint now) const {
+  if (!view_.rules.keep_two) return true;
+  std::vector<NodeId> others = view_.shard->in_sync;
+  others.push_back(view_.self.node);
+  const bool needs_room = condition_of(node, now).is_full;
+  std::erase_if(others, [&](NodeId other) { return other == node || !is_sound(other, needs_room, now); });
+  if (others.size() < std::max(view_.topology->min_in_sync, 2U)) return false;
+  const std::string& zone = view_.topology->find_node(others.front())->zone;
+  const auto is_there = [&](NodeId other) { return view_.topology->find_node(other)->zone == zone; };
+  return zone.empty() || is_there(node) || !std::ranges::all_of(others, is_there);
+}
+
+const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
+  const char* sickness = sickness_of(node, now);
+  return sickness != nullptr && now >= term_.began_at() + view_.timing.lease && may_spare(node, now)
+             ? sickness
+             : nullptr;
+}
+
+bool SickPolicy::holds_back(NodeId node, TimePoint now) const {
+  if (!view_.avoids_sick_nodes() || !view_.rules.probation) return false;
+  const auto found = replicas_.find(node);
+  const bool is_on_probation = found != replicas_.end() && found->second.probation.holds_back(now);
+  return (is_on_probation || sickness_of(node, now) != nullptr) && may_spare(node, now);
+}
+
+void SickPolicy::explain(TimePoint now, std::string& problem) const {
+  for (const auto& [node, replica] : replicas_) {
+    if (!contains(view_.shard->replicas, node) || view_.is_in_sync(node) || in_sync_.is_stopping(node) ||
+        now - replica.heard_at >= view_.timing.lease || !holds_back(node, now))
+      continue;
+    problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
+    problem += condition_of(node, now).is_full
+                   ? " has a full disk, so writes do not wait for it. Free some space there"
+                   : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
+                     "lasts, check its disk and its network";
+  }
+}
+
+// ---- the primary
+
+std::optional<NodeId> SickPolicy::refuge(TimePoint now) const {
+  const NodeId self = view_.self.node;
+  // One stall is no reason to move.
+  const bool lasts = own_.get().is_full || view_.verdicts->is_slow(self, now);
+  if (!lasts || !view_.rules.leave_sick_disk || !backoff_.allows_move(now) ||
+      reason_to_leave(self, now) == nullptr)
+    return std::nullopt;
+  for (const NodeId node : view_.shard->in_sync) {
+    if (in_sync_.can_succeed(node, now) && is_sound(node, own_.get().is_full, now)) return node;
+  }
+  return std::nullopt;
+}
+
+bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
+  const bool has_less_room = condition_of(node, now).is_low && !own_.get().is_low;
+  return sickness_of(node, now) == nullptr && !has_less_room && backoff_.allows_move(now);
+}
+
+void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
+  if (!view_.verdicts->is_stalled(view_.self.node, now) || !view_.rules.leave_sick_disk) {
+    is_hung_ = false;
+  } else if (!is_hung_ && backoff_.allows_move(now)) {
+    is_hung_ = std::ranges::any_of(view_.shard->in_sync, [&](NodeId node) {
+      return in_sync_.can_succeed(node, now) && !condition_of(node, now).is_busy;
+    });
+    if (is_hung_) view_.log(LogLevel::warning, "this node's disk has stalled: pausing heartbeats", out);
+  }
+}
+
+/// At least two replicas lag or are silent, none keeps up, and no in-sync one has a cause of its own.
+bool SickPolicy::do_all_replicas_fail(TimePoint now) const {
+  unsigned witnesses = 0;
+  for (const NodeId node : view_.shard->replicas) {
+    const peer::CopyCondition condition = condition_of(node, now);
+    const bool has_cause = ((condition.is_busy || condition.is_slow) && view_.rules.blame_slow_disks) ||
+                           in_sync_.is_stopping(node) || in_sync_.is_damaged(node, now);
+    if (!view_.is_in_sync(node)) {
+      const auto found = replicas_.find(node);
+      if (has_cause || found == replicas_.end() || now - found->second.heard_at >= kWitnessLifetime) continue;
+    }
+    if (has_cause || is_responsive(node, now)) return false;
+    ++witnesses;
+  }
+  return witnesses >= 2;
+}
+
+bool SickPolicy::give_way(TimePoint now, Effects& out) {
+  if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one || now < suspects_again_at_ ||
+      !backoff_.allows_move(now) || !do_all_replicas_fail(now))
+    return false;
+  suspected_at_ = now;
+  view_.log(LogLevel::warning,
+            "all replicas lag or are silent, so this node's network may be at fault: pausing heartbeats",
+            out);
+  return true;
+}
+
+void SickPolicy::review_suspicion(TimePoint now, Effects& out) {
+  // A thin link delivers queued heartbeats late, and each one restarts a replica's grace period.
+  TimePoint silent_since = *suspected_at_;
+  for (const NodeId node : view_.shard->in_sync)
+    silent_since = std::max(silent_since, replicas_[node].heard_at);
+  if (now - silent_since < 2 * view_.timing.grace) return;
+  suspected_at_.reset();
+  suspects_again_at_ = now + kSuspicionPause;
+  view_.log(LogLevel::info, "no replica has taken over: resuming heartbeats", out);
+}
+
+}  // namespace dkv

@@ -1,0 +1,83 @@
+// G2 to G4: which copy a primary should do without, and when it should give way itself. It only advises the
+// InSyncSet, the Handover and the Term, which keep the safety rules. See "Sick machines" in README.md.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "actors/member/own_condition.hpp"
+#include "actors/member/pace.hpp"
+#include "actors/member/probation.hpp"
+#include "actors/member/term.hpp"
+
+namespace dkv {
+
+class InSyncSet;
+
+class SickPolicy {
+ public:
+  /// Lives for one term. Without ShardView::avoids_sick_nodes() it advises nothing.
+  SickPolicy(const ShardView& view, const Term& term, const InSyncSet& in_sync, const PrimaryActor& primary,
+             const OwnCondition& own, const MoveBackoff& backoff)
+      : view_(view), term_(term), in_sync_(in_sync), own_(own), backoff_(backoff), pace_(view, primary) {}
+
+  void on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now);
+  void on_grant(NodeId node, TimePoint now) { replicas_[node].heard_at = now; }
+  /// A restart ends a probation: it is how operators fix a node.
+  void on_ack(NodeId node, std::uint64_t process);
+  void on_dropped(NodeId node, TimePoint now) { replicas_[node].probation.begin(now); }
+  void on_admitted(NodeId node, TimePoint now) { replicas_[node].probation.on_admitted(now); }
+  /// Call in each turn, before the questions below.
+  void tick(TimePoint now, Effects& out);
+  TimePoint wake_at() const { return view_.avoids_sick_nodes() ? pace_.wake_at() : kNever; }
+
+  /// G2: call before a silent or blocking replica is dropped. True if the primary goes quiet instead.
+  bool give_way(TimePoint now, Effects& out);
+  /// The primary must send no heartbeats and propose nothing, so that a replica takes over.
+  bool is_quiet() const { return suspected_at_ || is_hung_; }
+
+  /// G3, G4: why the shard is better off without this copy, which may be the primary's. Otherwise null.
+  const char* reason_to_leave(NodeId node, TimePoint now) const;
+  /// G3: the replica must not be admitted yet.
+  bool holds_back(NodeId node, TimePoint now) const;
+  /// G4: the replica to which a sick primary should hand over.
+  std::optional<NodeId> refuge(TimePoint now) const;
+  /// G4: a lent shard may return to `node`.
+  bool allows_return(NodeId node, TimePoint now) const;
+  /// Adds the running replicas that are held back to the primary's `problem`.
+  void explain(TimePoint now, std::string& problem) const;
+
+ private:
+  struct Replica {
+    peer::CopyCondition condition{};
+    TimePoint reported_at{};
+    TimePoint heard_at{};
+    std::uint64_t process = 0;
+    Probation probation{};
+  };
+
+  peer::CopyCondition condition_of(NodeId node, TimePoint now) const;
+  const char* sickness_of(NodeId node, TimePoint now) const;
+  bool has_fresh_grant(NodeId node, TimePoint now) const;
+  bool is_responsive(NodeId node, TimePoint now) const;
+  bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
+  bool may_spare(NodeId node, TimePoint now) const;
+  bool do_all_replicas_fail(TimePoint now) const;
+  void review_suspicion(TimePoint now, Effects& out);
+  void review_own_disk(TimePoint now, Effects& out);
+
+  const ShardView& view_;
+  const Term& term_;
+  const InSyncSet& in_sync_;
+  const OwnCondition& own_;
+  const MoveBackoff& backoff_;
+  Pace pace_;
+  std::map<NodeId, Replica> replicas_;
+  std::optional<TimePoint> suspected_at_;  // G2
+  TimePoint suspects_again_at_{};
+  bool is_hung_ = false;
+};
+
+}  // namespace dkv

@@ -1,0 +1,74 @@
+#include "tests/sim/sick_run.hpp"
+
+#include "tests/sim/failover_scenarios.hpp"
+#include "tests/sim/write_copies.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+// The longest probation comes first.
+constexpr Duration kSickHealsWithin = 24s;
+
+TopologyPtr three_copy_topology(Random& random) {
+  const std::uint64_t id = random.next();
+  auto topology = simulated_nodes(id, random.between(std::uint64_t{3}, std::uint64_t{5}), 1, 3);
+  const std::uint64_t shards = random.between(std::uint64_t{1}, std::uint64_t{3});
+  for (std::uint32_t number = 1; number <= shards; ++number) {
+    std::vector<NodeId> members = shuffled_nodes(*topology, random);
+    const NodeId primary = members.back();
+    members.resize(members.size() > 3 && random.chance(200'000) ? 3 : 2);
+    topology->shards.push_back({ShardId{number}, "shard-" + std::to_string(number), 1, primary, members, {}});
+  }
+  place_slots(*topology);
+  return topology;
+}
+
+class SickRun : public Life {
+ public:
+  explicit SickRun(const FailoverOptions& options) : Life(options, three_copy_topology, kSickHealsWithin) {
+    expect_writes_on(cluster_, 2);
+  }
+
+ private:
+  void cause_trouble(NodeId node) override {
+    const TimePoint until = world_.now() + random().between(Duration{300ms}, Duration{6s});
+    switch (random().below(9)) {
+      case 0:
+        return crash(node);
+      case 1:
+        return freeze(node);
+      case 2:
+        return partition(node, any_node());
+      case 3:
+        return hand_over();
+      case 4:
+        return fill_disks(node);
+      case 5:
+        return sicken(node, {.sync_time = random().between(Duration{50ms}, Duration{900ms})}, until);
+      case 6:
+        return sicken(node, {.hangs_until = until}, until);
+      case 7:
+        return sicken(node, {.time_per_byte = random().between(Duration{20us}, Duration{500us})}, until);
+      default:
+        return sicken(node, {.largest_message = 70 + random().below(200)}, until);
+    }
+  }
+
+  void sicken(NodeId node, const Sickness& sickness, TimePoint until) {
+    world_.set_sickness(node, sickness);
+    world_.at(until, [this, node] { world_.set_sickness(node, {}); });
+  }
+};
+
+}  // namespace
+
+FailoverResult run_sick(const FailoverOptions& options) { return SickRun(options).go(); }
+
+FailoverResult run_one_sick(const FailoverOptions& options) {
+  Scenario scenario = *find_scenario("any-sick-node-is-destroyed");
+  scenario.seed = options.seed;
+  return run_scenario(scenario, options.breaks);
+}
+
+}  // namespace dkv::sim

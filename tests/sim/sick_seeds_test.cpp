@@ -1,0 +1,29 @@
+// Sick machines, in simulation.
+#include <algorithm>
+#include <gtest/gtest.h>
+
+#include "tests/sim/seeds.hpp"
+#include "tests/sim/sick_run.hpp"
+
+namespace dkv::sim {
+namespace {
+
+TEST(SickSeeds, EveryWriteIsOnTwoDisks) {
+  std::uint64_t writes = 0;
+  const std::uint64_t seeds = std::max<std::uint64_t>(seed_count() / 4, 2);
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    const FailoverResult result = run_sick({.seed = seed});
+    ASSERT_EQ(all_of(result.violations), "") << "distrikv-sim --sick --seed " << seed;
+    writes += result.acknowledged_writes;
+  }
+  EXPECT_GT(writes, 150 * seeds);
+}
+
+TEST(SickSeeds, TwoHealthyNodesServeAndLoseNothing) {
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 4, 2); ++seed)
+    ASSERT_EQ(all_of(run_one_sick({.seed = seed}).violations), "")
+        << "distrikv-sim --one-sick --seed " << seed;
+}
+
+}  // namespace
+}  // namespace dkv::sim

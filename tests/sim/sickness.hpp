@@ -1,0 +1,18 @@
+// The faults of a simulated machine that still runs.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "actors/runtime/time.hpp"
+
+namespace dkv::sim {
+
+struct Sickness {
+  Duration sync_time{};                    // added to each sync of its logs and its keeper
+  TimePoint hangs_until{};                 // no such sync returns earlier
+  Duration time_per_byte{};                // on its link, in each direction
+  std::size_t largest_message = SIZE_MAX;  // larger ones are lost, in both directions
+};
+
+}  // namespace dkv::sim
