@@ -6,6 +6,7 @@
 
 #include "topology/codec.hpp"
 #include "topology/generate.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/plan.hpp"
 #include "topology/toml.hpp"
 
@@ -89,6 +90,39 @@ TEST_F(ZonePlan, NoCommandLeavesFewerCopiesThanMinInSync) {
   now_.shards[0].in_sync.clear();
   EXPECT_EQ(step({rpc::ControlAction::remove_copy, "s", "e"}), "shard s drops its copy on e");
   EXPECT_EQ(step({rpc::ControlAction::set_min_in_sync, "", "", {}, 1}), "min_in_sync becomes 1");
+}
+
+TEST_F(ZonePlan, ThreeCopiesNeedTwoUnlessAnOperatorSaysOne) {
+  const auto needed = [&] {
+    EXPECT_EQ(*decode_topology(encode(now_)), now_);
+    return copies_for_write(now_, now_.shards[0]);
+  };
+  const rpc::Control one{rpc::ControlAction::set_min_in_sync, "", "", {}, 1};
+  const rpc::Control enable{rpc::ControlAction::enable_resilience, "", ""};
+  step(one);
+  step({rpc::ControlAction::add_copy, "s", "e"});
+  EXPECT_EQ(needed(), 1U);
+  step(enable);
+  EXPECT_EQ(needed(), 2U);
+  EXPECT_EQ(encode(now_)[3], 7);
+  EXPECT_EQ(encode_for_clients(now_)[1], 2);
+  step(one);
+  EXPECT_EQ(needed(), 1U);
+  step(enable);
+  EXPECT_EQ(needed(), 2U);
+  step({rpc::ControlAction::remove_copy, "s", "e"});
+  EXPECT_EQ(needed(), 1U);
+  now_.shards[0].in_sync.clear();
+  step({rpc::ControlAction::add_copy, "s", "e"});
+  EXPECT_EQ(needed(), 1U) << "adding a copy must not stop the writes of a lone primary";
+}
+
+TEST(Zones, AnExplicitMinInSyncOfOneIsKeptAndLeavesTheClusterId) {
+  const Topology plain = *parse_topology(zoned_file(""), "file");
+  const Topology one = *parse_topology(zoned_file("min_in_sync = 1"), "file");
+  EXPECT_FALSE(plain.allows_one_copy);
+  EXPECT_TRUE(one.allows_one_copy);
+  EXPECT_EQ(one.id, plain.id);
 }
 
 TEST(Zones, OnlyNodesGetFormatFive) {
