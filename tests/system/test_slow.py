@@ -31,6 +31,7 @@ class Slow(SystemTest):
     def test_a_replica_with_a_slow_disk_is_named_until_it_recovers(self):
         cluster = self.cluster({"s": ["a", "b", "c"]})
         cluster.wait_healthy()
+        self.succeeds(cluster.cli("min-in-sync", "3"))  # or writes stop waiting for it
         tracer = self.slow_down_disk(cluster, "c")
         numbers = itertools.count()
 
