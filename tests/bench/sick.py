@@ -5,7 +5,6 @@ Each measurement starts a new cluster, in network and mount namespaces of its ow
 import argparse
 import base64
 import itertools
-import json
 import shutil
 import sys
 import threading

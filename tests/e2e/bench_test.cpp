@@ -294,6 +294,19 @@ TEST_F(Bench, CoordinationCountsTheLeasedKeysAfterAFailover) {
   EXPECT_GT(ours["server_memory_bytes"].get<double>(), 0);
 }
 
+TEST_F(Bench, SickMeasuresTheSelectedRows) {
+  const Finished done = quick({"bench", "sick", "--only", "follower-hangs,calm"});
+  if (done.err.find("need root") != std::string::npos) GTEST_SKIP() << done.err;
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json report = found();
+  EXPECT_EQ(keys_of(report["rows"]), Names{"follower-hangs"});
+  for (const Json& summary : report["rows"]["follower-hangs"]) {
+    EXPECT_GT(summary["healthy_per_second"].get<double>(), 0);
+    EXPECT_GT(summary["longest_stall_seconds"].get<double>(), 0);
+  }
+  EXPECT_GT(report["calm"]["writes_per_second"].get<double>(), 0);
+}
+
 TEST_F(Bench, IdempotentComparesWithPlainWritesBeforeAndAfter) {
   const Finished done = quick({"bench", "idempotent"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
