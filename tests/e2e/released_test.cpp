@@ -15,7 +15,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = DKV_SOURCE "/tests/e2e/released";
@@ -166,6 +166,10 @@ TEST(ReleasedData, OpensWholeAfterARestoreAndACompaction) {
   in_own_network([] { ReleasedCluster("1bbb26c", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
+TEST(ReleasedData, OpensWholeAfterTransactions) {
+  in_own_network([] { ReleasedCluster("2bd0112", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
   ReleasedCluster cluster("b7c07b5");  // the release without layout changes
   cluster.set_node_program(cluster.released("distrikvd"));
@@ -248,6 +252,13 @@ TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
     ReleasedCluster cluster(release);
     ASSERT_NO_FATAL_FAILURE(upgrade(cluster));
   }
+}
+
+TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutTransactions) {
+  in_own_network([] {
+    ReleasedCluster cluster("1bbb26c", "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
 }
 
 TEST_P(RollingUpgrade, FromTheLatestRelease) {

@@ -72,10 +72,10 @@ class ClientsTest(SystemTest):
     def test_released_clients_that_check_coverage_scan_through_a_change(self):
         cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         self.filled(cluster)
-        client = self.client(cluster, self.released_package("1bbb26c"))
-        self.assertEqual(len(list(client.scan())), KEYS)
+        clients = [self.client(cluster, self.released_package(commit)) for commit in ("1bbb26c", "2bd0112")]
+        self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
         self.succeeds(cluster.cli("shard", "add", "s3", "b"))
-        self.assertEqual(len(list(client.scan())), KEYS)
+        self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
 
     def test_scans_and_watches_work_with_released_nodes(self):
         for commit in RELEASES:

@@ -12,7 +12,7 @@ from typing import Any
 import distrikv
 from distrikv.watch import watch
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
-from system_test import RELEASES, SystemTest
+from system_test import SystemTest
 from test_damaged_files import SMALL_LIMITS
 
 TWO_SHARDS = {"s1": ["a"], "s2": ["a"]}
@@ -61,7 +61,7 @@ class Events(CopyTest):
     def test_an_expiry_and_the_end_of_a_lease_differ_from_a_delete_and_renewals_cause_no_event(self) -> None:
         cluster = self.cluster(TWO_SHARDS, ["a"])
         client = self.client(cluster)
-        events, released = client.watch(), self.client(cluster, self.released_package(RELEASES[-1])).watch()
+        events, released = client.watch(), self.client(cluster, self.released_package("1bbb26c")).watch()
         start = next(events).place
         next(released)
         lease = cluster.http("a", "POST", "/v1/leases?ttl=1h").body.decode()
@@ -167,11 +167,11 @@ class Convergence(CopyTest):
 class MixedCluster(CopyTest):
     def test_released_nodes_and_clients_see_the_streams_and_logs_that_they_know(self) -> None:
         cluster = self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]}, ["c"], start=False)
-        cluster.programs = self.release(RELEASES[-1])
+        cluster.programs = self.release("1bbb26c")
         cluster.start(*"abc")
         cluster.wait_healthy()
         client = self.client(cluster)
-        released_watch = importlib.import_module(".watch", self.released_package(RELEASES[-1]).__name__).watch
+        released_watch = importlib.import_module(".watch", self.released_package("1bbb26c").__name__).watch
         client.put("k/old", "v")
         with self.assertRaisesRegex(distrikv.BadRequest, "unknown parameter 'initial'"):
             next(client.watch(initial=True))

@@ -14,8 +14,7 @@ import distrikv
 from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
 from system_test import SystemTest
 
-RELEASE = "1bbb26c"
-DATA = ROOT / "tests/e2e/released" / RELEASE
+DATA = ROOT / "tests/e2e/released"
 ONE_NODE = {"s1": ["a"]}
 
 
@@ -26,11 +25,13 @@ def records_of(cluster: Cluster) -> dict[str, str]:
 
 
 class ReleasedBackup(SystemTest):
+    commit, older_point, newer_point = "1bbb26c", "2026-12-26T15:29:13Z", "2026-12-26T15:29:22Z"
+
     def setUp(self) -> None:
-        self.expected = json.loads((DATA / "expected.json").read_text())["records"]
+        self.expected = json.loads((DATA / self.commit / "expected.json").read_text())["records"]
 
     def unpack(self, cluster: Cluster) -> str:
-        subprocess.run(["tar", "-xf", DATA / "backup.tar.xz", "-C", cluster.folder], check=True)
+        subprocess.run(["tar", "-xf", DATA / self.commit / "backup.tar.xz", "-C", cluster.folder], check=True)
         return str(cluster.folder / "backup")
 
     def restored(self, backup: str, *options: str, programs: pathlib.Path = PROGRAMS) -> dict[str, str]:
@@ -51,16 +52,16 @@ class ReleasedBackup(SystemTest):
         backup = self.unpack(cluster)
         self.succeeds(cluster.cli("backup", "verify", backup))
         self.assertEqual(self.restored(backup), self.expected)
-        older = self.restored(backup, "--at", "2026-12-26T15:29:13Z")
+        older = self.restored(backup, "--at", self.older_point)
         self.assertTrue(older and older != self.expected)
-        self.assertEqual(older, self.restored(backup, "--at", "2026-12-26T15:29:13Z", programs=self.release(RELEASE)))
+        self.assertEqual(older, self.restored(backup, "--at", self.older_point, programs=self.release(self.commit)))
 
     def test_the_released_cluster_continues_its_backup(self) -> None:
         if "DISTRIKV_OWN_NETWORK" not in os.environ:  # the folders record the addresses of a user's local cluster
             return self.rerun_in_own_network()
         cluster = self.cluster({"s": ["node-1", "node-2", "node-3"]}, [], start=False, network="127.0.0.")
-        shutil.copy(DATA.parent / "three-nodes.toml", cluster.topology_file)
-        subprocess.run(["tar", "-xf", DATA / "data.tar.xz", "-C", cluster.folder], check=True)
+        shutil.copy(DATA / "three-nodes.toml", cluster.topology_file)
+        subprocess.run(["tar", "-xf", DATA / self.commit / "data.tar.xz", "-C", cluster.folder], check=True)
         cluster.start(*cluster.first_nodes)
         cluster.wait_healthy()
         backup = self.unpack(cluster)
@@ -69,12 +70,16 @@ class ReleasedBackup(SystemTest):
         self.succeeds(cluster.cli("backup", "verify", backup))
         self.assertEqual(len(list(pathlib.Path(backup).glob("points/*/*.point"))), 3)
         self.assertEqual(self.restored(backup), {**self.expected, "bmV3": hashlib.sha256().hexdigest()[:16]})
-        self.assertEqual(self.restored(backup, "--at", "2026-12-26T15:29:22Z"), self.expected)
+        self.assertEqual(self.restored(backup, "--at", self.newer_point), self.expected)
+
+
+class ReleasedBackupWithTransactions(ReleasedBackup):
+    commit, older_point, newer_point = "2bd0112", "2026-12-28T09:48:09.439Z", "2026-12-28T09:48:11.232Z"
 
 
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
-        release = self.release(RELEASE)
+        release = self.release("1bbb26c")
         cluster = self.cluster(ONE_NODE, ["a"], start=False)
         folder = str(cluster.folder / "backup")
 
@@ -116,8 +121,10 @@ class ReleasedBackupTool(SystemTest):
 
 
 class ReleasedSecureCluster(SystemTest):
+    commit = "1bbb26c"
+
     def test_a_rolling_upgrade_keeps_credentials_users_and_keys(self) -> None:
-        release = self.release(RELEASE)
+        release = self.release(self.commit)
         cluster = self.cluster(start=False)
         cluster.programs = release
         cluster.secure()
@@ -138,3 +145,7 @@ class ReleasedSecureCluster(SystemTest):
                 self.assertIn("forbidden", cluster.cli("set", "other", "v", credentials=login).stderr)
             self.assertEqual(records_of(cluster), expected)
         self.assertEqual(len(expected), 100)
+
+
+class ReleasedSecureClusterWithTransactions(ReleasedSecureCluster):
+    commit = "2bd0112"

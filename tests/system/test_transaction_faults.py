@@ -7,7 +7,7 @@ import threading
 
 import distrikv
 from nodes import PROGRAMS, eventually
-from system_test import RELEASES, RING
+from system_test import RING
 from test_transactions import APART, TransactionTest, add, check, get, put
 
 
@@ -109,7 +109,7 @@ class Faults(TransactionTest):
 class Upgrade(TransactionTest):
     def test_an_upgraded_cluster_names_the_command_that_enables_transactions(self):
         self.nodes = self.cluster(APART, ["a"], start=False)
-        self.nodes.programs = self.release(RELEASES[-1])
+        self.nodes.programs = self.release("1bbb26c")
         self.nodes.start(*"abc")
         self.nodes.wait_healthy()
         self.nodes.programs = PROGRAMS
