@@ -1,0 +1,187 @@
+"""One sick machine of three loses no acknowledged write, the other two serve without an operator, and `status` names it.
+
+`scripts/bench sick` measures how long that takes.
+"""
+
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import pathlib
+import re
+import tempfile
+import threading
+
+import distrikv
+import sickness
+from chart_machines import NODES, ChartMachines, key_of_each
+from named_machines import isolate
+from nodes import NO_ANSWER, PATIENCE_S, eventually, request
+from system_test import SystemTest
+
+SICK, *HEALTHY = NODES
+ATTEMPT_S = 5
+NAMES_THE_DISK = f"{SICK}.*disk|disk.*{SICK}"
+
+
+class ThreeMachines(SystemTest):
+    def setUp(self):
+        self.acknowledged, self.serial = {}, itertools.count()
+
+    def start(self, primary=None, options=()):
+        if reason := sickness.absence():
+            self.skipTest(reason)
+        isolate()
+        self.nodes = ChartMachines(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())))
+        self.addCleanup(self.print_logs, self.nodes)
+        self.addCleanup(self.nodes.close)
+        self.nodes.options += options
+        self.nodes.add_disks()
+        self.nodes.form()
+        if primary:
+            self.nodes.lead_all(primary)
+        self.disk = self.nodes.disks[SICK]
+
+    def shards(self):
+        return self.nodes.http(HEALTHY[0], "GET", "/v1/topology").json()["shards"]
+
+    def new_keys(self):
+        return key_of_each(self.shards(), f"key/{next(self.serial)}/")
+
+    def put(self, key, size=2000):
+        """Returns whether it was acknowledged."""
+        value = key.encode().ljust(size, b".")
+        with contextlib.suppress(*NO_ANSWER):
+            if request(f"{self.nodes.hosts[HEALTHY[0]]}:8080", "PUT", f"/v1/kv/{key}", value, timeout_s=ATTEMPT_S).status < 300:
+                self.acknowledged[key] = value
+        return key in self.acknowledged
+
+    @contextlib.contextmanager
+    def writing(self, size=2000, pause_s=0.02):
+        """Each shard has a writer of new keys."""
+        def write(shard):
+            while not stop.wait(pause_s):
+                self.put(self.new_keys()[shard], size)
+
+        stop = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writers = [pool.submit(write, shard) for shard in range(len(self.shards()))]
+            try:
+                yield
+            finally:
+                stop.set()
+        for writer in writers:
+            writer.result()
+
+    def expect_writes(self):
+        for key in self.new_keys():
+            eventually(lambda: self.put(key), f"{key} is written")
+
+    def expect_nothing_lost(self):
+        with distrikv.Client(list(map(self.nodes.rpc, HEALTHY)), timeout=PATIENCE_S) as client:
+            stored = {item.key.decode(): item.value for item in client.scan()}
+        self.assertEqual([key for key, value in self.acknowledged.items() if stored.get(key) != value], [])
+
+    def expect_shards(self, holds, what):
+        eventually(lambda: all(map(holds, self.shards())), what)
+
+    def expect_problem(self, pattern):
+        def is_reported():
+            problems[:] = json.loads(self.nodes.cli("status", "--json", "--timeout=2", through=HEALTHY).stdout).get("problems", [])
+            return any(re.search(pattern, problem) for problem in problems)
+
+        problems = []
+        with contextlib.suppress(AssertionError):
+            return eventually(is_reported, "status reports it")
+        self.fail(f"no problem matches {pattern!r}: {problems}")
+
+
+class BadLink(ThreeMachines):
+    def expect_takeover(self, fault, **load):
+        with fault, self.writing(**load):
+            self.expect_shards(lambda shard: shard["primary"] != SICK, "healthy nodes lead all shards")
+            self.expect_writes()
+            self.nodes.kill(SICK)
+        self.expect_writes()
+        self.expect_nothing_lost()
+        self.expect_problem(SICK)
+
+    def test_a_primary_whose_large_packets_are_lost_gives_way(self):
+        self.start(primary=SICK)
+        self.expect_takeover(sickness.lost_large_packets(SICK))
+
+    def test_a_primary_with_a_thin_link_gives_way(self):
+        self.start(primary=SICK)
+        self.expect_takeover(sickness.thin_link(SICK), size=1 << 20, pause_s=0.5)
+
+
+class BadDisk(ThreeMachines):
+    def expect_left_out(self):
+        self.expect_shards(lambda shard: {shard["primary"], *shard["in_sync"]} == set(HEALTHY), "only the healthy nodes are in sync")
+        self.expect_writes()
+        self.expect_problem(NAMES_THE_DISK)
+
+    def expect_left_out_during(self, fault):
+        with self.writing(), fault:
+            self.expect_left_out()
+        self.nodes.wait_healthy()
+        self.expect_nothing_lost()
+
+    def test_a_slow_follower_is_dropped_and_returns(self):
+        self.start(primary=HEALTHY[1])
+        self.expect_left_out_during(self.disk.slow(0.2))
+
+    def test_a_slow_primary_hands_over_and_returns(self):
+        self.start(primary=SICK)
+        self.expect_left_out_during(self.disk.slow(0.2))
+
+    def test_a_follower_whose_disk_hangs_is_dropped_and_returns(self):
+        self.start(primary=HEALTHY[1])
+        self.expect_left_out_during(self.disk.hung())
+
+    def test_a_primary_whose_disk_hangs_is_replaced_and_returns(self):
+        self.start(primary=SICK)
+        self.expect_left_out_during(self.disk.hung())
+
+    def test_shards_leave_a_full_disk_and_do_not_return_after_a_restart(self):
+        self.start(primary=SICK)
+        with self.writing(), sickness.full_disk(self.disk.folder, leave_bytes=4 << 20):
+            self.expect_left_out()
+            self.assertEqual(self.nodes.stop(SICK), 0)
+            self.nodes.start(SICK)
+            self.expect_problem(NAMES_THE_DISK)
+            self.expect_left_out()
+        self.nodes.wait_healthy()
+        self.expect_nothing_lost()
+
+
+class TooFewCopies(ThreeMachines):
+    def test_a_new_cluster_refuses_writes_on_one_copy(self):
+        """The survivor is the only keeper, so nothing else keeps it from going on alone."""
+        survivor = HEALTHY[0]
+        self.nodes = self.cluster(dict.fromkeys(("s1", "s2"), [*HEALTHY, SICK]), [survivor])
+        self.nodes.wait_healthy()
+        self.nodes.stop(SICK)
+        self.expect_writes()
+        self.nodes.stop(HEALTHY[1])
+        self.expect_shards(lambda shard: not shard["in_sync"], "the primaries are alone")
+        for key, value in self.acknowledged.items():
+            eventually(lambda: self.nodes.http(survivor, "GET", f"/v1/kv/{key}").body == value, "reads go on")
+        refused, local = self.new_keys()
+        self.assertEqual(self.nodes.http(survivor, "PUT", f"/v1/kv/{refused}", b"v").status, 503)
+        self.assertEqual(self.nodes.http(survivor, "PUT", f"/v1/kv/{local}?ack=local", b"v").status, 201)
+        self.expect_problem("writes")
+        self.nodes.start(HEALTHY[1])
+        self.expect_writes()
+        self.assertEqual(self.nodes.http(survivor, "GET", f"/v1/kv/{refused}").status, 404)
+
+    def test_status_names_the_node_that_stopped_last(self):
+        self.start(options=["--initial-min-in-sync", "2"])
+        self.expect_writes()
+        for node in *HEALTHY, SICK:
+            self.assertEqual(self.nodes.stop(node), 0)
+        self.nodes.start(*HEALTHY)
+        self.expect_problem(rf"[Ss]tart (node )?{SICK}\b")
+        self.nodes.start(SICK)
+        self.nodes.wait_healthy()
+        self.expect_nothing_lost()
