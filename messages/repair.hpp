@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace dkv {
 
@@ -12,9 +13,17 @@ inline constexpr std::string_view kAwaitingRepair = "awaiting_repair";
 /// In MemberStatus::problem, before what prevents the repair.
 inline constexpr const char* kNotRebuilt = "It is not rebuilt: ";
 
-/// The command that saves a shard whose copies are all damaged.
-inline std::string salvage_advice(const std::string& shard, bool has_replicas) {
-  return "distrikv salvage DATA_DIR --shard " + shard + (has_replicas ? " --force" : "");
+/// How that text begins if the old files and their replacement do not both fit.
+inline constexpr const char* kNoRoomForBoth = "the disk has no room for a second copy";
+
+/// The command that saves a shard whose copies are all damaged. `others` are the nodes with its other copies.
+inline std::string salvage_advice(const std::string& shard, const std::vector<std::string>& others) {
+  std::string command = "distrikv salvage DATA_DIR --shard " + shard;
+  if (others.empty()) return command;
+  command += " --force";
+  for (const std::string& node : others) command += " --from COPY_OF_" + node;
+  return command + ". Each COPY_OF is that node's data folder, or just shard-" + shard +
+         " from it, copied to this machine. Stop this machine's node last, and start it first";
 }
 
 }  // namespace dkv

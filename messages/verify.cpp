@@ -15,7 +15,7 @@ constexpr std::size_t kMaxVerifyAnswerTokens =
 }  // namespace
 
 void list_fields(auto& io, Is<Query> auto& m) {
-  io(at_most(m.step, Step::rebuild), m.run, at_most(m.from, kMaxRangeBoundBytes),
+  io(at_most(m.step, Step::overwrite), m.run, at_most(m.from, kMaxRangeBoundBytes),
      at_most(m.to, kMaxRangeBoundBytes), at_most(m.max_bytes, kMaxRangeBytes), m.at, m.lists_keys);
   io.require(m.step >= Step::open && (m.to.empty() || m.from < m.to));
 }

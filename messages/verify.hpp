@@ -21,10 +21,11 @@ inline constexpr std::size_t kMaxTrackedKeys = 4 * kMaxRangeKeys;
 inline constexpr std::size_t kMaxDamagedKeys = 32;
 
 enum class Step : std::uint8_t {
-  open = 1,     ///< replica: hash a range, and track its changes from now on
-  read = 2,     ///< primary: hash a range at the head of the log
-  finish = 3,   ///< replica: hash the open range as of `at`
-  rebuild = 4,  ///< replica: replace all data with a snapshot from the primary of `at.epoch`
+  open = 1,       ///< replica: hash a range, and track its changes from now on
+  read = 2,       ///< primary: hash a range at the head of the log
+  finish = 3,     ///< replica: hash the open range as of `at`
+  rebuild = 4,    ///< replica: replace all data with a snapshot from the primary of `at.epoch`
+  overwrite = 5,  ///< the same, even if the disk has no room to keep the old data meanwhile
 };
 
 struct Query {

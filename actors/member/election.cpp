@@ -83,7 +83,8 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
       kind == Proposal::Kind::begin && !proposed_.is_first && now >= timer_.begin_empty_at();
   if (proposed_.restarts_empty)
     view_.log(LogLevel::warning, "all replicas of this volatile shard were lost; restarting it empty", out);
-  if (proposed_.restarts_empty || proposed_.is_forced) {  // the other copies' histories no longer count
+  const bool is_salvaged = view_.health->is_salvaged() && view_.rules.keep_after_salvage;  // D9
+  if (proposed_.restarts_empty || proposed_.is_forced || is_salvaged) {  // other histories no longer count
     next.in_sync.clear();
     next.folders.clear();
   }

@@ -227,7 +227,7 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   if (!replica_ || ignores_primary() || !grantor_.accept(message, from, now)) return true;
   election_.restart_timer(now);
   const bool is_stalled = !replica_->makes_progress(now) && view_.rules.quiet;  // R18
-  repair_.report(from, now, out);
+  repair_.on_heartbeat(from, now, out);
   condition_.report(from, out);
   if (repair_.is_leaving()) {
     grantor_.revoke_last(out);
@@ -332,10 +332,15 @@ void MemberActor::tick_repair(TimePoint now, Effects& out) {
     replica_.reset();
     store_.reset();
   }
-  sources_.tick(is_leading() && !term_.is_deposed() && in_sync_->is_serving(now), now, out);
+  const bool serves = is_leading() && !term_.is_deposed() && in_sync_->is_serving(now);
+  const bool follows =
+      replica_ && replica_->is_level() && !view_.is_registered_primary() && view_.is_eligible();
+  sources_.tick(serves || (follows && !repair_.is_wanted()), now, out);
+  repair_.observe(replica_.get(), now);
   const bool was_leaving = repair_.is_leaving();
   const bool is_at_rest = !primary_ && !proposer_.pending() && !stop_.is_active();
   repair_.tick(is_at_rest && (!replica_ || replica_->accepts_primary()), now, out);
+  if (replica_ && view_.rules.keep_old) replica_->limit_overwrite_to(repair_.overwrite_epoch());
   if (repair_.is_leaving() && !was_leaving) grantor_.revoke_last(out);
 }
 
@@ -483,8 +488,9 @@ std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance&
     return compactions_.answer(request.query, copy(), now);
   if (request.service != rpc::Service::verify || view_.shard == nullptr) return std::nullopt;
   const auto query = verify::decode_query(request.query);
-  if (!query || query->step != verify::Step::rebuild) return std::nullopt;
-  if (auto accepted = repair_.request(query->at.epoch, out); !accepted) return accepted.error();
+  if (!query || query->step < verify::Step::rebuild) return std::nullopt;
+  const bool overwrites = query->step == verify::Step::overwrite;
+  if (auto accepted = repair_.request(query->at.epoch, overwrites, out); !accepted) return accepted.error();
   return verify::encode(verify::Answer{});
 }
 

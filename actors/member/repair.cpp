@@ -1,8 +1,11 @@
 #include "actors/member/repair.hpp"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "actors/member/source_check.hpp"
+#include "actors/replica/replica_actor.hpp"
 #include "messages/repair.hpp"
 
 namespace dkv {
@@ -10,44 +13,114 @@ namespace dkv {
 namespace {
 // Long enough for `distrikv verify --repair` to see it.
 constexpr Duration kCancellationShownFor = 5s;
+// How long a copy that is only behind waits for the primary's scrub, if it can keep its files. A primary
+// older than 0.2.0 never answers, nor does one whose LMDB cannot be scrubbed.
+constexpr Duration kScrubWait = 600s;
+constexpr Duration kScrubWaitAmongOldNodes = 2s;
 }  // namespace
 
-Result<void> Repair::request(Epoch epoch, Effects& out) {
+Result<void> Repair::request(Epoch epoch, bool overwrites, Effects& out) {
   // The command has compared the data of that epoch's primary, and of no other.
   if (view_.is_registered_primary() || epoch != view_.shard->epoch)
     return Error{Errc::unavailable, "the shard has entered a new epoch; run the command again"};
+  if (overwrites && std::exchange(ordered_in_, epoch) != epoch) restart_checks();
   if (is_wanted()) return {};
   view_.log(LogLevel::info, "an operator asked to rebuild this replica", out);
   requested_in_ = epoch;
   cancellation_.clear();
-  ++attempt_;
-  checked_in_ = refused_in_ = {};
+  restart_checks();
+  refused_in_ = {};
   return {};
 }
 
-/// D5: a forced promotion or a contest makes the register forget all folders but the new primary's.
-void Repair::on_topology() const {
+/// The last scrubs may be weeks old.
+void Repair::restart_checks() {
+  ++attempt_;
+  checked_in_ = {};
+  checked_replicas_.clear();
+}
+
+/// D5: a forced promotion, a contest or a salvage makes the register forget all folders but the new
+/// primary's.
+bool Repair::is_history_cut() const {
   const ShardInfo& shard = *view_.shard;
   const bool is_cut = folder_of(shard, view_.self.node) == nullptr ||
                       (view_.is_registered_primary() && shard.folders.size() == 1);
-  view_.health->set_standing(view_.is_eligible(), is_cut && view_.rules.keep_after_force);
+  return is_cut && view_.rules.keep_after_force;
 }
 
+void Repair::on_topology() const { view_.health->set_standing(view_.is_eligible(), is_history_cut()); }
+
 void Repair::on_checked(NodeId from, const peer::SourceChecked& answer) {
-  if (view_.shard == nullptr || from != view_.shard->primary || answer.process != view_.process + attempt_)
-    return;
-  if (answer.epoch == kDamagedSource) {
+  if (view_.shard == nullptr || answer.process != view_.process + attempt_) return;
+  if (from != view_.shard->primary) {
+    checked_replicas_[from] = answer.epoch;
+  } else if (answer.epoch == kDamagedSource) {
     refused_in_ = view_.shard->epoch;
   } else if (answer.epoch == view_.shard->epoch) {
     checked_in_ = answer.epoch;
   }
 }
 
+void Repair::on_heartbeat(const Address& primary, TimePoint now, Effects& out) {
+  heartbeat_at_ = now;
+  report(primary, now, out);
+}
+
 void Repair::report(const Address& primary, TimePoint now, Effects& out) {
   if (!is_wanted()) return;
   report_at_ = now + 2 * view_.timing.heartbeat;
-  if (primary.node != view_.self.node)
-    out.send(primary, peer::DamageReport{view_.self.shard, view_.process + attempt_, view_.incarnation});
+  const auto send_to = [&](NodeId node) {
+    if (node == view_.self.node) return;
+    out.send({node, Role::member, view_.self.shard},
+             peer::DamageReport{view_.self.shard, view_.process + attempt_, view_.incarnation});
+  };
+  send_to(primary.node);
+  if (lacks_room()) std::ranges::for_each(view_.shard->in_sync, send_to);
+}
+
+void Repair::observe(const ReplicaActor* replica, TimePoint now) {
+  if (is_released_) return;
+  Need need = Need::none;
+  if (replica != nullptr && !replica->is_opening() && view_.rules.keep_old) {
+    // Until a new copy is in sync, it holds only what this primary has just sent. It may start over.
+    if (view_.is_eligible()) {
+      overwrite_in_ = {};
+    } else if (!replica->holds_data()) {
+      overwrite_in_ = view_.shard->epoch;
+    }
+    if (replica->needs_replacement() && overwrite_in_ != view_.shard->epoch) {
+      need = Need::snapshot;
+    } else if (view_.health->has_old_files() && replica->is_paused_for_room(now)) {
+      need = Need::room;
+    }
+  }
+  if (view_.health->is_damaged() || requested_in_) need = Need::none;
+  if (std::exchange(need_, need) == need) return;
+  needed_since_ = now;
+  is_leaving_ = false;
+  ordered_in_.reset();
+  restart_checks();
+  withdraw_from_node();
+}
+
+bool Repair::lacks_room() const {
+  return need_ == Need::room || (obstacle_ && obstacle_->starts_with(kNoRoomForBoth));
+}
+
+Replacement Repair::replacement() const {
+  const Epoch epoch = view_.shard->epoch;
+  const bool has_sound_primary = epoch != Epoch{} && refused_in_ != epoch;
+  const Duration wait = view_.topology->resilience ? kScrubWait : kScrubWaitAmongOldNodes;
+  const auto is_checked = [&](const auto& one) { return one.second == epoch && view_.is_in_sync(one.first); };
+  return {.is_primary_checked = has_sound_primary && checked_in_ == epoch,
+          .is_check_overdue =
+              has_sound_primary && need_ == Need::snapshot && heartbeat_at_ >= needed_since_ + wait,
+          .is_replica_checked = std::ranges::any_of(checked_replicas_, is_checked),
+          .has_room_for_both = !lacks_room(),
+          // A requested repair replaces a copy that differs, and the primary may be the wrong one.
+          .may_be_unique = is_history_cut() || requested_in_.has_value(),
+          .is_ordered = ordered_in_ == epoch};
 }
 
 void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
@@ -56,23 +129,25 @@ void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
     requested_in_.reset();
     view_.log(LogLevel::error, "this copy is damaged: " + view_.health->damage(), out);
   }
-  follow_node();
+  if (need_ != Need::room) follow_node();
   if (requested_in_) review_request(now, out);
-  const ShardInfo& shard = *view_.shard;
-  const bool is_checked = checked_in_ != Epoch{} && checked_in_ == shard.epoch && refused_in_ != shard.epoch;
-  is_leaving_ = is_wanted() && is_checked && may_leave && obstacle_ == "" && !view_.is_registered_primary();
+  const bool is_node_able = obstacle_ == "" || lacks_room();
+  const Disposal disposal = is_node_able ? disposal_of(replacement(), view_.rules) : Disposal::wait;
+  is_leaving_ = is_wanted() && disposal != Disposal::wait && may_leave && !view_.is_registered_primary();
   if (is_leaving_ && !view_.isolated && (!view_.is_in_sync(view_.self.node) || !view_.rules.leave_first))
-    return release(out);
-  if (now >= report_at_) report({shard.primary, Role::member, shard.id}, now, out);
+    return dispose(disposal, out);
+  if (now >= report_at_) report({view_.shard->primary, Role::member, view_.self.shard}, now, out);
 }
 
 void Repair::follow_node() {
   if (!std::exchange(is_node_asked_, true)) view_.health->set_wants_rebuild(true);
   const std::optional<std::string> before = std::exchange(obstacle_, view_.health->obstacle());
-  if (obstacle_ != "" || before.value_or("").empty()) return;
-  // The last scrub may be weeks old.
-  ++attempt_;
-  checked_in_ = {};
+  if (obstacle_ == "" && !before.value_or("").empty()) restart_checks();
+}
+
+void Repair::withdraw_from_node() {
+  obstacle_.reset();
+  if (std::exchange(is_node_asked_, false)) view_.health->set_wants_rebuild(false);
 }
 
 /// A copy without damage must not wait for ever, because its primary never hands over to it meanwhile.
@@ -80,21 +155,36 @@ void Repair::review_request(TimePoint now, Effects& out) {
   const Epoch epoch = view_.shard->epoch;
   const std::string reason = requested_in_ != epoch ? "the shard has entered a new epoch"
                              : refused_in_ == epoch ? "the primary is damaged"
-                                                    : obstacle_.value_or("");
+                             : !lacks_room()        ? obstacle_.value_or("")
+                             : ordered_in_ == epoch ? ""
+                                                    : room_advice();
   if (reason.empty()) return;
   requested_in_.reset();
-  is_node_asked_ = false;
-  view_.health->set_wants_rebuild(false);
+  ordered_in_.reset();
+  withdraw_from_node();
   cancellation_ = "the requested repair was cancelled: " + reason;
   cancellation_shown_until_ = now + kCancellationShownFor;
   view_.log(LogLevel::warning, cancellation_, out);
 }
 
-/// The router answers for this member until the next one has started.
-void Repair::release(Effects& out) {
+void Repair::dispose(Disposal disposal, Effects& out) {
+  const bool destroys = disposal == Disposal::destroy;
+  if (destroys) {
+    view_.log(
+        LogLevel::info,
+        std::string("giving up the old data to make room, because ") +
+            (replacement().is_ordered ? "an operator allows it" : "two other copies have passed a scrub"),
+        out);
+  }
+  if (need_ == Need::room) return view_.health->discard_old_files();
+  if (need_ == Need::snapshot && destroys) {
+    overwrite_in_ = view_.shard->epoch;  // in place, so that no other shard takes the space
+    return;
+  }
   is_released_ = true;
+  // The router answers for this member until the next one has started.
   out.send({view_.self.node, Role::router, {}}, Stopping{});
-  view_.health->release();
+  view_.health->release(disposal == Disposal::keep, destroys);
 }
 
 TimePoint Repair::wake_at() const {
@@ -109,6 +199,11 @@ void Repair::explain(bool has_successor, TimePoint now, MemberStatus& status) co
     if (!cancellation_.empty() && now < cancellation_shown_until_) add_problem(cancellation_);
     return;
   }
+  if (need_ != Need::none && !view_.health->is_damaged()) {
+    if (ordered_in_) status.state = kAwaitingRepair;
+    if (need_ == Need::room) status.problem.clear();
+    return add_problem("this copy needs a snapshot. " + next_step(has_successor));
+  }
   status.damage = view_.health->damage();
   // A failed log or checkpoint has put the same text there.
   if (!status.damage.empty() && status.problem.starts_with(status.damage)) status.problem.clear();
@@ -119,21 +214,34 @@ void Repair::explain(bool has_successor, TimePoint now, MemberStatus& status) co
   status.ready = false;
 }
 
+std::string Repair::room_advice() const {
+  const std::string& shard = view_.shard->name;
+  return obstacle_.value_or(std::string(kNoRoomForBoth) + ". Free some space") +
+         (replacement().may_be_unique
+              ? ". Or save its folder elsewhere, because it may hold writes that the primary lacks, and run: "
+              : ". Or, to rely on the primary alone once that has passed a scrub, run: ") +
+         "distrikv verify " + shard + " --repair " + view_.node_name(view_.self.node) + " --overwrite";
+}
+
 std::string Repair::next_step(bool has_successor) const {
   const ShardInfo& shard = *view_.shard;
+  std::vector<std::string> replicas;
+  replicas.reserve(shard.replicas.size());
+  for (const NodeId node : shard.replicas) replicas.push_back(view_.node_name(node));
   const std::string salvage =
       "so nothing is moved or deleted. Start a node that has a sound copy. If there is none, stop the "
       "shard's nodes, and on the primary run: " +
-      salvage_advice(shard.name, !shard.replicas.empty());
+      salvage_advice(shard.name, replicas);
   if (view_.is_registered_primary())
     return has_successor ? "A replica is taking over" : "No sound replica is in sync, " + salvage;
   const std::string& primary = view_.node_name(shard.primary);
   if (refused_in_ == shard.epoch && shard.epoch != Epoch{})
-    return "The primary " + primary + " is damaged too, " + salvage;
-  if (const std::string obstacle = obstacle_.value_or(""); !obstacle.empty()) return kNotRebuilt + obstacle;
+    return "The primary " + primary + (need_ == Need::none ? " is damaged too, " : " is damaged, ") + salvage;
+  if (lacks_room() && !is_leaving_ && ordered_in_ != shard.epoch) return kNotRebuilt + room_advice();
+  if (!lacks_room() && !obstacle_.value_or("").empty()) return kNotRebuilt + *obstacle_;
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
-  return "It will be rebuilt once the primary " + primary +
-         " has scrubbed its own store. A primary older than 0.2.0 cannot do that; upgrade it";
+  return "It will be rebuilt once the primary " + primary + " has scrubbed its own store" +
+         (view_.topology->resilience ? "" : ". A primary older than 0.2.0 cannot do that; upgrade it");
 }
 
 }  // namespace dkv

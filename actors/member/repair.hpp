@@ -1,22 +1,28 @@
 // The damaged copy's side of a repair. It reports to the primary, waits until that has checked its own store
 // (D2), leaves the in-sync set (D3), and then releases the copy to its node, which replaces the member.
-// `distrikv verify --repair` takes the same steps for a copy without damage.
+// A copy without damage takes the same steps if it needs a snapshot (D7), or for `distrikv verify --repair`.
+// last_copy.hpp decides what happens to the old files.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
+#include "actors/member/last_copy.hpp"
 #include "actors/member/shard_view.hpp"
 
 namespace dkv {
+
+class ReplicaActor;
 
 class Repair {
  public:
   explicit Repair(const ShardView& view) : view_(view) {}
 
-  /// An operator wants the data of the primary of `epoch`. Errors: unavailable.
-  Result<void> request(Epoch epoch, Effects& out);
+  /// An operator wants the data of the primary of `epoch`. `overwrites`: even without room to keep the old
+  /// files. Errors: unavailable.
+  Result<void> request(Epoch epoch, bool overwrites, Effects& out);
   /// Call after the view has changed.
   void on_topology() const;
   /// The copy was salvaged, but the register trusts other folders. It must not replace them, so it is treated
@@ -26,13 +32,19 @@ class Repair {
   }
   void on_checked(NodeId from, const peer::SourceChecked& answer);
   /// Call before each lease grant, so that the primary never takes this copy for a sound one.
-  void report(const Address& primary, TimePoint now, Effects& out);
+  void on_heartbeat(const Address& primary, TimePoint now, Effects& out);
+  /// Call before tick(). `replica` is null if the member has another role.
+  void observe(const ReplicaActor* replica, TimePoint now);
   /// Call at the end of each turn, once there is a topology. `may_leave`: the member has nothing pending, and
   /// knows of no committed event that the primary lacks.
   void tick(bool may_leave, TimePoint now, Effects& out);
   TimePoint wake_at() const;
 
-  bool is_wanted() const { return view_.health->is_damaged() || requested_in_.has_value(); }
+  bool is_wanted() const {
+    return view_.health->is_damaged() || requested_in_.has_value() || need_ != Need::none;
+  }
+  /// The epoch whose primary may overwrite the copy with a snapshot, or 0.
+  Epoch overwrite_epoch() const { return overwrite_in_; }
   /// The member must revoke its lease instead of granting one.
   bool is_leaving() const { return is_leaving_; }
   /// The member must never lead again.
@@ -43,13 +55,31 @@ class Repair {
   void explain(bool has_successor, TimePoint now, MemberStatus& status) const;
 
  private:
+  enum class Need : std::uint8_t {
+    none,
+    snapshot,  // over a complete copy
+    room,      // which the files of the previous copy take
+  };
+
+  bool is_history_cut() const;
+  bool lacks_room() const;
+  Replacement replacement() const;
+  void restart_checks();
+  void report(const Address& primary, TimePoint now, Effects& out);
   void follow_node();
+  void withdraw_from_node();
   void review_request(TimePoint now, Effects& out);
-  void release(Effects& out);
+  void dispose(Disposal disposal, Effects& out);
+  std::string room_advice() const;
   std::string next_step(bool has_successor) const;
 
   const ShardView& view_;
   std::optional<Epoch> requested_in_;
+  std::optional<Epoch> ordered_in_;  // see Replacement::is_ordered
+  Need need_ = Need::none;
+  TimePoint needed_since_{};
+  TimePoint heartbeat_at_{};
+  Epoch overwrite_in_;
   std::string cancellation_;  // of the last request, for the status
   TimePoint cancellation_shown_until_{};
   bool is_damage_logged_ = false;
@@ -59,6 +89,7 @@ class Repair {
   TimePoint report_at_{};
   Epoch checked_in_;  // the epoch whose primary has passed its scrub
   Epoch refused_in_;  // the epoch whose primary is damaged
+  std::map<NodeId, Epoch> checked_replicas_;
   bool is_leaving_ = false;
   bool is_released_ = false;
 };

@@ -33,6 +33,9 @@ struct MemberRules {
   SafetyRule leave_first{};      // D3: a copy is rebuilt only after it has left the in-sync set
   SafetyRule keep_after_force{};  // D5: damaged files are kept if the shard may have lost writes
   SafetyRule trusted_only{};      // D6: an unreadable copy lets only a trusted one lead
+  SafetyRule keep_old{};          // D7: a snapshot does not overwrite a complete copy
+  SafetyRule two_checked{};       // D8: without room for both, old files go only if two copies are checked
+  SafetyRule keep_after_salvage{};  // D9: the other copies keep their files when a salvaged one leads
   SafetyRule sound_confirms{};    // C1: a damaged copy does not confirm the removal of another
 };
 

@@ -1,5 +1,6 @@
 // The primary's side of a repair. It knows which replicas report damage, and tells each when a scrub that
-// began after its first report has found the local store sound (D2).
+// began after its first report has found the local store sound (D2). An in-sync replica does the same when
+// asked (D8).
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,8 @@ class SourceCheck {
   void on_scrubbed(std::uint64_t token);
   /// Call when a term begins. A scrub from before it says nothing about the data that it serves.
   void begin_term();
-  /// Call at the end of each turn. `serves`: this member is primary in the view's epoch, and has a lease.
+  /// Call at the end of each turn. `serves`: this member is primary in the view's epoch, and has a lease, or
+  /// it is an in-sync replica.
   void tick(bool serves, TimePoint now, Effects& out);
 
   /// `node` has reported damage lately, to the folder `incarnation`, or to any if that is 0.

@@ -301,7 +301,7 @@ void ReplicaActor::diverge(TimePoint now, Effects& out) {
     state_.problem =
         "this replica's history, up to " + to_string(log_.head()) +
         ", is not in the primary's log: one of the two data folders is outdated or was emptied. Check "
-        "which one is correct; if it is the primary's, stop this node and empty this shard's folder";
+        "which one is correct; if it is the primary's, stop this node and move this shard's folder away";
     state_.log(LogLevel::error, state_.problem, out);
   }
   ask_again_later(now);
@@ -321,6 +321,7 @@ bool ReplicaActor::may_pull() const {
 
 /// A damaged copy is not overwritten. It is set aside, once its primary has been checked.
 bool ReplicaActor::may_fetch_chunks() const {
+  if (needs_replacement() && overwrite_epoch_.value_or(highest_epoch_) != highest_epoch_) return false;
   return (state_.is_following() || state_.phase == ReplicaPhase::resetting) && !space_.is_snapshot_paused() &&
          !state_.copy.health().is_damaged();
 }

@@ -50,6 +50,15 @@ class ReplicaActor : public Actor {
   bool is_foreign() const { return state_.is_foreign; }
   /// It is being copied from another one, up to there so far: it is no state of the shard.
   bool is_partial() const { return state_.snapshot.store_is_partial(); }
+  /// It has a complete copy on disk, which may be out of date.
+  bool holds_data() const { return !state_.is_volatile() && !is_partial() && head() != Position{}; }
+  /// It can catch up only with a snapshot, which would overwrite that copy.
+  bool needs_replacement() const {
+    return state_.is_following() && state_.snapshot.waits_for_first() && holds_data();
+  }
+  /// D7: from now on only the primary of `epoch` may overwrite it, or none if that is 0.
+  void limit_overwrite_to(Epoch epoch) { overwrite_epoch_ = epoch; }
+  bool is_paused_for_room(TimePoint now) const { return !space_.problem(now).empty(); }
   Position copied_upto() const { return state_.snapshot.progress().until; }
   /// R23: it knows events to be committed that its primary lacks.
   bool is_contradicted() const { return state_.phase == ReplicaPhase::diverged && !state_.problem.empty(); }
@@ -129,6 +138,7 @@ class ReplicaActor : public Actor {
   ReplicaReader reader_{state_};
 
   Epoch highest_epoch_;  // seen in any frame or answer
+  std::optional<Epoch> overwrite_epoch_;
   Epoch aligned_epoch_;  // 0: in none
   Seq primary_head_;     // as far as we heard
   std::optional<TimePoint> heard_;  // from the primary, by any way

@@ -136,6 +136,7 @@ Result<verify::Answer> ReplicaReader::maintain(const rpc::Maintenance& request, 
       return state_.open_ranges.open(state_.copy, std::move(*query), now, &disk);
     case verify::Step::finish:
       return state_.open_ranges.finish(*query, now);
+    case verify::Step::overwrite:
     case verify::Step::rebuild:  // the member answers it
     case verify::Step::read:
       break;

@@ -52,8 +52,17 @@ std::optional<std::string> CopyHealth::obstacle() const {
   return obstacle_;
 }
 
-void CopyHealth::release() {
-  change_and_wake([&] { state_.is_released = true; });
+void CopyHealth::release(bool keeps_files, bool discards_files) {
+  change_and_wake([&] {
+    state_.is_released = true;
+    state_.keeps_files = keeps_files;
+    state_.discards_old_files = discards_files;
+  });
+}
+
+void CopyHealth::discard_old_files() {
+  has_old_files_ = false;
+  change_and_wake([&] { state_.discards_old_files = true; });
 }
 
 void CopyHealth::set_standing(bool is_in_sync, bool is_history_cut) {

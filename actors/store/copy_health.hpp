@@ -17,11 +17,13 @@ class CopyHealth {
   struct State {
     std::string damage{};         // the first that was found, as one printable line; empty: none
     bool needs_marker = false;    // a restart might not find the damage again
-    bool wants_rebuild = false;   // because of damage, or because an operator has asked
+    bool wants_rebuild = false;   // because of damage, for a snapshot, or because an operator has asked
     bool is_released = false;     // the member has given the copy up for good, so the node must rebuild it
     bool is_in_sync = false;      // the register trusts this folder
     bool is_history_cut = false;  // the shard may have lost writes that the node's earlier folders hold
     bool is_salvaged = false;  // and has not led since. Its log claims to be the longest, whatever it lacks
+    bool keeps_files = false;  // once released, they are for an operator to delete
+    bool discards_old_files = false;  // D8: the files that wait for the new copy must go now
   };
 
   /// `wake` is called when the node has something to do. It must not wait.
@@ -36,7 +38,11 @@ class CopyHealth {
   void set_wants_rebuild(bool wants);
   /// Why the node cannot rebuild the copy now. Empty if it can, and nothing until it has looked.
   std::optional<std::string> obstacle() const;
-  void release();
+  /// Files of an earlier copy wait until this one is in sync.
+  bool has_old_files() const { return has_old_files_; }
+  /// With `discards_files`, the node deletes them instead of setting them aside.
+  void release(bool keeps_files = false, bool discards_files = false);
+  void discard_old_files();
   void set_standing(bool is_in_sync, bool is_history_cut);
 
   // For both.
@@ -49,6 +55,7 @@ class CopyHealth {
   /// Clears is_history_cut, which otherwise stays set.
   State poll();
   void set_obstacle(std::string obstacle);
+  void set_has_old_files(bool has_old_files) { has_old_files_ = has_old_files; }
 
  private:
   template <class Change>
@@ -56,6 +63,7 @@ class CopyHealth {
 
   std::function<void()> wake_;
   std::atomic<bool> is_damaged_ = false;  // read on every turn, so without the mutex
+  std::atomic<bool> has_old_files_ = false;
   mutable std::mutex mutex_;
   State state_;
   std::optional<std::string> obstacle_;

@@ -56,11 +56,15 @@ const NodeInfo& node_to_salvage(const ShardInfo& shard, const std::vector<const 
 
 /// Requires a damaged copy, and no sound one in sync.
 std::string manual_repair(const ClusterView& view, const ShardInfo& shard, const RepairSources& sources) {
-  const std::string salvage = "stop the shard's nodes, and on " +
-                              node_to_salvage(shard, sources.damaged).name +
-                              " run: " + salvage_advice(shard.name, !shard.replicas.empty()) +
-                              ". It keeps what is readable and names the lost key ranges, which you can "
-                              "restore from a backup.";
+  const NodeInfo& target = node_to_salvage(shard, sources.damaged);
+  std::vector<std::string> others;
+  for (const NodeInfo& node : view.topology->nodes) {
+    if (node.id != target.id && is_member(shard, node.id)) others.push_back(node.name);
+  }
+  const std::string salvage =
+      "stop the shard's nodes, and on " + target.name + " run: " + salvage_advice(shard.name, others) +
+      ". The command keeps what is readable and names the lost key ranges, which you can "
+      "restore from a backup.";
   if (!sources.silent_in_sync.empty()) {
     return "no sound in-sync copy is running. Start " + list(sources.silent_in_sync) +
            " with the existing data: the repair then continues automatically. Only if that data is "

@@ -308,11 +308,11 @@ DataFolder::ShardFolder DataFolder::shard_paths(const std::string& shard_name) c
   return {log, log + "/store"};
 }
 
-Result<std::string> DataFolder::set_aside(const std::string& shard_name) const {
+Result<std::string> DataFolder::set_aside(const std::string& shard_name, const char* prefix) const {
   const std::string from = shard_paths(shard_name).log;
   std::error_code code;
   for (int number = 1;; ++number) {
-    const std::string to = path_ + "/damaged-" + shard_name + "-" + std::to_string(number);
+    const std::string to = path_ + "/" + prefix + shard_name + "-" + std::to_string(number);
     if (std::filesystem::exists(to, code)) continue;
     std::filesystem::rename(from, to, code);
     if (code) return system_error(code.value(), "cannot rename", from);

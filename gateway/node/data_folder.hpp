@@ -75,7 +75,7 @@ class DataFolder {
   };
   Result<ShardFolder> shard_folder(const std::string& shard_name) const;
   /// Gives what is there of a shard another name, which is returned: its folder is to be made anew.
-  Result<std::string> set_aside(const std::string& shard_name) const;
+  Result<std::string> set_aside(const std::string& shard_name, const char* prefix = "damaged-") const;
   /// Of a copy that this node has no more.
   Result<void> remove_shard(const std::string& shard_name) const;
   /// Deletes what an interrupted remove_shard() has left.

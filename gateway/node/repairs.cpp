@@ -1,9 +1,11 @@
 #include "gateway/node/repairs.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/small_file.hpp"
+#include "messages/repair.hpp"
 
 namespace dkv {
 
@@ -13,6 +15,10 @@ namespace fs = std::filesystem;
 
 // Beside the new store, for its log and its first checkpoints.
 constexpr std::uintmax_t kRebuildReserveBytes = std::uintmax_t{8} << 20;
+// A replica stops catching up before the disk is full: this part of it, at most this size, is kept for
+// deletes.
+constexpr std::uintmax_t kUnusableShare = 16;
+constexpr std::uintmax_t kMostUnusableBytes = std::uintmax_t{64} << 20;
 
 std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) {
   std::vector<fs::path> entries;
@@ -21,18 +27,20 @@ std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) 
   return entries;
 }
 
-/// The folders `damaged-NAME-N` that have the marker.
+/// The folders that were set aside, and have the marker.
 std::vector<fs::path> marked_folders_of(const DataFolder& data, const std::string& shard) {
-  const std::string prefix = "damaged-" + shard + "-";
-  std::error_code code;
-  std::vector<fs::path> folders = entries_of(data.path(), code);
-  std::erase_if(folders, [&](const fs::path& folder) {
-    const std::string name = folder.filename().string();
-    return !name.starts_with(prefix) || name.size() == prefix.size() ||
-           name.find_first_not_of("0123456789", prefix.size()) != std::string::npos ||
-           fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
+  std::vector<fs::path> folders = set_aside_folders(data.path(), shard, {"damaged-", "replaced-"});
+  std::erase_if(folders, [](const fs::path& folder) {
+    std::error_code code;
+    return fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
   });
   return folders;
+}
+
+std::uintmax_t store_bytes_in(const fs::path& folder) {
+  std::error_code code;
+  const std::uintmax_t bytes = fs::file_size(folder / "store/data.mdb", code);
+  return code ? 0 : bytes;
 }
 
 /// The marker goes last, so that the next process finishes an interrupted deletion.
@@ -46,6 +54,23 @@ std::error_code delete_marked_folder(const fs::path& folder) {
 }
 
 }  // namespace
+
+std::vector<fs::path> set_aside_folders(const std::string& data, const std::string& shard,
+                                        std::initializer_list<const char*> kinds) {
+  std::error_code code;
+  std::vector<fs::path> folders = entries_of(data, code);
+  std::erase_if(folders, [&](const fs::path& folder) {
+    const std::string name = folder.filename().string();
+    return std::ranges::none_of(kinds, [&](const char* kind) {
+      const std::string prefix = kind + shard + "-";
+      return name.starts_with(prefix) && name.size() > prefix.size() &&
+             name.find_first_not_of("0123456789", prefix.size()) == std::string::npos;
+    });
+  });
+  std::ranges::sort(folders, {},
+                    [](const fs::path& one) { return std::pair(one.native().size(), one.native()); });
+  return folders;
+}
 
 Repairs::Repairs(const DataFolder& data, Actions actions)
     : data_(data), actions_(std::move(actions)), history_(data.path()) {
@@ -72,19 +97,22 @@ std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
 
 void Repairs::tend(RepairHistory::Time now) {
   history_.refresh(now);
-  std::map<ShardId, std::string> released;
+  std::map<ShardId, CopyHealth::State> released;
   for (auto& [id, copy] : copies_) {
     const CopyHealth::State state = copy.health->poll();
     mark(copy, state);
     if (state.is_history_cut) keep_old_folders(copy);
-    if (state.is_in_sync && state.damage.empty()) delete_old_folders(copy);
+    if (state.is_in_sync && state.damage.empty()) delete_old_folders(copy, "the rebuilt copy is in sync");
+    if (state.discards_old_files) delete_old_folders(copy, "the new copy needs the space");
+    copy.health->set_has_old_files(!copy.old_folders.empty());
+    copy.is_approved = copy.is_approved && state.wants_rebuild;
     if (state.is_released) {
-      released.emplace(id, state.damage);
+      released.emplace(id, state);
     } else if (state.wants_rebuild) {
       assess(copy, state);
     }
   }
-  for (const auto& [id, damage] : released) rebuild(id, damage, now);
+  for (const auto& [id, state] : released) rebuild(id, state, now);
   publish_history();
 }
 
@@ -104,7 +132,9 @@ void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
 void Repairs::assess(Copy& copy, const CopyHealth::State& state) const {
   std::string obstacle = obstacle_to(copy, !state.damage.empty());
   if (!std::exchange(copy.is_blocked, !obstacle.empty()) && copy.is_blocked)
-    log(LogLevel::error, copy.name, "this copy cannot be rebuilt: " + obstacle);
+    log(state.damage.empty() ? LogLevel::warning : LogLevel::error, copy.name,
+        "this copy cannot be set aside and rebuilt: " + obstacle);
+  copy.is_approved = obstacle.empty();
   copy.health->set_obstacle(std::move(obstacle));
 }
 
@@ -116,18 +146,31 @@ std::string Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
            history_.file() + " to try again";
   }
   std::error_code code;
-  const std::uintmax_t stored = fs::file_size(data_.shard_paths(copy.name).store + "/data.mdb", code);
-  if (code) return {};
+  const std::uintmax_t stored = store_bytes_in(data_.shard_paths(copy.name).log);
+  if (stored == 0) return {};
   const fs::space_info space = fs::space(data_.path(), code);
-  const std::uintmax_t needed = stored + kRebuildReserveBytes;
+  const std::uintmax_t needed = stored + bytes_promised_beside(copy) + kRebuildReserveBytes +
+                                std::min(space.capacity / kUnusableShare, kMostUnusableBytes);
   // Some file systems do not report their size.
   if (code || space.capacity == 0 || space.available >= needed) return {};
-  return "the disk has no room for a second copy, which needs " + std::to_string(needed >> 20) +
+  return std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) +
          " MiB. Free some space";
 }
 
-void Repairs::rebuild(ShardId id, const std::string& damage, RepairHistory::Time now) {
-  const Copy copy = copies_.at(id);
+/// What the rebuilds of the other copies have yet to write.
+std::uintmax_t Repairs::bytes_promised_beside(const Copy& copy) const {
+  std::uintmax_t bytes = 0;
+  for (const auto& [id, other] : copies_) {
+    if (&other == &copy || (!other.is_approved && other.old_folders.empty())) continue;
+    const std::uintmax_t stored = store_bytes_in(data_.shard_paths(other.name).log);
+    bytes += other.is_approved ? stored : std::max(stored, store_bytes_in(other.old_folders.back())) - stored;
+  }
+  return bytes;
+}
+
+void Repairs::rebuild(ShardId id, const CopyHealth::State& state, RepairHistory::Time now) {
+  Copy copy = copies_.at(id);
+  const std::string& damage = state.damage;
   actions_.suspend(id);
   if (copy.is_volatile) return;
   // First, so that a rebuild that always fails or crashes is not repeated for ever.
@@ -135,16 +178,24 @@ void Repairs::rebuild(ShardId id, const std::string& damage, RepairHistory::Time
     if (auto counted = history_.add(copy.name, now); !counted)
       log(LogLevel::warning, copy.name, counted.error().message);
   }
-  const auto aside = data_.set_aside(copy.name);
+  if (state.discards_old_files) {
+    const auto removed = data_.remove_shard(copy.name);
+    return log(LogLevel::warning, copy.name,
+               removed ? "deleted this copy, to rebuild it from the primary" : removed.error().message);
+  }
+  const auto aside = data_.set_aside(copy.name, damage.empty() ? "replaced-" : "damaged-");
   if (!aside) return log(LogLevel::error, copy.name, "cannot rebuild this copy: " + aside.error().message);
   if (!copy.has_marker) {
-    const std::string text = damage.empty() ? "an operator asked for a repair" : damage;
-    if (auto marked = write_small_file(*aside + "/" + kMarkerFile, text + "\n"); !marked)
+    const std::string text = damage.empty() ? "this copy was replaced; no damage is known" : damage;
+    const char* marker = state.keeps_files ? kKeptMarkerFile : kMarkerFile;
+    if (auto marked = write_small_file(*aside + "/" + marker, text + "\n"); !marked)
       log(LogLevel::warning, copy.name, marked.error().message + "; delete that folder after the repair");
   }
-  log(LogLevel::warning, copy.name,
+  log(damage.empty() ? LogLevel::info : LogLevel::warning, copy.name,
       "rebuilding this copy from the primary; its files stay in " + *aside +
-          " until the new copy is in sync");
+          (state.keeps_files ? "" : " until the new copy is in sync"));
+  copy.old_folders = {fs::path(*aside)};
+  if (state.keeps_files) keep_old_folders(copy);
 }
 
 void Repairs::keep_old_folders(Copy& copy) const {
@@ -159,12 +210,12 @@ void Repairs::keep_old_folders(Copy& copy) const {
   }
 }
 
-void Repairs::delete_old_folders(Copy& copy) const {
+void Repairs::delete_old_folders(Copy& copy, const std::string& reason) const {
   for (const fs::path& folder : std::exchange(copy.old_folders, {})) {
     if (const std::error_code code = delete_marked_folder(folder)) {
       log(LogLevel::warning, copy.name, "cannot delete " + folder.string() + ": " + code.message());
     } else {
-      log(LogLevel::info, copy.name, "the rebuilt copy is in sync; deleted " + folder.string());
+      log(LogLevel::info, copy.name, reason + "; deleted " + folder.string());
     }
   }
 }

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <filesystem>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -21,6 +22,11 @@
 #include "topology/topology.hpp"
 
 namespace dkv {
+
+/// The folders KIND + SHARD + "-N" in the data folder `data`, such as damaged-delhi-1. Those of one kind
+/// ascend by N.
+std::vector<std::filesystem::path> set_aside_folders(const std::string& data, const std::string& shard,
+                                                     std::initializer_list<const char*> kinds);
 
 class Repairs {
  public:
@@ -60,14 +66,16 @@ class Repairs {
     bool has_marker = false;
     bool is_salvaged = false;  // it has that file
     bool is_blocked = false;   // by an obstacle, which has been logged
+    bool is_approved = false;  // its member has been told that there is room
   };
 
   void mark(Copy& copy, const CopyHealth::State& state) const;
   void assess(Copy& copy, const CopyHealth::State& state) const;
   std::string obstacle_to(const Copy& copy, bool is_damaged) const;
-  void rebuild(ShardId id, const std::string& damage, RepairHistory::Time now);
+  std::uintmax_t bytes_promised_beside(const Copy& copy) const;
+  void rebuild(ShardId id, const CopyHealth::State& state, RepairHistory::Time now);
   void keep_old_folders(Copy& copy) const;
-  void delete_old_folders(Copy& copy) const;
+  void delete_old_folders(Copy& copy, const std::string& reason) const;
   void publish_history();
   void log(LogLevel level, const std::string& shard, const std::string& text) const;
 

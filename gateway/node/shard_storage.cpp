@@ -77,8 +77,16 @@ Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo
   auto storage = open(data, shard, say, options);
   if (storage || storage.error().code != Errc::in_use) return storage;
   // The log's headers have checksums. If they name this shard, so should the store.
-  if (logged_shard(data, shard.name) == shard.id) return Error{Errc::corrupt, storage.error().message};
+  const auto logged = logged_shard(data, shard.name);
+  if (logged == shard.id) return Error{Errc::corrupt, storage.error().message};
   if (shard.since == 0) return storage;
+  if (!logged) {  // a flipped bit in the store could feign another shard
+    const auto aside = data.set_aside(shard.name);
+    if (!aside) return aside.error();
+    say(LogLevel::error, "shard " + shard.name + ": its store names another shard; the files were moved to " +
+                             *aside + ", and this replica restarts empty");
+    return open(data, shard, say, options);
+  }
   // Another shard had this one's name, and was removed while this node was away.
   if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
   return open(data, shard, say, options);

@@ -21,8 +21,10 @@ Result<DamagedLog> DamagedLog::read(std::string folder) {
   DamagedLog log;
   log.folder_ = std::move(folder);
   auto survey = survey_log(log.folder_, std::nullopt, [&](std::string_view, const FrameView& frame) {
-    if (log.runs_.empty() || log.runs_.back().last != frame.prev) log.runs_.push_back({frame.prev, {}});
+    if (log.runs_.empty() || log.runs_.back().last != frame.prev)
+      log.runs_.push_back({frame.prev, {}, EpochHistory(frame.prev)});
     log.runs_.back().last = frame.last();
+    log.runs_.back().epochs.extend(frame.last());
   });
   if (!survey) return survey.error();
   log.survey_ = std::move(*survey);
@@ -34,6 +36,18 @@ Position DamagedLog::end() const { return std::max(survey_.end, survey_.sealed_e
 bool DamagedLog::is_complete() const {
   return runs_.size() == 1 && runs_.front().after == Position{} && runs_.front().last == end() &&
          (survey_.is_sealed || survey_.problems.count == 0);
+}
+
+Result<void> DamagedLog::replay_run(const Run& run, Seq upto, const Log::Take& take) const {
+  Position at = run.after;
+  const auto survey = survey_log(folder_, std::nullopt, [&](std::string_view bytes, const FrameView& frame) {
+    if (frame.prev != at || at.seq >= upto || !run.holds(frame.last())) return;
+    at = frame.last();
+    take(bytes, frame);
+  });
+  if (!survey) return survey.error();
+  if (at.seq >= upto) return {};
+  return Error{Errc::io_error, "two reads of the log in " + folder_ + " differ; copy it to a sound disk"};
 }
 
 Result<std::vector<LostEvents>> DamagedLog::replay(const Log::StoreReach& store,

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/log/epoch_history.hpp"
 #include "actors/log/log.hpp"
 
 namespace dkv {
@@ -17,6 +18,18 @@ struct LostEvents {
 /// Changes nothing in the folder.
 class DamagedLog {
  public:
+  /// Frames that follow each other.
+  struct Run {
+    Position after;
+    Position last;
+    EpochHistory epochs;
+
+    /// Also true for `after`.
+    bool holds(Position at) const {
+      return last_common(epochs.ranges(), {{at.epoch, at.seq, at.seq}}).has_value();
+    }
+  };
+
   /// Errors: io_error.
   static Result<DamagedLog> read(std::string folder);
 
@@ -28,18 +41,18 @@ class DamagedLog {
   Position end() const;
   /// Whether it holds every event since the shard began.
   bool is_complete() const;
+  /// Whether end() is known to be its end.
+  bool is_sealed() const { return survey_.is_sealed; }
+  std::optional<ShardId> shard() const { return survey_.shard; }
+  const std::vector<Run>& runs() const { return runs_; }
+  /// Calls `take` with the frames of one of runs(), up to a position in it. Errors: io_error.
+  Result<void> replay_run(const Run& run, Seq upto, const Log::Take& take) const;
 
   /// Calls `take` with the frames above the checkpoint, and with those that lead up to it without a gap: they
   /// bring back records that the store has lost. Returns what is missing above it. Errors: io_error.
   Result<std::vector<LostEvents>> replay(const Log::StoreReach& store, const Log::Take& take) const;
 
  private:
-  /// Frames that follow each other.
-  struct Run {
-    Position after;
-    Position last;
-  };
-
   std::string folder_;
   LogSurvey survey_;
   std::vector<Run> runs_;

@@ -111,6 +111,7 @@ StoreRemains read_damaged_store(const File& file, Seq log_begin,
   StoreRemains remains{
       .applied = checkpoint->applied, .reached = checkpoint->reached, .lost = std::move(ranges.lost())};
   if (checkpoint->import) remains.reached = std::max(remains.reached, checkpoint->import->until);
+  remains.is_partial = checkpoint->import.has_value();
   const bool is_all_lost = count == 0 && !remains.lost.empty();
   if (!remains.applied && !is_all_lost) remains.applied = Position{};
   return remains;

@@ -24,6 +24,7 @@ struct StoreRemains {
   std::optional<Position> applied;
   Position reached;
   std::vector<LostRange> lost;  // in key order
+  bool is_partial = false;      // a snapshot was still arriving
 };
 
 /// Calls `take` once with each record that is intact and current. `log_begin` is the position from which the

@@ -15,7 +15,7 @@
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/repairs.hpp"
 #include "gateway/node/small_file.hpp"
-#include "messages/reserved/outcomes.hpp"
+#include "gateway/salvage/store_builder.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/members.hpp"
 
@@ -27,56 +27,6 @@ namespace fs = std::filesystem;
 
 /// Further than any replica, watch or backup can be ahead of what was readable.
 constexpr std::uint64_t kSkippedEvents = std::uint64_t{1} << 32;
-constexpr std::size_t kSalvageBatchBytes = std::size_t{32} << 20;
-
-/// Writes records in batches. After an error it ignores them.
-class StoreBuilder {
- public:
-  StoreBuilder(Store& store, CheckProgress progress) : store_(store), progress_(std::move(progress)) {}
-
-  void set(std::string_view key, const Record& record) {
-    if (!written_) return;
-    if (key == kSlotsKey && !record.removed) {
-      // The next primary then searches for records of other shards, whose removal may be lost.
-      const std::string note = SlotsNote{"", SlotsNote::of(record.value).moved_by}.text();
-      batch_->set(key, {record.version, false, note});
-    } else {
-      batch_->set(key, record);
-    }
-    if (batch_->bytes() >= kSalvageBatchBytes) write({});
-  }
-
-  /// As ShardCopy::apply(), but outcomes stay until they expire.
-  void apply(const FrameView& frame) {
-    Position at{frame.epoch, frame.prev.seq};
-    for (const Event& event : frame.events) {
-      ++at.seq.value;
-      if (event.type == EventType::put)
-        set(event.key, {event.is_of_move() ? event.version : at, false, event.value, event.expires_ms});
-      if (event.type != EventType::remove) continue;
-      if (!is_reserved(event.key) || (!horizon_in(event) && !release_in(event)))
-        set(event.key, {at, true, {}});
-    }
-  }
-
-  Result<void> finish(Position applied) {
-    if (written_) write(applied);
-    return written_;
-  }
-
- private:
-  void write(Position applied) {
-    batch_->seal();
-    written_ = store_.write(*batch_, applied);
-    progress_(batch_->bytes());
-    batch_ = std::make_unique<Memtable>();
-  }
-
-  Store& store_;
-  CheckProgress progress_;
-  std::unique_ptr<Memtable> batch_ = std::make_unique<Memtable>();
-  Result<void> written_;
-};
 
 Result<void> check_room(const SalvageJob& job) {
   const std::uint64_t needed = job.report.store.file_bytes + job.report.log.bytes;
@@ -87,19 +37,6 @@ Result<void> check_room(const SalvageJob& job) {
                                     std::to_string((needed >> 20) + 1) + " MiB, but " + job.data.path() +
                                     " has " + std::to_string(space.available >> 20) +
                                     " MiB free. Free some space, or copy the folder to a larger disk"};
-}
-
-Result<StoreRemains> copy_records(const std::string& folder, Seq log_begin, StoreBuilder& builder,
-                                  Epoch& newest) {
-  if (std::error_code code; !fs::exists(folder + "/data.mdb", code) && !code)
-    return StoreRemains{.applied = std::nullopt, .reached = {}, .lost = {LostRange{}}};
-  const auto file = PosixDisk(folder, PosixDisk::Access::read_only).open("data.mdb", false);
-  if (!file) return file.error();
-  StoreRemains remains = read_damaged_store(**file, log_begin, [&](const RecordView& record) {
-    builder.set(record.key, {record.version, false, record.value, record.expires_ms});
-  });
-  newest = std::max({newest, remains.applied.value_or(Position{}).epoch, remains.reached.epoch});
-  return remains;
 }
 
 /// Reserved keys are not for users: a range that lies among them is only noted.
@@ -114,26 +51,25 @@ void name_lost_ranges(const std::vector<LostRange>& lost, Salvaged& result) {
 }
 
 Result<void> build_store(const SalvageJob& job, ShardId shard, const std::string& folder, Salvaged& result) {
-  const DataFolder::ShardFolder old = job.data.shard_paths(job.report.name);
-  const auto log = DamagedLog::read(old.log);
-  if (!log) return log.error();
   const auto store = LmdbStore::open(folder, shard);
   if (!store) return store.error();
   StoreBuilder builder(**store, job.progress);
+  const auto take = [&](std::string_view key, const Record& record) {
+    if (key != kSlotsKey || record.removed) return builder.set(key, record);
+    // The next primary then searches for records of other shards, whose removal may be lost.
+    const std::string note = SlotsNote{"", SlotsNote::of(record.value).moved_by}.text();
+    builder.set(key, {record.version, false, note});
+  };
+  auto merged = merge_copies(job.data.shard_paths(job.report.name).log, job.others, take);
+  if (!merged) return merged.error();
+  result.lost_events = std::move(merged->lost_events);
+  result.unmatched = std::move(merged->unmatched);
+  name_lost_ranges(merged->lost_ranges, result);
   // With the newest epoch, no other replica has a longer log.
-  Epoch epoch = std::max(log->end().epoch, job.shard != nullptr ? job.shard->epoch : Epoch{});
-  const auto remains = copy_records(old.store, log->unbroken_after(), builder, epoch);
-  if (!remains) return remains.error();
-  const Position applied = remains->applied.value_or(log->begin());
-  const Position reached = std::max(applied, remains->reached);
-  auto lost = log->replay({applied, reached},
-                          [&](std::string_view, const FrameView& frame) { builder.apply(frame); });
-  if (!lost) return lost.error();
-  result.lost_events = std::move(*lost);
-  if (!log->is_complete() || log->end().seq < reached.seq) name_lost_ranges(remains->lost, result);
+  const Epoch epoch = std::max(merged->end.epoch, job.shard != nullptr ? job.shard->epoch : Epoch{});
   // Random, so that two salvaged replicas never seem to hold the same.
   const std::uint64_t skipped = kSkippedEvents + random_number() % kSkippedEvents;
-  result.position = {epoch, Seq{std::max(log->end().seq, reached.seq).value + skipped}};
+  result.position = {epoch, Seq{merged->end.seq.value + skipped}};
   if (auto finished = builder.finish(result.position); !finished) return finished;
   result.records = (*store)->records();
   (*store)->end_batch();

@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "gateway/node/data_folder.hpp"
-#include "gateway/salvage/damaged_log.hpp"
-#include "gateway/salvage/damaged_store.hpp"
+#include "gateway/salvage/merge.hpp"
 #include "gateway/salvage/shard_check.hpp"
 #include "topology/topology.hpp"
 
@@ -21,6 +20,9 @@ struct Salvaged {
   std::vector<LostRange> lost_ranges;
   bool has_lost_reserved = false;  // content types, or outcomes of idempotent writes
   std::vector<LostEvents> lost_events;
+  std::vector<std::string> unmatched;  // other copies whose stores could fill no gap
+
+  bool has_lost_keys() const { return !lost_ranges.empty() || !lost_events.empty(); }
 };
 
 struct SalvageJob {
@@ -28,6 +30,7 @@ struct SalvageJob {
   const ShardReport& report;  // of the replica
   const ShardInfo* shard;     // in the saved topology; may be null
   NodeId node;
+  std::vector<OtherCopy> others;  // fill its gaps
   CheckProgress progress;
   /// The text to keep in the new folder, as kSalvageReport.
   std::function<std::string(const Salvaged&)> describe;

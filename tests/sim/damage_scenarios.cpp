@@ -4,6 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "messages/repair.hpp"
+#include "messages/verify.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/scenario_steps.hpp"
 
@@ -127,11 +129,98 @@ void damaged_replica_is_the_last_resort(FailoverCluster& cluster) {
   await_repair(cluster, kB);
 }
 
-void damaged_primary_sends_no_snapshot(FailoverCluster& cluster) {
+/// B is down, has the key `cold`, and needs a snapshot.
+void leave_b_behind(FailoverCluster& cluster) {
   store_cold_key(cluster);
   cluster.crash(kB);
   cluster.run_for(2s);
   write_padding(cluster, kA);
+}
+
+/// Starts B.
+void expect_b_untouched(FailoverCluster& cluster, const std::string& problem) {
+  const auto store = cluster.world().store_of(kB, kShard);
+  const std::uint64_t snapshots = cluster.result().copies;
+  cluster.world().start(kB);
+  cluster.run_for(8s);
+  if (cluster.result().copies > snapshots || cluster.world().store_of(kB, kShard) != store)
+    return cluster.violated("the old copy was given up");
+  expect_problem(cluster, kB, problem);
+}
+
+void order_overwrite_of_b(FailoverCluster& cluster) {
+  const verify::Query query{.step = verify::Step::overwrite, .at = {cluster.newest_of(kShard).epoch, {}}};
+  rpc::Request request;
+  request.type = rpc::Type::maintenance;
+  request.read = ReadMode::replica;
+  request.maintenance = std::make_shared<const rpc::Maintenance>(
+      rpc::Maintenance{kShard, rpc::Service::verify, verify::encode(query)});
+  cluster.world().ask(kB, std::move(request), [](const rpc::Reply&) {});
+}
+
+void outdated_copy_outlasts_unnoticed_damage(FailoverCluster& cluster) {
+  leave_b_behind(cluster);
+  cluster.damage(kA, kShard, {"padding-8x", "padding-8y"});  // beyond the first chunk
+  expect_b_untouched(cluster, "is damaged");
+  restart_without_damage(cluster, kA);
+  await_repair(cluster, kB);
+}
+
+void old_files_outlast_a_stalled_snapshot(FailoverCluster& cluster) {
+  leave_b_behind(cluster);
+  cluster.world().start(kB);
+  const auto has_old_files = [&] { return cluster.world().old_folders(kB, kShard).waiting == 1; };
+  cluster.run_until("the copy is set aside", 5s, has_old_files);
+  cluster.damage(kA, kShard, {"padding-8x", "padding-8y"});
+  cluster.run_for(10s);
+  if (!has_old_files()) cluster.violated("the old files were deleted before the snapshot was complete");
+  restart_without_damage(cluster, kA);
+  await_repair(cluster, kB);
+}
+
+/// C is in sync, but fails its scrub.
+void full_disk_waits_for_two_checked_copies(FailoverCluster& cluster) {
+  leave_b_behind(cluster);
+  for (const NodeId node : {kB, kC}) cluster.world().set_repair_obstacle(node, kNoRoomForBoth);
+  cluster.damage(kC, kShard, kColdKeyDamage);
+  expect_b_untouched(cluster, "--overwrite");
+  restart_without_damage(cluster, kC);
+  cluster.run_until("B is overwritten", 15s, [&] { return in_sync(cluster, kB); });
+  write_padding(cluster, kA);
+  cluster.damage(kC, kShard, kColdKeyDamage);
+  expect_cold_read(cluster, kC, Errc::moved);
+  cluster.run_until("C is rebuilt", 15s, [&] { return !cluster.world().is_damaged(kC, kShard); });
+}
+
+void overwrite_on_command_needs_a_sound_primary(FailoverCluster& cluster) {
+  leave_b_behind(cluster);
+  cluster.world().set_repair_obstacle(kB, kNoRoomForBoth);
+  expect_b_untouched(cluster, "--overwrite");
+  cluster.damage(kA, kShard, {"padding-8x", "padding-8y"});
+  order_overwrite_of_b(cluster);
+  expect_problem(cluster, kB, "is damaged");
+  restart_without_damage(cluster, kA);
+  wait_for_leader(cluster, kA);
+  expect_problem(cluster, kB, "--overwrite");
+  order_overwrite_of_b(cluster);
+  cluster.run_until("B is overwritten", 15s, [&] { return in_sync(cluster, kB); });
+}
+
+void salvage_keeps_the_other_copies(FailoverCluster& cluster) {
+  store_cold_key(cluster);
+  for (const NodeId node : {kA, kB}) cluster.crash(node);
+  cluster.damage(kB, kShard, kUnopenable);
+  cluster.world().salvage(kA, kShard);
+  cluster.world().start_all();
+  cluster.run_until("B is rebuilt", 20s,
+                    [&] { return cluster.result().rebuilds > 0 && in_sync(cluster, kB); });
+  cluster.run_for(2s);
+  if (cluster.world().old_folders(kB, kShard).kept != 1)
+    cluster.violated("the records that the salvage lost were deleted");
+}
+
+void damaged_primary_sends_no_snapshot(FailoverCluster& cluster) {
+  leave_b_behind(cluster);
   cluster.damage(kA, kShard, {"padding-5", "padding-6"});
   cluster.world().tell({kA, Role::checkpoint, kShard}, {kA, Role::member, kShard},
                        StoreDamaged{SimStore::damage_error()});
@@ -232,6 +321,11 @@ const std::vector<Scenario>& damage_scenarios() {
       {"all-copies-are-damaged", all_copies_are_damaged},
       {"damaged-replica-is-the-last-resort", damaged_replica_is_the_last_resort},
       {"damaged-primary-sends-no-snapshot", damaged_primary_sends_no_snapshot},
+      {"outdated-copy-outlasts-unnoticed-damage", outdated_copy_outlasts_unnoticed_damage},
+      {"old-files-outlast-a-stalled-snapshot", old_files_outlast_a_stalled_snapshot},
+      {"full-disk-waits-for-two-checked-copies", full_disk_waits_for_two_checked_copies, 3},
+      {"overwrite-on-command-needs-a-sound-primary", overwrite_on_command_needs_a_sound_primary},
+      {"salvage-keeps-the-other-copies", salvage_keeps_the_other_copies},
       {"promoted-empty-copy-keeps-old-files", promoted_empty_copy_keeps_old_files},
       {"unopenable-primary-lets-replica-lead", unopenable_primary_lets_replica_lead},
       {"stale-copy-waits-for-unopenable-one", stale_copy_waits_for_unopenable_one},

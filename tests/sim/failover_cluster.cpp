@@ -77,7 +77,7 @@ FailoverCluster::FailoverCluster(std::uint64_t seed, TopologyPtr topology, const
   for (const ShardInfo& shard : world_.topology().shards) guess_[shard.id] = shard.primary;
   world_.observe([this](const Envelope& envelope) { watch(envelope); });
   world_.on_rebuild([this](NodeId node, ShardId shard) {
-    ++result_.rebuilds;
+    if (!repairs_.is_only_behind(node, shard)) ++result_.rebuilds;
     if (auto problem = repairs_.on_rebuild(node, shard); !problem.empty()) violated(std::move(problem));
   });
   check_leases();

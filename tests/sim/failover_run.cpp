@@ -110,7 +110,8 @@ class FailoverRun : public Life {
       holders.push_back(shard.primary);
       if (!contains(holders, node)) return true;
       return std::any_of(holders.begin(), holders.end(), [&](NodeId other) {
-        return other != node && knows_folder(shard, other, cluster_.member(other, shard.id)->incarnation());
+        const MemberActor* member = cluster_.member(other, shard.id);
+        return other != node && member != nullptr && knows_folder(shard, other, member->incarnation());
       });
     });
   }

@@ -9,6 +9,13 @@ std::string RepairCheck::observe(const Envelope& envelope) {
                                                                        ? world_.store_of(to.node, to.shard)
                                                                        : nullptr);
   }
+  if (std::holds_alternative<Stopping>(envelope.message) && from.role == Role::member) {
+    const auto* member = dynamic_cast<MemberActor*>(world_.actor(from));
+    ReplicaActor* replica = member == nullptr ? nullptr : member->replica();
+    behind_.erase(from);
+    if (replica != nullptr && replica->needs_replacement() && !replica->copy().health().is_damaged())
+      behind_.insert(from);
+  }
   const auto* answer = std::get_if<peer::SourceChecked>(&envelope.message);
   if (answer == nullptr || answer->epoch == kDamagedSource) return {};
   checked_.insert(to);
@@ -22,7 +29,7 @@ std::string RepairCheck::observe(const Envelope& envelope) {
 std::string RepairCheck::on_rebuild(NodeId node, ShardId shard) {
   const Address address{node, Role::member, shard};
   const std::string what = "the copy on node " + std::to_string(node.value) + " was set aside ";
-  if (checked_.erase(address) == 0) return what + "without a checked source";
+  if (checked_.erase(address) == 0 && !is_only_behind(node, shard)) return what + "without a checked source";
   const auto& member = dynamic_cast<MemberActor&>(*world_.actor(address));
   return member.primary() == nullptr ? "" : what + "while it was primary";
 }

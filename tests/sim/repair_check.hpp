@@ -20,6 +20,10 @@ class RepairCheck {
   /// Each returns a violation, or an empty string.
   std::string observe(const Envelope& envelope);
   std::string on_rebuild(NodeId node, ShardId shard);
+  /// The copy was given up for a snapshot, and neither for known damage nor at a request.
+  bool is_only_behind(NodeId node, ShardId shard) const {
+    return behind_.contains({node, Role::member, shard});
+  }
 
  private:
   using Attempt = std::tuple<Address, std::uint64_t, NodeId>;  // the reporter, its process, and the primary
@@ -28,6 +32,7 @@ class RepairCheck {
   /// The primary's store, if it was damaged when the first report arrived.
   std::map<Attempt, std::shared_ptr<SimStore>> damaged_sources_;
   std::set<Address> checked_;
+  std::set<Address> behind_;  // when they were released
 };
 
 }  // namespace dkv::sim

@@ -24,6 +24,11 @@ void SimWorld::undo_damage(NodeId id, ShardId shard) {
   folder.marker.clear();
 }
 
+void SimWorld::salvage(NodeId id, ShardId shard) {
+  undo_damage(id, shard);
+  nodes_.at(id).folders.at(shard).is_salvaged = true;
+}
+
 std::shared_ptr<CopyHealth> SimWorld::track_health(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   auto health = std::make_shared<CopyHealth>([this, id, generation = node.generation] {
@@ -34,33 +39,38 @@ std::shared_ptr<CopyHealth> SimWorld::track_health(NodeId id, ShardId shard) {
   if (const auto folder = node.folders.find(shard);
       folder != node.folders.end() && !folder->second.marker.empty())
     health->note_damage(folder->second.marker);
+  health->set_salvaged(node.folders.contains(shard) && node.folders.at(shard).is_salvaged);
   return node.healths[shard] = std::move(health);
 }
 
 void SimWorld::tend_repairs(NodeId id) {
   Node& node = nodes_.at(id);
   if (node.frozen_until > now_) return;
-  std::vector<ShardId> released;
+  std::map<ShardId, CopyHealth::State> released;
   for (const auto& [shard, health] : node.healths) {
     const CopyHealth::State state = health->poll();
     OldFolders& old = node.old_folders[shard];
     if (state.needs_marker) node.folders.at(shard).marker = state.damage;
+    if (node.folders.contains(shard)) node.folders.at(shard).is_salvaged = state.is_salvaged;
     if (state.is_history_cut) old.kept += std::exchange(old.waiting, 0);
     if (state.is_in_sync && state.damage.empty()) old.deleted += std::exchange(old.waiting, 0);
+    if (state.discards_old_files) old.deleted += std::exchange(old.waiting, 0);
+    health->set_has_old_files(old.waiting > 0);
     if (state.wants_rebuild) health->set_obstacle(node.obstacle);
-    if (state.is_released) released.push_back(shard);
+    if (state.is_released) released.emplace(shard, state);
   }
-  for (const ShardId shard : released) rebuild(id, shard);
+  for (const auto& [shard, state] : released) rebuild(id, shard, state);
 }
 
-void SimWorld::rebuild(NodeId id, ShardId shard) {
+void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state) {
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
   // The real node waits for the copy's threads, so nothing that they sent reaches the next member.
   TimePoint ended = now_;
   for (const auto& [name, thread] : node.threads) ended = std::max(ended, thread.busy_until);
   retire_copy(id, shard);
-  ++node.old_folders[shard].waiting;
+  OldFolders& old = node.old_folders[shard];
+  ++(state.discards_old_files ? old.deleted : state.keeps_files ? old.kept : old.waiting);
   at(ended + random_.between(Duration{1ms}, Duration{50ms}), [this, id, shard, generation = node.generation] {
     Node& later = nodes_.at(id);
     if (later.generation != generation || later.told->find_shard(shard) == nullptr) return;

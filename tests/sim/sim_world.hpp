@@ -42,6 +42,7 @@ struct Folder {
   std::shared_ptr<SimStore> store;  // of shards
   std::uint64_t incarnation = 0;    // 0: it was never used
   std::string marker{};             // the damage that the node has recorded
+  bool is_salvaged = false;
 };
 /// How many folders of a shard a node has set aside.
 struct OldFolders {
@@ -115,6 +116,8 @@ class SimWorld {
   bool is_damaged(NodeId node, ShardId shard) const;
   /// A stopped node's store is as it was before its damage, and the marker is gone.
   void undo_damage(NodeId node, ShardId shard);
+  /// The same, and the copy counts as salvaged until it has led.
+  void salvage(NodeId node, ShardId shard);
   /// Why the node rebuilds no copy. Empty: it does.
   void set_repair_obstacle(NodeId node, std::string obstacle) {
     nodes_.at(node).obstacle = std::move(obstacle);
@@ -258,7 +261,7 @@ class SimWorld {
   // In sim_repairs.cpp.
   std::shared_ptr<CopyHealth> track_health(NodeId node, ShardId shard);
   void tend_repairs(NodeId node);
-  void rebuild(NodeId node, ShardId shard);
+  void rebuild(NodeId node, ShardId shard, const CopyHealth::State& state);
   /// Whether a node takes what the other one sends.
   bool is_known(NodeId to, NodeId from) const;
   MachineTime machine_time(const Node& node) const;

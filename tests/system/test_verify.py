@@ -127,7 +127,7 @@ class Verify(SystemTest):
         self.assertRegex(cluster.log("b"), r'audit: user admin at \S+ sent: verify --repair "s"')
         self.assertIn("scrubbing the store, so that b can be rebuilt", cluster.log("a"))
         self.assertFalse((cluster.data("b") / "repairs").exists(), "it counts towards a failing disk")
-        eventually(lambda: not list(cluster.data("b").glob("damaged-*")), "the old files are deleted")
+        self.assertTrue((cluster.data("b") / "replaced-s-1/damaged.kept").exists(), "the differing records are kept")
         self.lead(cluster, "b")
         self.assertEqual(self.succeeds(cluster.cli("get", key(7))).strip(), VALUE.decode())
 

@@ -190,8 +190,9 @@ void AccessControl::log_maintenance(const Caller& caller, std::string_view addre
       break;
     case rpc::Service::verify:
       if (const auto query = verify::decode_query(request.query);
-          query && query->step == verify::Step::rebuild)
-        sent(query->run, "verify --repair " + quoted_for_log(shard));
+          query && query->step >= verify::Step::rebuild)
+        sent(query->run, "verify --repair " + quoted_for_log(shard) +
+                             (query->step == verify::Step::overwrite ? " --overwrite" : ""));
       break;
     case rpc::Service::compact:  // a run repeats the same query until it is done
       sent(std::hash<std::string>{}(request.query), "compact " + quoted_for_log(shard));

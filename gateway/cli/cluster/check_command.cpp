@@ -75,7 +75,8 @@ void print_advice(const ShardReport& report, const std::string& data) {
   std::printf(
       "  If another node has a replica of %s, start this node. It checks that replica, and then rebuilds\n"
       "  this one from it. distrikv status shows the progress.\n"
-      "  If there is no sound replica, keep what is readable. With damaged ones, that needs --force:\n"
+      "  If there is no sound replica, keep what is readable. With damaged ones, add --force, and\n"
+      "  --from with a copy of each one's folder:\n"
       "    distrikv salvage %s --shard %s\n",
       report.name.c_str(), data.c_str(), report.name.c_str());
 }

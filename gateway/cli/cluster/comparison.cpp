@@ -82,8 +82,9 @@ Result<ShardFindings> Comparison::compare(ShardId shard) {
   return findings_;
 }
 
-Result<void> Comparison::rebuild(const ShardFindings& findings, NodeId replica) {
-  const verify::Query query{.step = verify::Step::rebuild, .at = {findings.epoch, Seq{}}};
+Result<void> Comparison::rebuild(const ShardFindings& findings, NodeId replica, bool overwrites) {
+  const verify::Query query{.step = overwrites ? verify::Step::overwrite : verify::Step::rebuild,
+                            .at = {findings.epoch, Seq{}}};
   const auto answers = client_.maintain({call(findings.id, replica, query)});
   if (!answers.front()) return answers.front().error();
   return {};
@@ -92,7 +93,9 @@ Result<void> Comparison::rebuild(const ShardFindings& findings, NodeId replica) 
 void Comparison::restart(const ShardInfo& shard) {
   findings_ = {shard.id, shard.name};
   findings_.copies.push_back({shard.primary, view_.name_of(shard.primary)});
-  for (const NodeId node : shard.replicas) findings_.copies.push_back({node, view_.name_of(node)});
+  for (const NodeId node : shard.replicas) {
+    if (node != options_.skipped_replica) findings_.copies.push_back({node, view_.name_of(node)});
+  }
   from_.emplace();
   lists_keys_ = false;
 }

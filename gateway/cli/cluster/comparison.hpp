@@ -57,6 +57,7 @@ class Comparison {
     std::uint64_t range_bytes = verify::kMaxRangeBytes;
     /// Called after each range, and may sleep.
     std::function<void(std::uint64_t keys, std::uint64_t bytes)> on_range;
+    NodeId skipped_replica{};
   };
 
   /// `client` must outlive it.
@@ -68,7 +69,7 @@ class Comparison {
   Result<ShardFindings> compare(ShardId shard);
   /// Has a replica rebuilt from the primary that `findings` describes, once that has passed a scrub. Does not
   /// wait.
-  Result<void> rebuild(const ShardFindings& findings, NodeId replica);
+  Result<void> rebuild(const ShardFindings& findings, NodeId replica, bool overwrites);
 
  private:
   struct Failure {

@@ -70,8 +70,11 @@ RepairAdvice advise_repair(const ShardFindings& shard, const GlobalOptions& opti
     return cluster_command("verify " + shard.name + " --repair " + copy.node, options);
   };
   if (std::ranges::all_of(shard.copies, &CopyFindings::is_damaged)) {
+    std::vector<std::string> others;
+    others.reserve(replicas.size());
+    for (const CopyFindings& replica : replicas) others.push_back(replica.node);
     return {"Every copy is damaged. Stop the shard's nodes, and on " + primary.node +
-            " run: " + salvage_advice(shard.name, !replicas.empty())};
+            " run: " + salvage_advice(shard.name, others)};
   }
   if (std::ranges::any_of(shard.copies, &CopyFindings::is_damaged)) {
     return {

@@ -85,7 +85,7 @@ std::string risk_of_giving_up(const ClusterView& view, const ShardInfo& shard, c
   std::string words = node.name + " cannot reach a majority of the keepers, which store the topology.\n";
   words += "The cluster will continue without " + list(silent) +
            ". Make sure that those nodes are stopped or permanently lost: their data is abandoned. If one "
-           "comes back, empty its data folder before you start it.\n";
+           "comes back, move its data folder away before you start it.\n";
   std::vector<std::string> others;
   for (const ShardInfo& other : view.topology->shards) {
     const bool misses_one = std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {

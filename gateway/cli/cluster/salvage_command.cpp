@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/time.hpp"
@@ -15,7 +16,9 @@
 #include "gateway/json_bytes.hpp"
 #include "gateway/node/repairs.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "gateway/salvage/other_copies.hpp"
 #include "gateway/salvage/salvage.hpp"
+#include "gateway/salvage/unconfirmed.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv::cli {
@@ -58,8 +61,9 @@ class SalvageReport {
   std::string text(const Salvaged& result) const {
     std::string text = "shard " + shard_ + ": salvaged " + std::to_string(result.records) +
                        " records. The damaged files are in " + result.originals + "\n";
-    if (result.lost_ranges.empty() && result.lost_events.empty() && !result.has_lost_reserved)
-      return text + "  Nothing was lost.\n";
+    if (!result.has_lost_keys() && !result.has_lost_reserved) return text + "  Nothing was lost.\n";
+    for (const std::string& folder : result.unmatched)
+      text += "  The store in " + folder + " fills no gap, because no log connects it with this copy.\n";
     if (!result.lost_ranges.empty()) text += ranges_text(result.lost_ranges);
     if (result.has_lost_reserved)
       text +=
@@ -139,10 +143,10 @@ class SalvageCommand final : public Command {
             "salvaged-NAME-N. Prints the key ranges that are lost, and the restore commands that fill "
             "them.\n\n"
             "It is for a shard without a sound replica. If there is one, just start the node: it repairs "
-            "itself.",
+            "itself. If all replicas are damaged, name the others with --from, so that they fill the gaps.",
         .examples =
             "distrikv salvage /var/lib/distrikv/delhi\n"
-            "distrikv salvage /var/lib/distrikv/delhi --shard delhi --force\n",
+            "distrikv salvage /var/lib/distrikv/delhi --shard delhi --force --from /tmp/shard-delhi\n",
         .exit_codes =
             "0 success, also if keys were lost, 2 usage error or --force needed, 3 folder missing, "
             "unreadable, "
@@ -153,11 +157,13 @@ class SalvageCommand final : public Command {
   void declare(Usage& usage) override {
     usage.argument("DATA_DIR", path_, "Data folder").not_empty();
     usage.option("--shard", "NAME", only_, "Only this shard (default: all)").not_empty();
+    usage.option("--from", "DIR", from_, "Data or shard folder of another replica; may be repeated");
     usage.flag("--force", is_forced_, "Salvage a shard that has other replicas; the result replaces them");
   }
 
   Result<int> run(const GlobalOptions& options) override {
     is_json_ = options.json;
+    if (!from_.empty() && only_.empty()) return Error{Errc::bad_request, "--from needs --shard NAME"};
     const auto data = DataFolder::inspect(path_);
     if (!data) {
       report(data.error(), is_json_);
@@ -190,7 +196,8 @@ class SalvageCommand final : public Command {
         "shard " + name + (shard != nullptr ? " has" : " may have") +
             " other replicas; nothing was changed. If one is sound, start this node: it repairs itself and "
             "loses nothing. A salvaged replica replaces all others. So only if all are damaged, stop the "
-            "shard's nodes, and run this command with --force on its primary or last in-sync replica"};
+            "shard's nodes, and run this command with --force on its primary or last in-sync replica. Add "
+            "--from with a copy of each other replica's folder"};
   }
 
   /// Checks all shards first, so that a refusal changes nothing.
@@ -211,9 +218,56 @@ class SalvageCommand final : public Command {
     return reports;
   }
 
+  Result<void> find_others(const DataFolder& data, const ShardReport& report) {
+    const ShardInfo* shard = saved_shard(report.name);
+    if (shard == nullptr)
+      return Error{Errc::bad_request, "--from needs the topology, which is unreadable in " + data.path()};
+    auto found = find_other_copies(from_, *shard, data, saved_);
+    if (!found) return found.error();
+    if (found->unproven && is_damaged(report)) {
+      return Error{Errc::bad_request,
+                   *found->unproven +
+                       " is not known to belong to this cluster; nothing was changed. If it "
+                       "does, give --from the node's whole data folder"};
+    }
+    others_ = std::move(*found);
+    return {};
+  }
+
+  /// Adds to the report of the last shard.
+  Result<void> offer_unconfirmed(const DataFolder& data, const std::string& shard,
+                                 const std::string& originals, const std::vector<std::string>& sources) {
+    const auto files = export_unconfirmed(data, shard, originals, sources);
+    if (!files) return files.error();
+    for (const UnconfirmedRecords& one : *files) {
+      if (is_json_) {
+        shards_.back()["unconfirmed"].push_back(
+            {{"from", one.source}, {"file", one.file}, {"records", one.records}});
+        continue;
+      }
+      std::printf(
+          "  %s has %s of the lost keys. They may have been changed or deleted since.\n"
+          "  Review them, start the nodes, and before clients write again run:\n    distrikv%s\n",
+          one.source.c_str(), std::to_string(one.records).c_str(), key_option("import", one.file).c_str());
+    }
+    return {};
+  }
+
+  /// The other copies were not at hand for the last salvage.
+  Result<void> complete_earlier_salvage(const DataFolder& data, const std::string& shard) {
+    const auto earlier = set_aside_folders(data.path(), shard, {"salvaged-"});
+    if (earlier.empty()) return {};
+    std::vector<std::string> sources;
+    sources.reserve(others_.copies.size());
+    for (const OtherCopy& copy : others_.copies) sources.push_back(copy.folder);
+    return offer_unconfirmed(data, shard, earlier.back(), sources);
+  }
+
   Result<void> salvage_folder(const DataFolder& data) {
     const auto reports = check_shards(data);
     if (!reports) return reports.error();
+    if (auto found = from_.empty() ? Result<void>{} : find_others(data, reports->front()); !found)
+      return found;
     for (const ShardReport& report : *reports) {
       if (auto done = is_damaged(report) ? rebuild(data, report) : leave(data, report); !done) return done;
     }
@@ -228,12 +282,18 @@ class SalvageCommand final : public Command {
                                  .report = report,
                                  .shard = saved_shard(report.name),
                                  .node = saved_.node.value_or(NodeId{}),
+                                 .others = others_.copies,
                                  .progress = [&](std::uint64_t bytes) { meter.add(bytes); },
                                  .describe = [&](const Salvaged& one) { return words.text(one); }});
     meter.clear();
     if (!result) return result.error();
     tell(report.name, words.json(*result), words.text(*result));
-    return {};
+    if (!result->has_lost_keys()) return {};
+    const ShardInfo* shard = saved_shard(report.name);
+    if (shard != nullptr && from_.size() < shard->replicas.size() && !is_json_)
+      std::puts(
+          "  Other replicas may have these keys, and keep their files. Run this again with --from for each.");
+    return offer_unconfirmed(data, report.name, result->originals, result->unmatched);
   }
 
   Result<void> leave(const DataFolder& data, const ShardReport& report) {
@@ -247,7 +307,7 @@ class SalvageCommand final : public Command {
     if (disk.open(kSalvageReport, false))
       text += "  The report of an earlier salvage is in " + folder + "/" + kSalvageReport + "\n";
     tell(report.name, {{"outcome", report.is_marked ? "unmarked" : "sound"}}, text);
-    return {};
+    return complete_earlier_salvage(data, report.name);
   }
 
   void tell(const std::string& name, const Json& json, const std::string& text) {
@@ -261,6 +321,8 @@ class SalvageCommand final : public Command {
 
   std::string path_;
   std::string only_;
+  std::vector<std::string> from_;
+  OtherCopies others_;
   bool is_forced_ = false;
   bool is_json_ = false;
   SavedState saved_;

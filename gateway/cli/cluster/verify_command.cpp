@@ -49,6 +49,8 @@ class VerifyReplicasCommand final : public Command {
         .option("--repair", "NODE", repaired_node_,
                 "If this replica differs or is damaged, replace its data with the primary's and verify again")
         .not_empty();
+    usage.flag("--overwrite", overwrites_,
+               "With --repair: give up the replica's old data if the disk has no room to keep it");
     limit_.declare(usage);
   }
 
@@ -59,6 +61,8 @@ class VerifyReplicasCommand final : public Command {
       return Error{Errc::bad_request,
                    "--repair needs a shard: distrikv verify SHARD --repair " + repaired_node_};
     }
+    if (overwrites_ && repaired_node_.empty())
+      return Error{Errc::bad_request, "--overwrite needs --repair NODE"};
     patience_ = made->deadline;
     made->deadline = std::clamp<std::chrono::milliseconds>(patience_ / kCallsPerPatience,
                                                            std::chrono::milliseconds(1), kDefaultTimeout);
@@ -126,6 +130,12 @@ class VerifyReplicasCommand final : public Command {
     return limited == 0 ? verify::kMaxRangeBytes : std::min(limited, verify::kMaxRangeBytes);
   }
 
+  static bool waits_for_room(Observer& client, ShardId shard, NodeId node) {
+    const auto view = look_at_cluster(client);
+    const MemberStatus* copy = view ? view->member(node, shard) : nullptr;
+    return copy != nullptr && copy->problem.find(kNoRoomForBoth) != std::string::npos;
+  }
+
   /// The nodes make sure that the primary passes a scrub first, and keep the replica's files until the end.
   Result<void> repair(Observer& client, Comparison& comparison, const ShardFindings& shard,
                       const CopyFindings& copy) {
@@ -137,7 +147,7 @@ class VerifyReplicasCommand final : public Command {
       return refusal(Errc::bad_request,
                      copy.node + " is the primary of shard " + shard.name + ": run distrikv failover first");
     }
-    if (!copy.is_bad()) {
+    if (!copy.is_bad() && !(overwrites_ && waits_for_room(client, shard.id, copy.id))) {
       warn("no difference or damage was found on " + copy.node + ", so it was not rebuilt");
       return {};
     }
@@ -160,7 +170,7 @@ class VerifyReplicasCommand final : public Command {
                                               " cannot check the source of a repair: upgrade the node");
       }
     }
-    if (auto begun = comparison.rebuild(shard, copy.id); !begun) return begun;
+    if (auto begun = comparison.rebuild(shard, copy.id, overwrites_); !begun) return begun;
     has_rebuilt_ = true;
     std::fprintf(stderr, "Asked for a repair of shard %s on %s from %s, which is scrubbed first.\n",
                  shard.name.c_str(), copy.node.c_str(), primary.node.c_str());
@@ -195,6 +205,7 @@ class VerifyReplicasCommand final : public Command {
   std::string repaired_node_;
   RateLimit limit_;
   std::chrono::milliseconds patience_{};
+  bool overwrites_ = false;
   bool has_rebuilt_ = false;
 };
 

@@ -269,7 +269,7 @@ class OperatorTest(ScriptedTest):
         self.expect(self.distrikv("promote", "city", "--to", "gamma"), 2, "until it reaches a majority of the keepers",
                     "--give-up-missing")
         self.expect(self.distrikv("promote", "city", "--to", "gamma", "--give-up-missing"), 2, "event 70",
-                    "will continue without alpha and beta", "empty its data folder", "nothing was changed")
+                    "will continue without alpha and beta", "move its data folder away", "nothing was changed")
         finished = self.distrikv("promote", "city", "--to", "gamma", "--force", "--give-up-missing", typed="no\n")
         self.expect(finished, 2, "not confirmed")
         self.assertEqual(self.cluster.controls, [])

@@ -124,12 +124,12 @@ TEST_F(NodeRepairs, StopsAfterThreeRebuildsUntilTheHistoryIsDeleted) {
   EXPECT_EQ(damage_and_rebuild(), "");
 }
 
-TEST_F(NodeRepairs, ARequestedRebuildDoesNotCountAgainstTheDisk) {
+TEST_F(NodeRepairs, ARebuildWithoutDamageDoesNotCountAgainstTheDisk) {
   EXPECT_EQ(ask_for_rebuild(), "");
   EXPECT_EQ(repairs_->disk_health().recent_repairs, 0U);
-  EXPECT_TRUE(has("damaged-s-1"));
+  EXPECT_TRUE(has("replaced-s-1"));
   become_in_sync();
-  EXPECT_FALSE(has("damaged-s-1"));
+  EXPECT_FALSE(has("replaced-s-1"));
 }
 
 TEST_F(NodeRepairs, TheHistorySkipsDamagedLinesAndForgetsFutureOnesAfterAWeek) {
