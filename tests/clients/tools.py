@@ -33,6 +33,8 @@ SCRIPT_SECONDS = 200
 TOO_LARGE = "head -c 17M /dev/urandom"
 STATE = "/v1/files/terraform/prod"
 # The resource is built in, so no provider is downloaded.
+GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
+GITLAB_ADDRESSES = """sed -i '/lock_address/s|prod"|prod/lock"|' backend.tf; tf init -reconfigure"""
 RESOURCE = """
 variable "command" { default = "true" }
 resource "terraform_data" "step" {
@@ -127,9 +129,9 @@ class Tools(unittest.TestCase):
         [resource] = self.cluster.http("a", "GET", STATE).json()["resources"]
         return resource["instances"][0]["attributes"]["triggers_replace"]["value"]
 
-    def check_locking(self, program):
+    def check_locking(self, program, *settings):
         """One apply stalls. A second is refused, breaks the lock and succeeds. The first must not overwrite its state."""
-        self.terraform(program, r"""
+        self.terraform(program, *settings, r"""
             cp -r . ../other
             mkfifo started resume
             tf apply -auto-approve -var 'command=echo >started; cat resume' >first 2>&1 &
@@ -239,6 +241,12 @@ class Secure(Tools):
 
     def test_opentofu(self):
         self.check_locking("tofu")
+
+    def test_opentofu_with_the_settings_of_gitlab(self):
+        self.check_locking("tofu", GITLAB_METHODS, GITLAB_ADDRESSES)
+
+    def test_terraform_with_the_methods_of_gitlab(self):
+        self.check_locking("terraform", GITLAB_METHODS)
 
     def test_ccache(self):
         self.assertIn("direct_cache_hit\t2\n", self.ccache("build 0 1; forget; build 0 1"))

@@ -1,12 +1,20 @@
 """The locks and TTLs of /v1/files on real nodes. tests/clients/tools.py runs the programs that use them."""
 
 import concurrent.futures
+import itertools
 import json
 
 from nodes import eventually
 from system_test import SystemTest
 
 STATE = "/v1/files/tf/prod"
+TERRAFORM = {"Content-Type": "application/json", "Content-MD5": "unchecked", "User-Agent": "Go-http-client/1.1"}
+STATE_JSON = json.dumps({"version": 4, "serial": 1, "lineage": "e3a0cb08", "resources": []}, indent=2).encode()
+
+
+def terraform_info(lock_id, who="ada@host"):
+    fields = {"ID": lock_id, "Operation": "", "Info": "", "Who": who, "Version": "", "Created": "2026-01-01T00:00:00Z", "Path": ""}
+    return json.dumps(fields, separators=(",", ":")).encode()
 
 
 def info(lock_id):
@@ -51,6 +59,36 @@ class Files(SystemTest):
         self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID={winner}", largest + b"s").status, 413)
         part = cluster.http("b", "GET", STATE, headers={"Range": "bytes=-2"})
         self.assertEqual((part.body, part.headers["Content-Range"]), (b"ss", "bytes 16777214-16777215/16777216"))
+
+    def test_no_lock_method_of_terraform_changes_the_state(self):
+        cluster = self.cluster()
+        cluster.http("a", "POST", STATE, STATE_JSON, TERRAFORM)
+        bare = {"User-Agent": TERRAFORM["User-Agent"]}
+        requests = (terraform_info("ada"), TERRAFORM), (terraform_info("ada", ""), TERRAFORM), (None, TERRAFORM), (None, bare)
+        methods = "LOCK", "UNLOCK", "POST", "PUT", "DELETE", "PATCH", "GET"
+        for node, method, (body, headers) in itertools.product(cluster.hosts, methods, requests):
+            cluster.http(node, method, STATE, body, headers)
+            self.assertEqual(cluster.http(node, "GET", STATE).body, STATE_JSON, (method, body, headers))
+        for node in cluster.hosts:
+            statuses = [cluster.http(node, method, "/v1/files/other", None, bare).status for method in ("PUT", "DELETE", "GET")]
+            self.assertEqual(statuses, [201, 204, 404])
+        self.assertEqual(cluster.http("a", "DELETE", STATE).status, 204)
+
+    def test_terraform_locks_with_the_settings_of_other_backends(self):
+        cluster = self.cluster()
+        layouts = [(STATE, ""), (STATE, "/lock"), (STATE, ".lock"), ("/v1/files/ttl=7d/tf/prod", "/lock")]
+        layouts += [(f"/v1/files/tf/{n}.lock", "") for n in range(4)]
+        methods = ("LOCK", "UNLOCK"), ("POST", "DELETE"), ("PUT", "DELETE")
+        for node, (state, suffix), (lock, unlock) in itertools.product(cluster.hosts, layouts, methods):
+            for status, method, rest, body in (
+                    (200, lock, suffix, terraform_info("ada")), (423, lock, suffix, terraform_info("bob")),
+                    (201, "POST", "?ID=ada", STATE_JSON), (200, unlock, suffix, terraform_info("ada")),
+                    (200, lock, suffix, terraform_info("bob")), (200, unlock, suffix, None), (412, "POST", "?ID=bob", STATE_JSON)):
+                self.assertEqual(cluster.http(node, method, state + rest, body, TERRAFORM).status, status, (method, state + rest, body))
+            saved = cluster.http(node, "GET", state)
+            self.assertEqual((saved.body, saved.headers["X-TTL-Ms"]), (STATE_JSON, None))
+            cluster.http(node, "DELETE", state)
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv?prefix=tf/").json()["items"], [])
 
     def test_locks_work_during_an_upgrade_without_transactions(self):
         cluster = self.cluster({"s": ["old", "new"]}, ["new"], start=False)

@@ -4,6 +4,7 @@
 
 #include "gateway/http/files/file_lock.hpp"
 #include "gateway/http/files/file_read.hpp"
+#include "gateway/http/files/terraform.hpp"
 
 namespace dkv::http {
 
@@ -35,13 +36,15 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
       key.remove_prefix(slash + 1);
     }
   }
-  FileCall call{request, std::string(kKeyPrefix).append(key)};
-  if (!request.is_read() && request.method != "DELETE") call.request.method = "PUT";
+  const auto lock_method = terraform_lock_method(request);
+  if (lock_method) key = without_lock_suffix(key);
+  FileCall call{request, std::string(kKeyPrefix).append(key), lock_method.value_or(request.method)};
+  if (!request.is_read() && call.method != "DELETE") call.request.method = "PUT";
   if (const std::string* id = parameters.find("ID")) call.lock_id = *id;
   if (const std::string* text = parameters.find("ttl")) {
     const auto ttl = parse_ttl(*text);
     if (!ttl) return ttl.error();
-    call.ttl = *ttl;
+    if (!saves_terraform_state(request)) call.ttl = *ttl;
   }
   return call;
 }
@@ -66,8 +69,13 @@ KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
                                                    context.options.call_timeout)};
   }
   if (asked.code == OpCode::put) asked.ttl = call->ttl;
-  if (!call->lock_id && request.method != "LOCK" && request.method != "UNLOCK") return begun;
-  auto locking = FileLock::parse(std::move(asked), request, call->lock_id.value_or(""));
+  if (!call->lock_id && call->method != "LOCK" && call->method != "UNLOCK") {
+    if (!StateGuard::is_needed_for(request)) return begun;
+    return {.question = std::make_unique<StateGuard>(std::move(asked))};
+  }
+  Request meant = request;
+  meant.method = call->method;
+  auto locking = FileLock::parse(std::move(asked), meant, call->lock_id.value_or(""));
   if (!locking) return {.answer = answer_to(locking.error())};
   return {.question = std::move(*locking)};
 }

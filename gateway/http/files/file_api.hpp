@@ -20,8 +20,9 @@ struct FileCall {
   /// Valid while this object is.
   Target target() const { return {path, path, {}}; }
 
-  Request request;  // POST, LOCK and UNLOCK have become PUT
+  Request request;  // POST and lock requests have become PUT
   std::string path;
+  std::string_view method;  // as the client means it: see terraform_lock_method()
   Ttl ttl{};
   std::optional<std::string> lock_id{};  // the parameter ID
 };

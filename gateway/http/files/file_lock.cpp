@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "gateway/http/files/terraform.hpp"
 #include "gateway/http/kv/json_check.hpp"
 #include "topology/topology.hpp"
 
@@ -31,7 +32,9 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
     return Error{Errc::bad_request,
                  "LOCK, UNLOCK and writes with ID do not accept If-Match, If-None-Match or Idempotency-Key"};
   }
-  const std::string& key = write.owned->key;
+  const bool is_write = request.method != "LOCK" && request.method != "UNLOCK";
+  const std::string_view file = write.owned->key;
+  const std::string key(is_write && saves_terraform_state(request) ? without_lock_suffix(file) : file);
   std::string lock_key = key + std::string(kLockInfix) + key + '}';
   if (key.size() > kMaxLockedKeyBytes || slot_of(lock_key) != slot_of(key)) {
     return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
@@ -39,7 +42,8 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
   }
   auto asked = std::make_unique<FileLock>(std::move(write));
   asked->bytes_ = std::make_shared<const Bytes>(Bytes{asked->owned, std::move(lock_key)});
-  if (request.method != "LOCK" && request.method != "UNLOCK") {
+  if (is_write) {
+    asked->is_lock_elsewhere_ = key != file;
     asked->id_ = std::move(id);
   } else if (request.method == "UNLOCK" && request.body.empty()) {
     asked->action_ = Action::force_unlock;  // Terraform does not send the ID that its user has typed
@@ -55,6 +59,7 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
 
 rpc::Request FileLock::request() const {
   rpc::Request call = KeyRequest::request();
+  if (unchanged_ && is_lock_elsewhere_) return call;
   call.owner = bytes_;
   Operation on_lock;
   on_lock.key = bytes_->lock_key;
@@ -92,7 +97,9 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
 /// Returns whether a write follows. If not, `record` becomes the result. A repeated LOCK or UNLOCK succeeds,
 /// because the answer to the first may have been lost.
 bool FileLock::take_lock_record(OperationResult& record) {
-  if (record.code == Errc::not_found) {
+  const bool is_hidden =
+      is_lock_elsewhere_ && record.code == Errc::ok && (id_.empty() || id_of_lock(record.value) != id_);
+  if (record.code == Errc::not_found || is_hidden) {
     if (action_ == Action::lock) {
       unchanged_ = Condition{Condition::Kind::missing};
     } else if (action_ == Action::write) {

@@ -42,6 +42,9 @@ class FileLock final : public KeyRequest {
 
   Action action_ = Action::write;
   std::string id_;
+  /// A state whose own name ends like a lock address. Its lock is in another slot, and perhaps outside the
+  /// caller's grant, so the write only compares the ID first.
+  bool is_lock_elsewhere_ = false;
   std::shared_ptr<const Bytes> bytes_;
   std::optional<Condition> unchanged_;  // holds while the lock is as it was read; nothing: it is to be read
   std::optional<std::string> holder_;   // the JSON of another's lock, which refuses this request

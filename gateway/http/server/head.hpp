@@ -41,6 +41,7 @@ struct Fields {
   std::optional<std::string_view> range;
   std::optional<std::string_view> if_range;
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
+  bool has_content_md5 = false;
   // What browsers say of a page's request:
   std::optional<std::string_view> origin;
   std::optional<std::string_view> host;

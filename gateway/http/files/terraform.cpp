@@ -1,0 +1,91 @@
+#include "gateway/http/files/terraform.hpp"
+
+#include <algorithm>
+#include <initializer_list>
+
+namespace dkv::http {
+
+namespace {
+
+/// The fields that identify a lock or a state, also an encrypted one, come first.
+constexpr std::size_t kTerraformHeadBytes = 1024;
+
+bool has_json_fields(std::string_view json, std::initializer_list<std::string_view> fields) {
+  const std::string_view head = json.substr(0, kTerraformHeadBytes);
+  return head.starts_with('{') && std::ranges::all_of(fields, [&](std::string_view field) {
+           return head.find(field) != std::string_view::npos;
+         });
+}
+
+bool is_terraform_state(std::string_view value) {
+  return has_json_fields(value, {R"("serial":)", R"("lineage":)"});
+}
+
+bool has_terraform_headers(const Request& request) {
+  return request.fields.has_content_md5 && request.content_type == "application/json";
+}
+
+bool has_terraform_agent(const Request& request) {
+  const std::string_view agent = request.fields.user_agent.value_or("");
+  return agent.starts_with("Go-http-client/") || agent.starts_with("OpenTofu/") ||
+         agent.starts_with("Terraform/");
+}
+
+}  // namespace
+
+std::optional<std::string_view> terraform_lock_method(const Request& request) {
+  if (request.is_read()) return std::nullopt;
+  const std::string_view method = request.method;
+  const std::string_view body = request.body;
+  if (body.empty()) {
+    const bool is_forced =
+        has_terraform_headers(request) || (method == "UNLOCK" && has_terraform_agent(request));
+    if (is_forced && method != "LOCK") return "UNLOCK";
+    return std::nullopt;
+  }
+  if (request.content_type != "application/json" || !body.starts_with(R"({"ID":")") ||
+      !has_json_fields(body, {R"("Operation":)", R"("Info":)", R"("Who":)", R"("Created":)"}))
+    return std::nullopt;
+  // OpenTofu's force-unlock fills in only the ID.
+  const bool is_forced = method != "LOCK" && has_json_fields(body, {R"("Who":"")"});
+  return is_forced || method == "UNLOCK" || method == "DELETE" ? "UNLOCK" : "LOCK";
+}
+
+bool saves_terraform_state(const Request& request) {
+  return has_terraform_headers(request) && is_terraform_state(request.body);
+}
+
+std::string_view without_lock_suffix(std::string_view address) {
+  for (const std::string_view suffix : {"/lock", ".lock", "/unlock", ".unlock"}) {
+    if (address.size() > suffix.size() && address.ends_with(suffix))
+      return address.substr(0, address.size() - suffix.size());
+  }
+  return address;
+}
+
+bool StateGuard::is_needed_for(const Request& request) {
+  const Fields& fields = request.fields;
+  return request.body.empty() && has_terraform_agent(request) && !fields.if_match && !fields.if_none_match &&
+         !fields.idempotency_key;
+}
+
+rpc::Request StateGuard::request() const {
+  rpc::Request call = KeyRequest::request();
+  if (!is_allowed_) call.operations.front() = {OpCode::get, owned->key, {}};
+  return call;
+}
+
+bool StateGuard::prepare_next_attempt(rpc::Reply& reply) {
+  auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  if (is_allowed_ || results == nullptr || results->empty()) return false;
+  OperationResult& file = results->front();
+  if (file.code == Errc::ok && is_terraform_state(file.value)) {
+    file = OperationResult::failed(Errc::condition_failed,
+                                   "this request would erase a Terraform state. To unlock the state, use the "
+                                   "method UNLOCK. To delete it, use /v1/kv");
+  }
+  is_allowed_ = file.code == Errc::ok || file.code == Errc::not_found;
+  return is_allowed_;
+}
+
+}  // namespace dkv::http
