@@ -85,11 +85,7 @@ EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Ba
 EventLoop::~EventLoop() { end(); }
 
 void EventLoop::start() {
-  if (options_.run_loop) {
-    options_.run_loop(this);
-  } else {
-    thread_ = std::thread([this] { run(); });
-  }
+  options_.run_loop(this);
   runs_ = true;
 }
 
@@ -103,14 +99,14 @@ void EventLoop::end() {
   if (!runs_) return;
   stop();
   runs_ = false;
-  if (options_.run_loop) options_.run_loop(nullptr);
+  options_.run_loop(nullptr);
   mailbox_.end();
-  thread_.joinable() ? thread_.join() : run();
+  run();
 }
 
 // ---- the loop ----
 
-/// Without a host.
+/// The last turns, after the host has given up the loop.
 void EventLoop::run() {
   while (!ends_) {
     const std::chrono::nanoseconds time = patience();
@@ -189,14 +185,17 @@ void EventLoop::read_mail() {
 }
 
 void EventLoop::answer_replies(Clock::time_point until) {
-  auto reply = mail_.replies.begin();
-  while (reply != mail_.replies.end()) {
-    answer(std::move(*reply++));
+  auto& replies = mail_.replies;
+  while (answered_replies_ < replies.size()) {
+    answer(std::move(replies[answered_replies_++]));
     const auto now = Clock::now();
     busy_poll_.answered(now);
     if (now >= until) break;
   }
-  mail_.replies.erase(mail_.replies.begin(), reply);
+  // Erasing after each slice would move a long queue many times.
+  if (answered_replies_ * 2 < replies.size()) return;
+  replies.erase(replies.begin(), replies.begin() + static_cast<std::ptrdiff_t>(answered_replies_));
+  answered_replies_ = 0;
 }
 
 // ---- accepting ----

@@ -1,7 +1,7 @@
 // The loop that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
 // requests, hands keys and batches to the backend many at a time, and writes the answers when the replies
 // have come. What has to wait for something else, or is large, goes to a worker and comes back.
-// In a node it runs on the router's thread, in slices of about a millisecond.
+// It runs on the router's thread, in slices of about a millisecond.
 // It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
 // On a secure node, connections that have not authenticated go first once they hold a tenth of the limit.
 //
@@ -15,7 +15,6 @@
 #include <list>
 #include <map>
 #include <sys/epoll.h>
-#include <thread>
 #include <unordered_map>
 #include <vector>
 
@@ -44,7 +43,7 @@ class EventLoop final : private HostedLoop {
   /// end()
   ~EventLoop() override;
 
-  /// From here on `to_worker` is called. Throws std::system_error when the system has no threads left.
+  /// From here on `to_worker` is called.
   void start();
   /// Any thread: a connection that a worker has served as far as it could.
   void add(ConnectionPtr connection, const Wait& wait) { mailbox_.add(std::move(connection), wait); }
@@ -62,7 +61,7 @@ class EventLoop final : private HostedLoop {
   struct Held {
     ConnectionPtr connection;
     Clock::time_point deadline{};
-    std::uint64_t question = 0;  // the request id of the one whose reply it waits for
+    std::uint64_t question = 0;     // the request id of the one whose reply it waits for
     std::uint64_t read_window = 0;  // it counts in reads_ while this is the current one
     bool is_passed_on = false;
     bool is_idle = false;
@@ -148,7 +147,8 @@ class EventLoop final : private HostedLoop {
   bool was_stopped_ = false;
 
   // All below belongs to the thread that runs the loop.
-  Mailbox::Mail mail_;  // its replies stay until they are answered
+  Mailbox::Mail mail_;                // its replies stay until they are answered
+  std::size_t answered_replies_ = 0;  // at the front of those
   BusyPoll busy_poll_;
   Responder responder_;
   std::unordered_map<int, List::iterator> held_;  // by descriptor
@@ -168,14 +168,13 @@ class EventLoop final : private HostedLoop {
   std::uint64_t read_window_ = 1;
   Clock::time_point read_window_ends_;
   std::deque<WaitingBatch> waiting_batches_;
-  Clock::time_point refuses_batches_at_;  // unless one of them gets its memory first
+  Clock::time_point refuses_batches_at_;        // unless one of them gets its memory first
   std::vector<std::uint64_t> cancelled_waits_;  // to be submitted after forwards_
   std::uint64_t reviewed_generation_ = 0;       // of the AccessControl
   std::uint64_t last_question_ = 0;
   bool stops_ = false;
   bool ends_ = false;
   std::optional<Clock::time_point> accepts_again_;
-  std::thread thread_;
 };
 
 }  // namespace dkv::http

@@ -56,7 +56,7 @@ struct HttpServerOptions {
   std::chrono::milliseconds stop_grace{700};  // for requests in progress
   /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
   std::shared_ptr<AccessControl> access{};
-  /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Empty: it gets its own thread.
+  /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Required.
   std::function<void(HostedLoop*)> run_loop{};
   std::shared_ptr<SlowLog> slow_log{};  // optional
 };

@@ -6,6 +6,7 @@
 
 #include "gateway/http/server/server.hpp"
 #include "tests/gateway/http/fake_backend.hpp"
+#include "tests/gateway/http/loop_host.hpp"
 #include "tests/gateway/http/raw_client.hpp"
 
 namespace dkv::testing {
@@ -16,6 +17,7 @@ class ServerTest : public ::testing::Test {
     options.port = 0;
     options.node_name = "delhi";
     options.threads = 8;
+    options.run_loop = [this](HostedLoop* loop) { loop_host_.host(loop); };
   }
   ~ServerTest() override { backend.release(); }
 
@@ -45,6 +47,7 @@ class ServerTest : public ::testing::Test {
   FakeBackend backend;
 
  private:
+  LoopHost loop_host_;
   std::unique_ptr<HttpServer> server_;
 };
 
