@@ -129,6 +129,7 @@ void TransactionDriver::send_steps(At at, TimePoint now, Effects& out) {
       message.ticket = transaction.ticket;
       message.payload = peer::encode(
           peer::Part{attempt.ownership, attempt.parts.size() == 2, part.indexes, part.operations});
+      attempt.repeat_at += transfer_allowance(message.payload.size());
     } else if (may_confirm && !part.is_done()) {
       message.kind = TransactionStep::Kind::confirm;
       message.version = part.unconfirmed;

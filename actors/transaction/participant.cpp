@@ -5,7 +5,7 @@ namespace dkv {
 void Participant::on_prepare(const Address& from, TransactionStep&& message, TimePoint now, Effects& out) {
   const AttemptId attempt = message.attempt;
   if (const auto known = parts_.find(attempt); known != parts_.end()) {
-    if (known->second.vote) post_vote(known->second);  // if its lock is lost, Confirm will tell
+    if (known->second.vote) post_vote(known->second, now);  // if its lock is lost, Confirm will tell
     return;
   }
   if (intents_.has(attempt)) return refuse(from, attempt, message.home, out);
@@ -86,12 +86,14 @@ void Participant::vote(Parts::iterator at, Plan plan, Seq depends_on, TimePoint 
   message.topology_version = state.topology->version;
   message.seen = {state.epoch, std::max(depends_on, state.copy.store_applied().seq)};
   message.payload = peer::encode(body);
-  post_vote(work);
+  post_vote(work, now);
   if (!work.lock && !work.has_intents) return void(parts_.erase(at));  // a repeat can be planned again
   work.charge.add(message.payload.size());
 }
 
-void Participant::post_vote(const Work& work) {
+void Participant::post_vote(Work& work, TimePoint now) {
+  if (now < work.may_repeat_at) return;
+  work.may_repeat_at = now + transfer_allowance(work.vote->payload.size());
   context_.post(work.driver, TransactionStep(*work.vote), work.depends_on, work.has_intents);
 }
 

@@ -43,12 +43,13 @@ class Participant {
     std::optional<TransactionStep> vote{};  // kept for repeats
     Seq depends_on{};                       // of the vote
     bool has_intents = false;
+    TimePoint may_repeat_at{};
   };
   using Parts = std::map<AttemptId, Work>;
 
   void run(Parts::iterator at, TimePoint now, Effects& out);
   void vote(Parts::iterator at, Plan plan, Seq depends_on, TimePoint now, Effects& out);
-  void post_vote(const Work& work);
+  void post_vote(Work& work, TimePoint now);
 
   TransactionContext& context_;
   Intents& intents_;

@@ -22,6 +22,11 @@ using peer::TransactionStep;
 
 /// How often an unanswered step is sent again, and an old lock asks its home.
 inline constexpr Duration kStepRepeat = 200ms;
+/// The further wait before a large step is sent again: kStepRepeat for each whole MiB. On a slow link,
+/// repeats would queue behind the original and delay the steps that follow.
+constexpr Duration transfer_allowance(std::size_t bytes) {
+  return kStepRepeat * static_cast<int>(bytes >> 20);
+}
 /// The life of a memory lock, and of an undecided transaction with all its attempts.
 inline constexpr Duration kAttemptLifetime = 2s;
 

@@ -138,6 +138,28 @@ TEST_F(Transaction, ARetryWaitsForTheFirstAttemptAndItsSessionCoversAllShards) {
   EXPECT_EQ(read("b").value, "1");
 }
 
+TEST_F(Transaction, LargeStepsGetTimeToArriveBeforeTheyAreRepeated) {
+  const std::string large(3 << 20, 'v');
+  delay(Kind::prepare, kB);
+  const auto write = ask(kA, batch({writing("a", "1"), writing("b", large)}));
+  pass(500ms);
+  EXPECT_EQ(sent_[Kind::prepare], 1);
+  pass(600ms);
+  EXPECT_EQ(sent_[Kind::prepare], 2);
+  resume();
+  EXPECT_EQ(code(write), Errc::ok);
+
+  sent_[Kind::vote] = 0;
+  delay(Kind::vote, kA);
+  const auto mixed = ask(kA, batch({writing("a", "2"), reading("b"), writing("b1", "2")}));
+  pass(500ms);
+  EXPECT_EQ(sent_[Kind::vote], 1);
+  pass(500ms);
+  EXPECT_EQ(sent_[Kind::vote], 2);
+  resume();
+  EXPECT_EQ(code(mixed), Errc::ok);
+}
+
 // ---- conflicts
 
 TEST_F(Transaction, LocksStopPlainRequestsButNotReplicaReads) {  // T3
