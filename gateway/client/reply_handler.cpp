@@ -137,10 +137,6 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
   for (std::uint32_t i = 0; i < share.count; ++i) {
     const std::uint32_t place = batch.order[share.first + i];
     OperationResult& result = results[i];
-    if (result.code == Errc::ok) {
-      batch.finish(place, std::move(result));
-      continue;
-    }
     const bool is_crowded_out =
         overflow && result.code == Errc::too_large && !writes(batch.operations[place]);
     if (is_crowded_out && batch.value_room > 0) {

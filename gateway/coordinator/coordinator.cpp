@@ -92,9 +92,11 @@ void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
   std::vector<ClusterRequest> reads;
   std::vector<ClusterRequest> writes;
   std::vector<ClusterRequest> waits;
-  reads.reserve(requests.size());  // the usual kind
-  for (ClusterRequest& one : requests)
-    (one.request.wait ? waits : rpc::has_writes(one.request) ? writes : reads).push_back(std::move(one));
+  for (ClusterRequest& one : requests) {
+    auto& kind = one.request.wait ? waits : rpc::has_writes(one.request) ? writes : reads;
+    kind.reserve(requests.size());  // they are usually of one kind
+    kind.push_back(std::move(one));
+  }
   reads_.submit(std::move(reads));
   writes_.submit(std::move(writes));
   waits_.submit(std::move(waits));

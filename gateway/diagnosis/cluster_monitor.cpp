@@ -22,7 +22,7 @@ constexpr std::chrono::seconds kReportUsableFor{5};
 constexpr std::chrono::seconds kReportNodeTimeout{1};
 /// Each waiting caller holds an HTTP worker.
 constexpr std::size_t kMaxReportWaiters = 8;
-/// Reports include samples for this long after GET /v1/top.
+/// Reports include samples for this long after GET /v1/top, and slow requests after GET /v1/slow.
 constexpr std::chrono::seconds kSamplesWantedFor{5};
 /// One report may be cached, the next starts the sampling, and the third has samples.
 constexpr int kMaxTopRounds = 3;
@@ -47,13 +47,22 @@ void ClusterMonitor::observe(const TopologyPtr& topology) { failovers_.observe(t
 
 Result<std::string> ClusterMonitor::report() {
   std::unique_lock lock(mutex_);
+  return recent_report(lock);
+}
+
+Result<std::string> ClusterMonitor::recent_report(std::unique_lock<std::mutex>& lock) {
   const auto age = std::chrono::steady_clock::now() - reported_at_;
   if (reports_ > 0 && (age < kReportFreshFor || (is_refreshing_ && age < kReportUsableFor))) return report_;
+  return next_report(lock);
+}
+
+Result<std::string> ClusterMonitor::next_report(std::unique_lock<std::mutex>& lock) {
   if (!is_refreshing_) {
     is_refreshing_ = true;
+    const bool with_requests = std::chrono::steady_clock::now() < requests_until_;
     lock.unlock();
     try {
-      publish(query());
+      publish(query(with_requests));
     } catch (const std::exception&) {  // out of memory or descriptors
       publish(Error{Errc::unavailable, "cannot query the cluster; retry later"});
     }
@@ -69,8 +78,12 @@ Result<std::string> ClusterMonitor::report() {
 }
 
 Result<std::string> ClusterMonitor::slow_requests(bool with_keys) {
-  if (auto refreshed = report(); !refreshed) return refreshed;
   std::unique_lock lock(mutex_);
+  do {  // again if the report was begun before the requests were wanted
+    requests_until_ = std::chrono::steady_clock::now() + kSamplesWantedFor;
+    if (auto refreshed = slowness_ || !report_ ? recent_report(lock) : next_report(lock); !refreshed)
+      return refreshed;
+  } while (!slowness_);
   const auto nodes = slowness_;
   lock.unlock();
   const auto json = slow_json(*nodes, with_keys);
@@ -81,9 +94,7 @@ Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
   std::unique_lock lock(mutex_);
   for (int round = 1;; ++round) {
     samples_until_ = std::chrono::steady_clock::now() + kSamplesWantedFor;
-    lock.unlock();
-    if (auto refreshed = report(); !refreshed) return refreshed;
-    lock.lock();
+    if (auto refreshed = recent_report(lock); !refreshed) return refreshed;
     if (traffic_ && (round == kMaxTopRounds || sampled_time(*traffic_) >= kLeastSampledTime)) break;
     if (round == kMaxTopRounds || waiting_ >= kMaxReportWaiters)
       return Error{Errc::overloaded, "the nodes are starting to sample; retry in a second"};
@@ -118,7 +129,7 @@ void ClusterMonitor::publish(Result<std::string> report) {
   published_.notify_all();
 }
 
-Result<std::string> ClusterMonitor::query() {
+Result<std::string> ClusterMonitor::query(bool with_requests) {
   if (!client_) client_ = std::make_unique<Observer>(options_);
   // Nothing else updates this client's topology. If the node is slow, the one it has will do.
   static_cast<void>(client_->topology_of(options_.seeds.front()));
@@ -129,11 +140,11 @@ Result<std::string> ClusterMonitor::query() {
                                                      CaOwner::node, std::time(nullptr));
   diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
   add_unfinished_restore(*client_, *view, diagnosis);
-  auto slowness = std::make_shared<const ClusterSlowness>(ask_for_slowness(*client_, *view, true));
+  auto slowness = std::make_shared<const ClusterSlowness>(ask_for_slowness(*client_, *view, with_requests));
   add_slow_findings(*slowness, diagnosis);
   {
     const std::lock_guard lock(mutex_);
-    slowness_ = std::move(slowness);
+    slowness_ = with_requests ? std::move(slowness) : nullptr;
   }
   auto json = report_json(*view, diagnosis, security);
   const auto traffic = refresh_traffic(*view);

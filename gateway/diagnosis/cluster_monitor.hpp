@@ -38,14 +38,18 @@ class ClusterMonitor {
   /// Meanwhile, others get the previous report if it is recent. Otherwise a few wait, and the rest get
   /// `overloaded`. Other errors: unavailable.
   Result<std::string> report();
-  /// The answer to GET /v1/slow, which is refreshed with the report. Errors: as report().
+  /// The answer to GET /v1/slow, which is refreshed with the report while it is asked for. Errors: as
+  /// report().
   Result<std::string> slow_requests(bool with_keys);
   /// The answer to GET /v1/top, which is refreshed with the report while it is asked for. If the nodes are
   /// not sampling yet, it waits for their first samples. Errors: as report().
   Result<std::string> top(std::size_t limit, bool with_keys);
 
  private:
-  Result<std::string> query();
+  // Both release the lock while they wait.
+  Result<std::string> recent_report(std::unique_lock<std::mutex>& lock);
+  Result<std::string> next_report(std::unique_lock<std::mutex>& lock);
+  Result<std::string> query(bool with_requests);
   std::shared_ptr<const std::vector<NodeTraffic>> refresh_traffic(const ClusterView& view);
   void publish(Result<std::string> report);
 
@@ -58,7 +62,8 @@ class ClusterMonitor {
   std::mutex mutex_;
   std::condition_variable published_;
   Result<std::string> report_ = Error{};
-  std::shared_ptr<const std::vector<NodeSlowness>> slowness_;  // set if a report has succeeded
+  std::shared_ptr<const std::vector<NodeSlowness>> slowness_;  // null unless the latest report has requests
+  std::chrono::steady_clock::time_point requests_until_;
   std::chrono::steady_clock::time_point reported_at_;
   std::shared_ptr<const std::vector<NodeTraffic>> traffic_;  // null unless the latest report has samples
   std::chrono::steady_clock::time_point samples_until_;

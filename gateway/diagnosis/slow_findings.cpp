@@ -4,6 +4,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "gateway/diagnosis/node_reports.hpp"
 #include "gateway/json_bytes.hpp"
 
 namespace dkv {
@@ -21,12 +22,6 @@ struct SlowShards {
   }
   std::string text() const { return (names.size() == 1 ? "shard " : "shards ") + list(names); }
 };
-
-Result<SlowReport> slow_report_in(const Result<std::string>& answer) {
-  if (answer) return decode_slow_report(*answer);
-  if (answer.error().code != Errc::bad_request) return answer.error();
-  return Error{Errc::bad_request, "its release does not record slow requests"};
-}
 
 nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequest& request, bool with_key) {
   const auto milliseconds = [](std::uint64_t us) { return static_cast<double>(us) / 1e3; };
@@ -58,11 +53,8 @@ nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequ
 
 ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests) {
   const auto reports = client.slow_reports(client.answering_endpoints(view), with_requests);
-  auto next = reports.begin();
-  ClusterSlowness nodes;
-  for (const Answer& answer : view.answers)
-    nodes.push_back({answer.node->name, answer.status ? slow_report_in(*next++) : answer.status.error()});
-  return nodes;
+  return reports_by_node<NodeSlowness>(view, reports, decode_slow_report,
+                                       "its release does not record slow requests");
 }
 
 void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {

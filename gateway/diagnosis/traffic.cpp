@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "gateway/diagnosis/node_reports.hpp"
 #include "gateway/json_bytes.hpp"
 
 namespace dkv {
@@ -12,12 +13,6 @@ namespace {
 
 /// Of each key: by operations, and again by bytes.
 constexpr std::size_t kShownSenders = 3;
-
-Result<TopReport> top_report_in(const Result<std::string>& answer) {
-  if (answer) return decode_top_report(*answer);
-  if (answer.error().code != Errc::bad_request) return answer.error();
-  return Error{Errc::bad_request, "its release does not sample requests"};
-}
 
 void add_rates(LoadTable& table, const LoadRows& rows, std::uint64_t sampled_ms) {
   const auto rate = [&](std::uint64_t count) {
@@ -62,11 +57,8 @@ nlohmann::ordered_json busiest_keys_json(const ClusterTraffic& traffic, std::siz
 
 std::vector<NodeTraffic> ask_for_traffic(Observer& client, const ClusterView& view, bool samples) {
   const auto reports = client.top_reports(client.answering_endpoints(view), samples);
-  auto next = reports.begin();
-  std::vector<NodeTraffic> nodes;
-  for (const Answer& answer : view.answers)
-    nodes.push_back({answer.node->name, answer.status ? top_report_in(*next++) : answer.status.error()});
-  return nodes;
+  return reports_by_node<NodeTraffic>(view, reports, decode_top_report,
+                                      "its release does not sample requests");
 }
 
 std::chrono::milliseconds sampled_time(const std::vector<NodeTraffic>& nodes) {

@@ -216,19 +216,23 @@ class ClusterSearch {
     }
     for (const NodeInfo& node : theirs.nodes) {
       if (parse_endpoint(node.peer)->host != host.host) continue;
+      std::string clients = parse_endpoint(node.http)->host;
+      if (host.zone != node.zone || host.clients != clients) offer_.reset();
       host.zone = node.zone;
-      host.clients = parse_endpoint(node.http)->host;
+      host.clients = std::move(clients);
     }
     return true;
   }
 
   /// The new cluster, with the zones that are known so far.
-  Result<TopologyPtr> offer() const {
+  Result<TopologyPtr> offer() {
+    if (offer_) return offer_;
     const auto text = generate_toml(wanted_);
     if (!text) return text.error();
     auto topology = parse_topology(*text, "the topology of --initial-hosts");
     if (!topology) return topology.error();
-    return std::make_shared<const Topology>(std::move(*topology));
+    offer_ = std::make_shared<const Topology>(std::move(*topology));
+    return offer_;
   }
 
   /// Reopens them if what they answer has changed.
@@ -262,6 +266,7 @@ class ClusterSearch {
   const TopologySources& sources_;
   const DaemonOptions& options_;
   GenerateOptions wanted_;
+  TopologyPtr offer_;                  // of `wanted_`; null after that has changed
   std::vector<GenerateHost*> others_;  // in `wanted_`: all hosts but this node's
   bool is_taken_ = DataFolder::is_taken(options_.data);
   bool has_seen_cluster_ = DataFolder::has_seen_cluster(options_.data);

@@ -1,10 +1,11 @@
 #include "actors/runtime/zmq/inbox.hpp"
 
 #include <cerrno>
-#include <iterator>
 #include <sys/eventfd.h>
 #include <system_error>
 #include <utility>
+
+#include "actors/runtime/move_behind.hpp"
 
 namespace dkv::runtime {
 
@@ -28,12 +29,7 @@ void Inbox::post(Order order) { add(orders_, std::move(order)); }
 
 std::vector<Inbox::Order> Inbox::take(std::vector<Envelope>& arrived) {
   const std::lock_guard lock(mutex_);
-  if (arrived.empty()) {
-    arrived.swap(waiting_);
-  } else {
-    std::move(waiting_.begin(), waiting_.end(), std::back_inserter(arrived));
-    waiting_.clear();
-  }
+  move_behind(arrived, waiting_);
   return std::exchange(orders_, {});
 }
 

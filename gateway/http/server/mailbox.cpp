@@ -4,17 +4,9 @@
 #include <sys/eventfd.h>
 #include <system_error>
 
+#include "actors/runtime/move_behind.hpp"
+
 namespace dkv::http {
-
-namespace {
-
-void move_behind(std::vector<rpc::Reply>& older, std::vector<rpc::Reply>& newer) {
-  if (older.empty()) return older.swap(newer);
-  std::move(newer.begin(), newer.end(), std::back_inserter(older));
-  newer.clear();
-}
-
-}  // namespace
 
 Mailbox::Mailbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (bell_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");

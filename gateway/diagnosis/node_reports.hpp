@@ -1,0 +1,29 @@
+// Pairs the nodes of a cluster with their answers to a request that older releases do not know.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+
+namespace dkv {
+
+/// One `Entry{node, report}` for each node of `view`. `replies` come from Observer::answering_endpoints(), in
+/// that order. `too_old` is the error message for a node that does not know the request.
+template <class Entry, class Decode>
+std::vector<Entry> reports_by_node(const ClusterView& view, const std::vector<Result<std::string>>& replies,
+                                   Decode decode, const char* too_old) {
+  const auto report_in = [&](const Result<std::string>& reply) -> decltype(Entry::report) {
+    if (reply) return decode(*reply);
+    if (reply.error().code != Errc::bad_request) return reply.error();
+    return Error{Errc::bad_request, too_old};
+  };
+  auto next = replies.begin();
+  std::vector<Entry> nodes;
+  nodes.reserve(view.answers.size());
+  for (const Answer& answer : view.answers)
+    nodes.push_back({answer.node->name, answer.status ? report_in(*next++) : answer.status.error()});
+  return nodes;
+}
+
+}  // namespace dkv
