@@ -176,6 +176,7 @@ OperationResult run_touch(const Operation& operation, WorkingSet& records) {
     const auto missing = records.look_up(operation.key, Store::Check::header);
     return missing ? key_missing(*missing, records) : failed_result(missing.error());
   }
+  if (const auto error = records.refusal(true, current->size)) return failed_result(*error);
   const auto type = current->content_type ? *current->content_type : std::string_view();
   OperationResult result;
   result.version = records.put({operation.key, records.keep(std::move(current->value)),

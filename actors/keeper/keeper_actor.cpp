@@ -17,7 +17,9 @@ constexpr unsigned kSilentPolls = 5;
 }  // namespace
 
 KeeperActor::KeeperActor(Address self, std::unique_ptr<Disk> disk, const KeeperOptions& options)
-    : self_(self), options_(options), file_(std::move(disk), options.cluster, self.node) {}
+    : self_(self),
+      options_(options),
+      file_(std::move(disk), options.cluster, self.node, options.rules.reserve_space) {}
 
 void KeeperActor::on_start(TimePoint now, Effects& out) { open(now, out); }
 

@@ -16,6 +16,8 @@ constexpr std::string_view kMagic = "dkvk";
 constexpr std::size_t kHeaderBytes = 4 + 4 + 8;
 constexpr std::size_t kMaxBodyBytes = kMaxTopologyBytes + 256;
 constexpr std::size_t kMaxTokens = 32;
+// Each file has space for twice its size plus this, so that a keeper with a full disk still votes.
+constexpr std::uint64_t kKeeperSpareBytes = std::uint64_t{64} << 10;
 constexpr std::array<const char*, 2> kNames = {"keeper-a", "keeper-b"};
 
 /// The body, if the file holds a whole one.
@@ -108,6 +110,7 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
     if (read_one->whole && (read_one->cluster != cluster_ || read_one->node != node_))
       return Error{Errc::in_use, "keeper: its files belong to another node or cluster"};
     files_[i] = std::move(*file);
+    reserve(*files_[i]);
     found[i] = std::move(*read_one);
   }
   const auto& [a, b] = found;
@@ -146,8 +149,14 @@ std::string KeeperFile::pack(const KeeperState& state) const {
   return bytes + body;
 }
 
+void KeeperFile::reserve(File& file) const {
+  if (reserves_space_) file.reserve(2 * file.size() + kKeeperSpareBytes);
+}
+
 Result<void> KeeperFile::write(File& file, const std::string& bytes) {
+  const bool grows = bytes.size() > file.size();
   if (auto written = file.write(0, {bytes}); !written) return written;
+  if (grows) reserve(file);
   return file.sync();
 }
 

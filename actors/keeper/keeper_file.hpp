@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "actors/runtime/disk.hpp"
+#include "actors/safety_rule.hpp"
 #include "messages/ids.hpp"
 #include "messages/peer/ballot.hpp"
 
@@ -37,8 +38,8 @@ struct KeeperState {
 
 class KeeperFile {
  public:
-  KeeperFile(std::unique_ptr<Disk> disk, std::uint64_t cluster, NodeId node)
-      : disk_(std::move(disk)), cluster_(cluster), node_(node) {}
+  KeeperFile(std::unique_ptr<Disk> disk, std::uint64_t cluster, NodeId node, SafetyRule reserves_space = {})
+      : disk_(std::move(disk)), cluster_(cluster), node_(node), reserves_space_(reserves_space) {}
 
   /// Once, and again after disk_full. Reads the state, and writes it again where one of its files was cut
   /// short or damaged; in an empty folder begins one of that incarnation. Errors: corrupt, wrong_version,
@@ -66,12 +67,14 @@ class KeeperFile {
   struct Found;
 
   static Result<Found> read(const File& file);
+  void reserve(File& file) const;
   Result<void> write(File& file, const std::string& bytes);
   std::string pack(const KeeperState& state) const;
 
   std::unique_ptr<Disk> disk_;
   std::uint64_t cluster_;
   NodeId node_;
+  SafetyRule reserves_space_;  // F6
   std::array<std::unique_ptr<File>, 2> files_;
   std::size_t first_ = 0;  // of files_, to be written: the other one is whole
   std::uint64_t generation_ = 0;

@@ -8,6 +8,7 @@ namespace dkv {
 struct RegisterRules {
   SafetyRule persist_promises{};    // what is promised or accepted is on disk before it is answered
   SafetyRule tell_folders_apart{};  // a keeper counts only with the folder that the topology names
+  SafetyRule reserve_space{};       // F6: a keeper reserves disk space for its state to grow
   SafetyRule need_majority{};       // of the keepers, in each phase
   SafetyRule fresh_ballots{};       // a ballot is used once, over restarts too
   SafetyRule read_at_start{};       // R11: nobody is told anything before this process's own full round

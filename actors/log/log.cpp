@@ -16,6 +16,10 @@ constexpr std::uint64_t kLargeTurnBytes = std::uint64_t{64} << 10;
 // It grows again when this part of the last growth is left: on a full disk that takes the deletes that make
 // room.
 constexpr std::uint64_t kShareLeft = 4;
+// On a low disk, the tail that a log keeps consists of about this many segments. Their files grow in smaller
+// steps too, down to this size.
+constexpr std::uint64_t kTailSegments = 4;
+constexpr std::uint64_t kLeastStepBytes = std::uint64_t{16} << 10;
 
 /// Of one life of a file: segment numbers are used once.
 std::uint64_t life_salt(std::uint64_t salt, std::uint64_t number) {
@@ -455,15 +459,18 @@ Result<void> Log::append(const std::vector<FrameBytes>& frames, Position last) {
     parts.push_back(*frame);
     bytes += frame->size();
   }
-  const std::uint64_t ahead = zeros_.size() / kShareLeft;
+  const std::uint64_t size_before = segment.file->size();
+  const std::uint64_t ahead = step_bytes_ / kShareLeft;
   const bool grows = bytes < kLargeTurnBytes && segment.end + bytes + ahead > segment.file->size();
-  if (grows) parts.push_back(zeros_);
+  if (grows) parts.emplace_back(zeros_.data(), step_bytes_);
   auto written =
       grows ? segment.file->write(segment.end, parts) : segment.file->write_tail(segment.end, parts);
   if (!written && written.error().code == Errc::disk_full && grows) {
     parts.pop_back();
     written = segment.file->write(segment.end, parts);
   }
+  // A turn that does not fit must not take the last bytes from the other shards.
+  if (!written && written.error().code == Errc::disk_full) segment.file->shrink(size_before);
   if (!written) return written;
   if (auto synced = segment.file->sync(); !synced) return synced;
   note(segment, head_, segment.end);
@@ -491,11 +498,28 @@ Result<void> Log::leave_last_segment() {
   return begun || begun.error().code == Errc::disk_full ? Result<void>{} : begun.error();
 }
 
-Result<void> Log::trim(Seq upto, bool make_room) {
-  if (make_room && !segments_.empty() && segments_.back().end > kSegmentHeaderBytes && head_.seq <= upto) {
+Result<void> Log::trim(Seq upto, bool make_room, std::uint64_t tail_bytes) {
+  step_bytes_ = zeros_.size();
+  if (!make_room || segments_.empty()) return free_segments(upto, options_.retain_bytes, !make_room);
+  const std::uint64_t small_segment = tail_bytes / kTailSegments;
+  step_bytes_ = std::min<std::uint64_t>(step_bytes_, std::max(small_segment / kShareLeft, kLeastStepBytes));
+  const Segment& last = segments_.back();
+  last.file->shrink(last.end + step_bytes_);
+  if (last.end > kSegmentHeaderBytes + small_segment && (tail_bytes > 0 || head_.seq <= upto)) {
     if (auto left = leave_last_segment(); !left) return left;
   }
-  return free_segments(upto, make_room ? 0 : options_.retain_bytes, !make_room);
+  return free_segments(upto, std::min(whole_segment_bytes(upto, tail_bytes), options_.retain_bytes), false);
+}
+
+/// The size of the newest segments that end at or before `upto`, as many as fit into `most` bytes.
+std::uint64_t Log::whole_segment_bytes(Seq upto, std::uint64_t most) const {
+  std::uint64_t bytes = 0;
+  for (std::size_t next = segments_.size() - 1; next > 0; --next) {
+    if (segments_[next].header.prev.seq > upto) continue;
+    if (bytes + segments_[next - 1].end > most) break;
+    bytes += segments_[next - 1].end;
+  }
+  return bytes;
 }
 
 Result<void> Log::trim_idle(Seq upto, std::uint64_t retained) {

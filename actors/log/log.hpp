@@ -125,7 +125,8 @@ class Log {
   /// retain_bytes of such segments, and never the last segment. To `make_room` nothing is left for followers
   /// nor to be written over, and a last segment that nobody needs is replaced by an empty one. Errors:
   /// io_error; the log goes on.
-  Result<void> trim(Seq upto, bool make_room = false);
+  /// With `tail_bytes`, making room keeps the newest segments that fit into that size, and keeps them small.
+  Result<void> trim(Seq upto, bool make_room = false, std::uint64_t tail_bytes = 0);
   /// The same for a log without writes: it retains at most `retained` bytes, and keeps no spare files.
   Result<void> trim_idle(Seq upto, std::uint64_t retained);
   /// The size of its files. Spare files count as full segments.
@@ -194,6 +195,7 @@ class Log {
   Result<std::uint64_t> find_end(Segment& segment, Position at);
   Result<Segment> begin_segment(Position prev, SegmentBegins begins);
   Result<void> leave_last_segment();
+  std::uint64_t whole_segment_bytes(Seq upto, std::uint64_t most) const;
   Result<void> free_segments(Seq upto, std::uint64_t retained, bool keeps_spares);
   Result<void> free_segment(const Segment& segment, bool keeps_spares);
   Result<void> remove_spares(std::size_t kept);
@@ -242,6 +244,7 @@ class Log {
   std::unique_ptr<Disk> disk_;
   LogOptions options_;
   std::string zeros_;  // one such step
+  std::size_t step_bytes_ = zeros_.size();  // less while the disk is low
   std::vector<Segment> segments_;
   std::vector<std::string> spares_;  // files to be written over, as the next segments
   static constexpr std::size_t kFewestSpares = 2;

@@ -91,7 +91,9 @@ void LogActor::handle(TrimLog message, Effects& out) {
   const bool make_room = message.disk_is_full || retry_at_ != kNever;
   const Seq upto = make_room ? message.upto : std::min(message.upto, message.followed);
   const bool is_idle = message.is_idle && !make_room;
-  if (auto trimmed = is_idle ? log_.trim_idle(upto, UINT64_MAX) : log_.trim(upto, make_room); !trimmed) {
+  const std::uint64_t tail = retry_at_ == kNever ? message.tail_bytes : 0;
+  if (auto trimmed = is_idle ? log_.trim_idle(upto, UINT64_MAX) : log_.trim(upto, make_room, tail);
+      !trimmed) {
     out.log(LogLevel::warning, trimmed.error().message);
   }
   if (is_idle) idle_upto_ = upto;

@@ -95,7 +95,8 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
 // ---- life cycle
 
 void PrimaryActor::begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out) {
-  trim_log(false, out);  // a log without room for the next event must know what it may delete
+  // A log without room for the next event must know what it may delete.
+  trim_log(state_.copy.disk_is_tight(), out);
   if (epoch <= state_.head.epoch) {
     return fail("the data folder has reached epoch " + std::to_string(state_.head.epoch.value) +
                     ", but the keepers assigned epoch " + std::to_string(epoch.value) +
@@ -200,11 +201,13 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     state_.copy.store().end_batch();
   } else {
     const bool was_frozen = state_.copy.is_frozen();
+    state_.copy.disk().set_uncommitted(commits_.in_flight_bytes());
+    state_.copy.note_low_replicas(replicas_.low_replicas());
     state_.copy.end_turn(commits_.commit(), now, out);
     // A checkpoint must end where a frame ends.
     if (is_leading() && !was_frozen && state_.copy.is_frozen()) commits_.flush(now, out);
-    if (is_serving() && state_.copy.settle_if_idle(now, out))
-      trim_log(state_.copy.disk_is_tight(), out, true);
+    if (is_serving() && state_.copy.settle_if_idle(now, out)) trim_log(state_.copy.disk_is_low(), out, true);
+    if (is_leading() && state_.copy.take_trim_due(now)) trim_log(true, out);
   }
 }
 
@@ -468,7 +471,7 @@ void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effec
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {
   state_.copy.handle(message, out);
   backups_.on_checkpoint(message.applied.seq);
-  trim_log(state_.copy.disk_is_tight(), out);
+  trim_log(state_.copy.disk_is_low(), out);
 }
 
 void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint now, Effects& out) {
@@ -484,7 +487,8 @@ void PrimaryActor::trim_log(bool disk_is_full, Effects& out, bool is_idle) {
   const bool keeps_all = state_.copy.health().is_damaged() && !state_.shard->replicas.empty();
   const Seq followed =
       keeps_all ? Seq{} : std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
-  out.send(state_.log_address(), TrimLog{upto, disk_is_full, followed, is_idle});
+  out.send(state_.log_address(),
+           TrimLog{upto, disk_is_full, followed, is_idle, state_.copy.disk().log_tail_bytes()});
 }
 
 // ---- peers
@@ -495,6 +499,7 @@ void PrimaryActor::handle(peer::ReplicaAck& message, const Address& from, TimePo
 
 void PrimaryActor::handle(peer::ReplicaRoom& message, const Address& from, TimePoint now, Effects&) {
   replicas_.on_room_report(from.node, message.bytes, now);
+  state_.copy.disk().ledger().note_report(from.node, message.headroom, now);
 }
 
 void PrimaryActor::handle(peer::PullRequest& message, const Address& from, TimePoint, Effects& out) {
@@ -621,9 +626,13 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
   }
   auto refusal = commits_.backpressure();
   if (!refusal) refusal = state_.copy.no_room_to_add();
-  if (refusal && (refusal->code == Errc::disk_full || refusal->code == Errc::corrupt))
-    return not_ready("read_only", refusal->message);
-  status.ready = true;
+  // A full shard stays ready: clients must reach it to read, and to delete.
+  status.ready = !refusal || refusal->code != Errc::corrupt;
+  if (refusal && (refusal->code == Errc::disk_full || refusal->code == Errc::corrupt)) {
+    compat::set_state(status, compat::State::read_only);
+    if (status.problem.empty()) status.problem = refusal->message;
+    return;
+  }
   if (!state_.lacks_copies()) return;
   compat::set_state(status, compat::State::too_few_copies);
   if (!status.problem.empty()) status.problem += "; ";

@@ -70,6 +70,19 @@ std::uint64_t ReplicaTracker::least_room_in_sync() const {
   return least;
 }
 
+std::vector<LowReplica> ReplicaTracker::low_replicas() const {
+  std::vector<LowReplica> low;
+  for (const NodeId node : state_.shard->in_sync) {
+    if (room_of(node) == UINT64_MAX) continue;
+    std::vector<NodeId> primaries;
+    for (const ShardInfo& shard : state_.topology->shards) {
+      if (is_member(shard, node) && !contains(primaries, shard.primary)) primaries.push_back(shard.primary);
+    }
+    low.push_back({node, state_.topology->find_node(node)->name, primaries.size()});
+  }
+  return low;
+}
+
 std::vector<ReplicaStatus> ReplicaTracker::status(TimePoint now) const {
   std::vector<ReplicaStatus> replicas;
   for (const NodeId node : state_.shard->replicas) {

@@ -40,6 +40,8 @@ class ReplicaTracker {
   NodeId replica_without_room(std::uint64_t bytes) const;
   /// As the replicas report it. UINT64_MAX if none is short of room.
   std::uint64_t least_room_in_sync() const;
+  /// The in-sync replicas that have recently reported their room.
+  std::vector<LowReplica> low_replicas() const;
   /// One entry for each replica in the topology.
   std::vector<ReplicaStatus> status(TimePoint now) const;
 

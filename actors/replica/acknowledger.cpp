@@ -1,6 +1,7 @@
 #include "actors/replica/acknowledger.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 namespace dkv {
@@ -8,9 +9,16 @@ namespace dkv {
 namespace {
 constexpr Duration kAckInterval = 100ms;
 constexpr Duration kRepeatedAckInterval = 400ms;
-// Room for moved records is reported below this limit, in steps, so that few turns send a report.
-constexpr std::uint64_t kAmpleRoomBytes = std::uint64_t{128} << 20;
+// Room is reported below these limits, in steps, so that few turns send a report. A disk must have room for
+// the writes in flight of many shards.
+constexpr std::uint64_t kAmpleMemoryBytes = std::uint64_t{128} << 20;
+constexpr std::uint64_t kAmpleDiskBytes = std::uint64_t{1} << 30;
 constexpr std::uint64_t kRoomStepBytes = std::uint64_t{256} << 10;
+
+/// Rounds down to five significant bits.
+std::uint64_t coarse_room(std::uint64_t bytes) {
+  return bytes - bytes % std::max<std::uint64_t>(1, std::bit_floor(bytes) / 16);
+}
 }  // namespace
 
 TimePoint Acknowledger::wake_at() const {
@@ -18,6 +26,7 @@ TimePoint Acknowledger::wake_at() const {
 }
 
 void Acknowledger::tick(Epoch aligned, TimePoint now, Effects& out) {
+  if (aligned > last_.epoch && is_wanted_) repeats_room_at_ = now;  // a new primary knows it before it serves
   report_room(now, out);
   if (!std::exchange(is_wanted_, false) && now < wake_at()) return;
   sent_at_ = now;
@@ -30,16 +39,23 @@ void Acknowledger::tick(Epoch aligned, TimePoint now, Effects& out) {
   out.send(state_.primary, ack);
 }
 
-/// Lets the primary pause a migration before it fills this disk.
+/// Lets the primary refuse writes, and pause a migration, before they fill this disk.
 void Acknowledger::report_room(TimePoint now, Effects& out) {
   std::uint64_t room = state_.copy.room_for_moves();
-  if (room >= kAmpleRoomBytes) return;
+  if (room >= (state_.is_volatile() ? kAmpleMemoryBytes : kAmpleDiskBytes) && !state_.copy.disk_is_tight())
+    return;
   room -= std::min<std::uint64_t>(room, log_.unapplied_bytes());
-  room -= room % kRoomStepBytes;
-  if (room == reported_room_ && now < repeats_room_at_) return;
-  reported_room_ = room;
+  peer::ReplicaRoom report{state_.self.shard, coarse_room(room - room % kRoomStepBytes)};
+  if (!state_.is_volatile()) {
+    const peer::Headroom left = state_.copy.disk().headroom();
+    report.headroom = {coarse_room(left.now), coarse_room(left.later)};
+  }
+  if (report == std::exchange(reported_room_, report) && now < repeats_room_at_) return;
   repeats_room_at_ = now + kRepeatedAckInterval;
-  out.send(state_.primary, peer::ReplicaRoom{state_.self.shard, room});
+  out.send(state_.primary, report);
+  // An older primary gets only this form.
+  if (!state_.is_volatile() && !state_.topology->resilience)
+    out.send(state_.primary, peer::ReplicaRoom{report.shard, report.bytes});
 }
 
 }  // namespace dkv

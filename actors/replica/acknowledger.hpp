@@ -28,7 +28,7 @@ class Acknowledger {
   peer::ReplicaAck last_;
   bool is_repeated_ = false;  // last_ equals the one before
   TimePoint sent_at_{};
-  std::uint64_t reported_room_ = 0;
+  peer::ReplicaRoom reported_room_;
   TimePoint repeats_room_at_{};
 };
 

@@ -2,6 +2,8 @@
 // events would grow or shrink the replica. It writes nothing.
 #pragma once
 
+#include <algorithm>
+#include <optional>
 #include <unordered_map>
 
 #include "actors/store/shard_copy.hpp"
@@ -21,6 +23,12 @@ class Backlog {
   void take(const peer::PullReply& reply, ShardCopy& copy, TimePoint now);
   /// All committed events are counted, and they free enough that a snapshot fits where the replica is now.
   bool shrinks_copy() const;
+  /// What the events up to last() add to the replica, or 0. Nothing until all committed events are counted.
+  std::optional<std::uint64_t> growth() const {
+    if (!is_complete_) return std::nullopt;
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(growth_bytes_, 0));
+  }
+  Seq last() const { return read_upto_.seq; }
 
  private:
   void count(const Event& event, ShardCopy& copy);

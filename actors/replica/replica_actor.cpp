@@ -335,7 +335,7 @@ bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows =
       state_.is_following() || state_.phase == ReplicaPhase::cutting || state_.phase == ReplicaPhase::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
-  if (follows && state_.copy.disk_is_tight() && !reached_head_ && !state_.is_in_sync()) return false;
+  if (follows && state_.copy.disk_is_low() && !reached_head_ && !state_.is_in_sync()) return false;
   return follows && !state_.snapshot.active() && !space_.is_log_paused() && !state_.copy.is_full_for_good() &&
          log_.is_moving(now);
 }
@@ -343,6 +343,7 @@ bool ReplicaActor::makes_progress(TimePoint now) const {
 void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   space_.tick(state_.is_following() && is_aligned(), now, out);
   log_.end_turn(now);
+  state_.copy.disk().set_unapplied(log_.unapplied_bytes());
   if (may_ask_primary()) {
     if (now >= puller_.due_at() && may_pull()) puller_.send(log_.head(), now, out);
     acknowledger_.tick(is_aligned() ? aligned_epoch_ : Epoch{}, now, out);
@@ -356,11 +357,10 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   state_.copy.end_turn(log_.commit(), now, out,
                        completes_copy || space_.is_log_paused() || space_.is_snapshot_paused());
   if (state_.phase == ReplicaPhase::opening) continue_recovery(out);
-  if (state_.is_following() && !state_.snapshot.active() && state_.copy.settle_if_idle(now, out)) {
-    out.send(state_.log_address(), TrimLog{.upto = state_.copy.store_applied().seq,
-                                           .disk_is_full = state_.copy.disk_is_tight(),
-                                           .is_idle = true});
-  }
+  if (state_.is_following() && !state_.snapshot.active() && state_.copy.settle_if_idle(now, out))
+    out.send(state_.log_address(), state_.copy.log_trim(true));
+  if (state_.is_following() && state_.copy.take_trim_due(now))
+    out.send(state_.log_address(), state_.copy.log_trim());
 }
 
 // ---- a copy from the primary
@@ -447,14 +447,14 @@ void ReplicaActor::handle(CheckpointWritten message, TimePoint, Effects& out) {
   state_.copy.handle(message, out);
   if (state_.phase == ReplicaPhase::resetting) return;
   if (state_.snapshot.checkpointed(message.applied)) say_copied(out);
-  out.send(state_.log_address(), TrimLog{message.applied.seq, state_.copy.disk_is_tight()});
+  out.send(state_.log_address(), state_.copy.log_trim());
 }
 
 void ReplicaActor::handle(CheckpointFailed message, TimePoint now, Effects& out) {
   state_.copy.handle(message, now);
   if (state_.copy.store_has_failed()) return stop(state_.copy.problem(), out);
   if (!state_.copy.disk_is_full()) return;
-  out.send(state_.log_address(), TrimLog{state_.copy.store_applied().seq, true});
+  out.send(state_.log_address(), state_.copy.log_trim());
 }
 
 // ---- status

@@ -34,7 +34,9 @@ bool SpaceGuard::fits_free_pages(std::size_t bytes) const {
 /// Without room, the log holds one batch at a time.
 bool SpaceGuard::events_fit(std::size_t bytes) const {
   if (state_.copy.room_for_moves() > log_.unapplied_bytes() + bytes || state_.is_in_sync()) return true;
-  return is_checkpointed() && (bytes == 0 || fits_free_pages(bytes));
+  if (!is_checkpointed()) return false;
+  return bytes == 0 || fits_free_pages(bytes) ||
+         (log_.head().seq < uses_reserve_upto_ && state_.copy.disk().fits_reserve(2 * bytes));
 }
 
 /// Asks the store each time: chunks arrive faster than the copy checks its room.
@@ -83,6 +85,13 @@ bool SpaceGuard::awaits(const peer::PullReply& reply) const {
 
 bool SpaceGuard::read_ahead(const peer::PullReply& reply, TimePoint now) {
   backlog_->take(reply, state_.copy, now);
+  const auto growth = backlog_->growth();
+  if (growth && log_pause_ && !state_.is_volatile() &&
+      state_.copy.disk().fits_reserve(std::max<std::uint64_t>(*growth, log_pause_->bytes) +
+                                      log_pause_->bytes)) {
+    uses_reserve_upto_ = backlog_->last();
+    return false;
+  }
   // Those events were committed without this replica, so no commit depends on what it gives up.
   return backlog_->shrinks_copy() && (is_checkpointed() || state_.copy.disk_is_full());
 }

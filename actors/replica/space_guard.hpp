@@ -51,6 +51,7 @@ class SpaceGuard {
   std::optional<Pause> log_pause_;
   std::optional<Pause> chunk_pause_;
   std::optional<Backlog> backlog_;  // during a log pause
+  Seq uses_reserve_upto_;           // F5: the events up to here are known to fit into the reserve
 };
 
 }  // namespace dkv

@@ -25,6 +25,10 @@ class File {
   virtual Result<void> write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) {
     return write(offset, parts);
   }
+  /// Tries to allocate disk space for the first `bytes`, without changing size().
+  virtual void reserve(std::uint64_t /*bytes*/) {}
+  /// Tries to free what follows the first `bytes`. It may be back after a crash.
+  virtual void shrink(std::uint64_t /*bytes*/) {}
   /// After success everything written is durable (fdatasync). After an error nothing may be assumed.
   virtual Result<void> sync() = 0;
   /// Up to `count` bytes from `offset`; fewer only at the end of the file.

@@ -189,6 +189,7 @@ struct TrimLog {
   bool disk_is_full = false;
   Seq followed{UINT64_MAX};
   bool is_idle = false;  // the shard has had no writes for a while
+  std::uint64_t tail_bytes = 0;  // up to this much stays even if the disk is full
 };
 
 /// member -> log: frames after `from`, for a replica that pulls, or for a watcher.

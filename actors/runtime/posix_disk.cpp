@@ -49,6 +49,12 @@ class PosixFile final : public File {
   std::uint64_t size() const override { return size_; }
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
   Result<void> write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
+  void reserve(std::uint64_t bytes) override {
+    ::fallocate(descriptor_.get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes));
+  }
+  void shrink(std::uint64_t bytes) override {
+    if (bytes < size_ && ::ftruncate(descriptor_.get(), static_cast<off_t>(bytes)) == 0) size_ = bytes;
+  }
   Result<void> sync() override;
   Result<std::string> read(std::uint64_t offset, std::size_t count) const override;
 

@@ -17,6 +17,8 @@ class TimedFile final : public File {
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override {
     return file_->write(offset, parts);
   }
+  void reserve(std::uint64_t bytes) override { file_->reserve(bytes); }
+  void shrink(std::uint64_t bytes) override { file_->shrink(bytes); }
   /// It may wait for the disk, so it counts towards the sync that follows.
   Result<void> write_tail(std::uint64_t offset, const std::vector<std::string_view>& parts) override {
     const TimePoint began = runtime::boot_now();

@@ -1,12 +1,12 @@
 dkv_library(dkv_store
   SOURCES shard_copy.cpp expiry_scan.cpp prefetcher.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
-          reader_actor.cpp read_set.cpp shard_copy_memory.cpp
+          reader_actor.cpp read_set.cpp shard_copy_memory.cpp shard_copy_disk.cpp disk_budget.cpp
           reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp
           checkpoint/checkpoint_actor.cpp checkpoint/compactor.cpp checkpoint/scrubber.cpp
           lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/map.cpp lmdb/pages.cpp lmdb/prefetch.cpp lmdb/store_format.cpp
           lmdb/store_check.cpp lmdb/page_cache.cpp lmdb/scan_window.cpp lmdb/scan_guard.cpp lmdb/write_loader.cpp
-          lmdb/trees.cpp lmdb/live_bytes.cpp lmdb/rewrite.cpp lmdb/space.cpp lmdb/outcomes.cpp lmdb/layout.cpp
+          lmdb/trees.cpp lmdb/free_pages.cpp lmdb/live_bytes.cpp lmdb/rewrite.cpp lmdb/space.cpp lmdb/outcomes.cpp lmdb/layout.cpp
           lmdb/tree_checker.cpp lmdb/tree_path.cpp lmdb/lookup_guard.cpp lmdb/write_guard.cpp
           lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/scrub.cpp
   LINKS dkv_messages dkv_topology dkv_clock

@@ -29,6 +29,8 @@ class ExpiryIndex {
   }
   /// The active memtable has been frozen.
   void freeze() { frozen_ = std::exchange(active_, {}); }
+  /// The frozen memtable is the active one again. Add the records of the other.
+  void unfreeze() { active_ = std::exchange(frozen_, {}); }
   /// The frozen memtable is in the store now. `first_outcome_ms` is as in its OutcomeExpiry.
   void on_checkpoint(std::uint64_t first_outcome_ms) {
     note_stored_outcome(first_outcome_ms);

@@ -126,6 +126,8 @@ class Memtable {
   }
   /// What is left to sort is sorted. Cursors pass over what is set from then on.
   void seal();
+  /// Undoes seal(). Requires that nothing was set since.
+  void unseal() { is_sealed_ = false; }
 
   /// nullptr when the key is not in here; a removed record is. Valid until the next set().
   const Record* find(const HashedKey& key) const;

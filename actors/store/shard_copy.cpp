@@ -15,12 +15,8 @@ namespace {
 constexpr Duration kCheckpointRetry = 1s;
 // Damage rarely goes away, and each attempt may write much before it fails.
 constexpr Duration kDamagedCheckpointRetry = 1h;
-// How soon it is seen that others have taken or made room on the disk, or that the log has.
+// How soon a log has been trimmed, and a failed read of reserved records is repeated.
 constexpr Duration kLookInterval = 100ms;
-// Of the room that is left, what may be taken before it is looked at again.
-constexpr std::uint64_t kLookShare = 16;
-// With less room than this a move pauses. The rest is for the shard's own clients.
-constexpr std::uint64_t kLeastRoomForMoves = std::uint64_t{4} << 20;
 // Of the room beside a frozen memtable: up to this share, writers may take as much as time has passed.
 constexpr double kInStep = 3.0 / 4;
 // A frame's share of one event: lengths, types, numbers.
@@ -63,6 +59,7 @@ const Error& ShardCopy::noted(const Error& error) const {
 void ShardCopy::grow() {
   const std::uint64_t pages = store_->shared_pages();
   prefetcher_.set_store_bytes(pages);
+  shared_page_bytes_ = pages;
   const std::uint64_t wanted = 1 + pages / std::max<std::size_t>(1, options_.freeze_bytes);
   growth_ = std::clamp<std::uint64_t>(wanted, 1, options_.most_growth);
 }
@@ -204,6 +201,7 @@ void ShardCopy::apply(const Event& event, Position position) {
   last_ = position;
   const std::uint64_t bytes = event.key.size() + event.value.size() + kEventOverheadBytes;
   log_bytes_ += bytes;
+  if (disk_.add_event(bytes)) disk_.raise_claim(store_growth() + bytes);
   const bool may_free_space = event.type == EventType::remove && !is_reserved(event.key);
   has_removals_ = has_removals_ || may_free_space;
   idle_.note_write(may_free_space ? kDeletedBytesGuess : bytes);
@@ -368,6 +366,8 @@ std::size_t ShardCopy::unwritten_bytes() const {
 }
 
 bool ShardCopy::full() const {
+  // F4: only deletes can end this state, so they get memory of their own.
+  if (is_stuck_for_room()) return unwritten_bytes() / 2 >= max_bytes() + kMaxRequestBytes;
   // A checkpoint that takes long must not let overwrites, which take no memory, make recovery long.
   if (frozen_ && log_bytes_ >= options_.freeze_log_bytes) return true;
   return unwritten_bytes() >= max_bytes();
@@ -399,6 +399,7 @@ void ShardCopy::drop(Effects& out) {
   store_->end_batch();
   frozen_at_ = kNever;
   dropped_ = true;
+  failures_for_room_ = 0;
   writing_ = false;
   retry_at_ = kNever;
   log_bytes_ = 0;
@@ -419,40 +420,6 @@ void ShardCopy::restart(Position at) {
   failure_.message.clear();
 }
 
-/// Full is a disk that has no room when all is in the store, and the log has given back what it can: what is
-/// in memory is in the log too, and goes from there.
-void ShardCopy::look_for_room(TimePoint now) {
-  if (options_.is_volatile) {
-    room_ = store_->room();
-    has_just_checkpointed_ = now < log_is_trimmed_at_;
-    return;
-  }
-  if (now < looks_at_ && unwritten_bytes() < looks_from_) return;
-  room_ = store_->room();
-  looks_at_ = now + kLookInterval;
-  looks_from_ = unwritten_bytes() + room_ / kLookShare;
-  if (!is_short_of_room()) {
-    found_no_room_ = false;
-  } else if (last_ <= store_applied_ && now >= log_is_trimmed_at_) {
-    found_no_room_ = true;
-  }
-}
-
-std::optional<Error> ShardCopy::no_room_to_add(std::size_t bytes) const {
-  if (auto error = no_memory_to_add(bytes)) return error;
-  if (options_.is_volatile || !is_short_of_room()) return std::nullopt;
-  if (disk_is_full())
-    return Error{Errc::disk_full, "the disk is full: only deletes are accepted until space is freed"};
-  return Error{Errc::overloaded, "the disk is nearly full, and space is being reclaimed; retry shortly"};
-}
-
-/// A record needs room in both the log and the store. At half of the room end_turn() starts a checkpoint,
-/// which shows what is really left.
-std::uint64_t ShardCopy::room_for_moves() const {
-  if (room_ < kLeastRoomForMoves || unwritten_bytes() >= room_ / 2) return 0;
-  return (room_ - unwritten_bytes()) / 2;
-}
-
 void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_please) {
   store_->end_batch();
   prefetcher_.end_turn(out);
@@ -461,16 +428,18 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     checkpoint_per_byte_ = (now - frozen_at_) / std::max(1.0, static_cast<double>(cache_.bytes()));
     frozen_at_ = kNever;
     log_is_trimmed_at_ = now + kLookInterval;
-    looks_at_ = now;
     // Large values have taken it past the copy's share, so it cannot stay as a cache.
     if (cache_.bytes() > share().unwritten.bytes()) cache_.clear(out);
   }
   measures().memory_bytes.set(unwritten_bytes());
   measures().leases.set(leases().leases());
   measures().attached_keys.set(leases().markers());
-  if (!knows_moves() && now >= looks_at_ && !health().is_damaged()) load_summary();
-  if (!transactions() && now >= looks_at_ && !health().is_damaged()) load_transactions();
-  if (leases().error() && now >= looks_at_ && !health().is_damaged()) load_leases();
+  if (now >= reloads_at_ && !health().is_damaged()) {
+    reloads_at_ = now + kLookInterval;
+    if (!knows_moves()) load_summary();
+    if (!transactions()) load_transactions();
+    if (leases().error()) load_leases();
+  }
   look_for_room(now);
   if (store_applied_.seq < std::exchange(requested_upto_, {})) now_please = true;
   // Deletes free a volatile store's memory only at a checkpoint, which is cheap.
@@ -480,7 +449,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   const bool time_to_freeze =
       active_bytes() >= freeze_bytes() || log_bytes_ >= options_.freeze_log_bytes ||
       active_->outcomes().horizons >= kMaxHorizons ||
-      ((now_please || idle_.is_due() || idle_.is_overdue(now) || unwritten_bytes() >= room_ / 2) &&
+      ((now_please || idle_.is_due() || idle_.is_overdue(now) || needs_checkpoint_for_room(now)) &&
        last_ > store_applied_);
   if (!frozen_ && time_to_freeze) {
     // What has been read may have taken the room that two memtables need now.
@@ -494,9 +463,13 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
     frozen_at_ = now;
     active_ = std::make_unique<Memtable>(spare_);
     expiries_.freeze();
-    log_bytes_ = 0;
+    disk_.on_freeze(log_bytes_, now);
+    frozen_log_bytes_ = std::exchange(log_bytes_, 0);
+    retry_at_ = kNever;
   }
   if (frozen_ && !writing_ && commit >= frozen_last_.seq && (retry_at_ == kNever || now >= retry_at_)) {
+    if (retry_at_ != kNever && is_stuck_for_room() && has_removals_ && disk_.rules().deletes_first)
+      return merge_memtables(out);
     writing_ = true;
     if (retry_at_ != kNever) frozen_at_ = now;
     retry_at_ = kNever;
@@ -510,6 +483,8 @@ void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   writing_ = false;
   failure_ = {Errc::ok, {}};
   failures_ = 0;
+  failures_for_room_ = 0;
+  disk_.on_checkpoint();
   store_applied_ = message.applied;
   // A snapshot from before the checkpoint must not answer for what only the frozen memtable had.
   store_->end_batch();
@@ -523,6 +498,7 @@ void ShardCopy::handle(const CheckpointFailed& message, TimePoint now) {
   measures().checkpoints_failed.add();
   writing_ = false;
   failure_ = noted(message.error);
+  failures_for_room_ = failure_.code == Errc::disk_full ? failures_for_room_ + 1 : 0;
   const bool is_damaged = failure_.code == Errc::corrupt;
   failures_ = failure_.code == Errc::disk_full || is_damaged ? 0
               : failure_.code == Errc::unavailable           ? kMostFailures

@@ -15,6 +15,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/copy_health.hpp"
+#include "actors/store/disk_budget.hpp"
 #include "actors/store/expiry_index.hpp"
 #include "actors/store/idle_timer.hpp"
 #include "actors/store/memory_share.hpp"
@@ -41,6 +42,7 @@ struct CopyOptions {
   std::uint64_t most_growth = 1;
   /// Caps these sizes, and those of the member's queues.
   std::shared_ptr<MemoryShare> share = std::make_shared<MemoryShare>();
+  std::shared_ptr<DiskLedger> ledger = std::make_shared<DiskLedger>();
   /// After this long without writes the copy checkpoints and releases memory. Zero: never.
   Duration idle_after{};
   /// By which records expire.
@@ -58,11 +60,19 @@ struct CopyOptions {
   SafetyRule exact_release{};         // R27: a release drops only the outcomes that it names
   SafetyRule checkpoints_outcomes{};  // R27: a checkpoint includes the held outcomes
   SafetyRule exports_outcomes{};      // R27: so do snapshots and migrations
+  DiskRules disk_rules{};
 };
 
 /// A user record as the layers above the store see it.
 struct TypedRecord : StoredRecord {
   std::shared_ptr<const std::string> content_type;  ///< nullptr if it has none
+};
+
+/// An in-sync replica that reports its disk space.
+struct LowReplica {
+  NodeId node;
+  std::string name;
+  std::size_t primary_nodes = 1;  // that write to its disk
 };
 
 class ShardCopy {
@@ -175,13 +185,26 @@ class ShardCopy {
   /// For a volatile primary: the least room_for_moves() among its in-sync replicas, which take all that it
   /// sends.
   void note_replica_room(std::uint64_t bytes) { replica_room_ = bytes; }
+  /// For a durable primary. Their reports are in the ledger.
+  void note_low_replicas(std::vector<LowReplica> replicas) { low_replicas_ = std::move(replicas); }
+  DiskBudget& disk() { return disk_; }
+  const DiskBudget& disk() const { return disk_; }
   /// How many bytes of records from another shard may be added now. It reaches 0 before clients' writes are
   /// refused.
   std::uint64_t room_for_moves() const;
   /// The disk does not take what memory may: the log is to give back what it can.
-  bool disk_is_tight() const { return room_ < options_.max_bytes * growth_; }
-  /// The last checkpoint failed because the disk is full, or left it short of room.
-  bool disk_is_full() const { return failure_.code == Errc::disk_full || found_no_room_; }
+  bool disk_is_low() const {
+    return room_ < std::max(options_.max_bytes * growth_, options_.is_volatile ? 0 : kScarceRoomBytes);
+  }
+  /// This copy's own disk has no room for growth, and checkpoints will not make any. As of the last turn.
+  /// Never true of a volatile copy.
+  bool disk_is_tight() const { return disk_.is_full(); }
+  /// That, or the last checkpoint has failed for lack of space.
+  bool disk_is_full() const { return failure_.code == Errc::disk_full || disk_is_tight(); }
+  /// True at intervals while the disk is low, also if the shard is idle. Then trim the log.
+  bool take_trim_due(TimePoint now);
+  /// What the log may delete, as far as this copy is concerned.
+  TrimLog log_trim(bool is_idle = false) const;
   /// Empty, or why checkpoints fail.
   const std::string& problem() const { return failure_.message; }
   /// Checkpoints fail again and again, not for want of room, or the store cannot even be read any more.
@@ -241,8 +264,14 @@ class ShardCopy {
   void charge_overdraft();
   std::optional<Error> no_memory_to_add(std::size_t bytes) const;
 
+  // In shard_copy_disk.cpp.
+  std::uint64_t store_growth() const;
   void look_for_room(TimePoint now);
-  bool is_short_of_room() const { return unwritten_bytes() >= room_; }
+  std::optional<Error> no_room_on_replicas(std::size_t bytes) const;
+  bool needs_checkpoint_for_room(TimePoint now) const;
+  void merge_memtables(Effects& out);
+  bool is_stuck_for_room() const { return failures_for_room_ > 0 && disk_is_tight(); }
+
   double room_taken() const;
   std::size_t cache_limit() const;
 
@@ -250,12 +279,16 @@ class ShardCopy {
   std::shared_ptr<Store> store_;
   CopyOptions options_;
   std::uint64_t growth_ = 1;
+  std::uint64_t shared_page_bytes_ = 0;
+  DiskBudget disk_{*store_, options_.is_volatile ? std::make_shared<DiskLedger>() : options_.ledger,
+                   options_.disk_rules};
+  std::vector<LowReplica> low_replicas_;
   IdleTimer idle_{options_.idle_after};
   bool is_cache_unused_ = false;                           // in the period that made the shard idle
   std::size_t memtable_share_ = share().memtable.bytes();  // at the last turn
   MemoryCharge overdraft_{share().overdraft};
   std::shared_ptr<SpareMemory> spare_;
-  std::unique_ptr<Memtable> active_;
+  std::shared_ptr<Memtable> active_;
   std::shared_ptr<Memtable> frozen_;
   HeldOutcomes held_;  // newer than active_
   RecordCache cache_{checkpoint_};
@@ -270,20 +303,21 @@ class ShardCopy {
   bool dropped_ = false;
   TimePoint retry_at_ = kNever;  // after a failure
   std::uint64_t log_bytes_ = 0;  // since the last freeze
+  std::uint64_t frozen_log_bytes_ = 0;
   Position store_applied_;
   Position store_reached_;
   Position last_;
   ReservedSummary reserved_;
   Error failure_{Errc::ok, {}};  // of the last checkpoint
   int failures_ = 0;             // in a row
-  bool found_no_room_ = false;
+  int failures_for_room_ = 0;    // likewise
   bool has_removals_ = false;           // in active_
   bool has_just_checkpointed_ = false;  // the log may not have been trimmed yet
   std::uint64_t replica_room_ = UINT64_MAX;
-  std::uint64_t room_ = UINT64_MAX;  // as the store said last
+  std::uint64_t room_ = UINT64_MAX;  // without the claims of other copies
   TimePoint log_is_trimmed_at_{};    // after a checkpoint: by then
-  TimePoint looks_at_{};             // for it again, at the latest, ...
-  std::uint64_t looks_from_ = 0;     // ... or with so much in memory
+  TimePoint trims_at_{};
+  TimePoint reloads_at_{};  // the reserved records that could not be read
 };
 
 }  // namespace dkv

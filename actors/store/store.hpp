@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "actors/runtime/import.hpp"
+#include "actors/store/disk_level.hpp"
 #include "actors/store/memtable.hpp"
 #include "actors/store/uncached.hpp"
 #include "messages/ids.hpp"
@@ -116,7 +117,7 @@ class Store {
   /// was when the store was opened or last written; any thread, but not while the writer is at work.
   virtual Position reached() const = 0;
   /// Writes all of a memtable, and at its end `applied`; durable on return. The writer's thread only. A
-  /// failure (disk_full, io_error, corrupt) or a crash may leave some of its records written, in key order, and
+  /// failure (disk_full, io_error, corrupt) or a crash may leave some of its records written, and
   /// `applied` as it was: whoever reads has them all in a memtable above, or in the log, which is replayed
   /// from `applied` on. After `unavailable` nothing can be read either: the store could not be opened again
   /// after an error.
@@ -129,7 +130,9 @@ class Store {
   /// How much can be written, about, until the disk is so full that only removals should be taken: what is
   /// left is for them, and for the checkpoint that makes room of them. The reader's thread.
   virtual std::uint64_t room() const { return UINT64_MAX; }
-  /// Free space inside the store, which is used before the store grows. May be 0 while the disk has room.
+  /// room(), and what lies below it. The reader's thread.
+  virtual DiskLevel disk_level() const { return {room(), room()}; }
+  /// What deleted records took, as far as the store can fill it again. May be 0 while the disk has room.
   virtual std::uint64_t reusable_bytes() const { return 0; }
 
   /// How many there are, about; 0 where that is not known. The reader's thread.

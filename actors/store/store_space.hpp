@@ -33,6 +33,9 @@ class StoreSpace {
   /// How much the running compaction has written. Any thread.
   virtual std::uint64_t compacted_bytes() const = 0;
 
+  /// If room is scarce, returns the free pages to the file system. Cheap if there is nothing to do.
+  virtual void release_free_pages() {}
+
   /// Frees the memory that is kept for large writes. Does nothing during a compaction, which frees it too.
   virtual void release_memory() = 0;
 };

@@ -181,7 +181,7 @@ bool ClusterView::takes_writes(ShardId shard) const {
   const NodeInfo* server = server_of(shard);
   if (server == nullptr) return false;
   const MemberStatus& primary = *member(server->id, shard);
-  return primary.ready && !compat::lacks_copies(primary);
+  return primary.ready && !is_read_only(primary) && !compat::lacks_copies(primary);
 }
 
 std::size_t ClusterView::slots_of(ShardId shard) const {

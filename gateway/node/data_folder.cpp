@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/ballast.hpp"
 #include "gateway/node/small_file.hpp"
 
 namespace dkv {
@@ -213,6 +214,7 @@ Result<DataFolder> DataFolder::take(const std::string& wanted_path, const std::s
   DataFolder folder(path, *locked);
   if (auto claimed = folder.claim(node, cluster_id); !claimed) return claimed.error();
   folder.count_start();
+  folder.tend_ballast();
   return folder;
 }
 
@@ -226,6 +228,8 @@ void DataFolder::count_start() {
 }
 
 void DataFolder::forget_crashes() { (void)write_small_file(path_ + "/" + kStartsFile, "0\n"); }
+
+void DataFolder::tend_ballast() { adjust_ballast(lock_.get()); }
 
 Result<void> DataFolder::claim(const std::string& node, std::uint64_t cluster_id) {
   const auto identity = read_identity(path_);

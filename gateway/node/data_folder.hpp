@@ -65,6 +65,8 @@ class DataFolder {
   std::uint64_t crashes() const { return crashes_; }
   /// This process has lasted, or ends cleanly: the next one counts from nothing.
   void forget_crashes();
+  /// Keeps the ballast (ballast.hpp) in the lock file. Every start truncates that file, and so finds space.
+  void tend_ballast();
 
   /// The folder of a shard's log, and in it that of its store; made durably if missing. Its incarnation is
   /// made with it: a copy that was wiped is a new member of its shard. Errors: also corrupt.

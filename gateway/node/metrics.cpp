@@ -213,6 +213,8 @@ void add_members(const NodeStatus& status, Page& page) {
   };
   family("distrikv_copy_ready", "1 if the shard is ready on this node.",
          [](const auto& one) { return one.ready ? 1U : 0U; });
+  family("distrikv_copy_read_only", "1 if this primary refuses new data, usually because a disk is full.",
+         [](const auto& one) { return compat::state_of(one) == compat::State::read_only ? 1U : 0U; });
   family("distrikv_copy_primary", "1 if this node is the shard's primary.",
          [](const auto& one) { return one.primary ? 1U : 0U; });
   family("distrikv_copy_leased", "1 if this node is the primary and may acknowledge writes.",

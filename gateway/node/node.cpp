@@ -208,6 +208,7 @@ class RunningNode final : public Node {
       discovered_ = {};
       return State::moved;
     }
+    data_.tend_ballast();
     clocks_.keep();
     memory_.tend();
     repairs_.tend(std::chrono::system_clock::now());

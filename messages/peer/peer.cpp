@@ -92,7 +92,12 @@ void list_fields(auto& io, Is<SlotsReply> auto& m) {
      at_most(m.next_key, kMaxKeyBytes), at_most(m.time_ms, kMaxTimeMs), m.held, m.last, m.records,
      at_most(m.events, kMaxMessageBytes));
 }
-void list_fields(auto& io, Is<ReplicaRoom> auto& m) { io(Feature{3}, m.shard, m.bytes); }
+void list_fields(auto& io, Is<ReplicaRoom> auto& m) {
+  const std::size_t count = io.varying_array(m.headroom != Headroom{} ? 4 : 2);
+  io.elements(Feature{count == 4 ? 7U : 3U}, m.shard, m.bytes);
+  if (count == 4) io.elements(m.headroom.now, m.headroom.later);
+  io.require(count == (m.headroom != Headroom{} ? 4 : 2));
+}
 void list_fields(auto& io, Is<RegisterCastingVote> auto& m) {
   io(Feature{3}, m.ballot, m.keeper, at_most(m.topology, kMaxTopologyBytes));
 }
@@ -129,6 +134,7 @@ struct FeatureFinder {
   void operator()(Feature feature, const auto&...) { found = feature; }
   std::size_t varying_array(std::size_t count) { return count; }
   void elements(const auto&...) {}
+  void elements(Feature feature, const auto&...) { found = feature; }
   void require(bool) {}
   Feature found;
 };

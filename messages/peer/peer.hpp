@@ -243,10 +243,18 @@ struct SlotsReply {
   bool operator==(const SlotsReply&) const = default;
 };
 
+/// The disk space that writes may still take on a node, in bytes.
+struct Headroom {
+  std::uint64_t now = UINT64_MAX;
+  std::uint64_t later = UINT64_MAX;  // once checkpoints have freed what they can; 0: the disk is full
+  bool operator==(const Headroom&) const = default;
+};
+
 /// Replica to primary, repeated while the replica's disk is nearly full.
 struct ReplicaRoom {
   ShardId shard;
   std::uint64_t bytes = 0;  // of moved records that it can still store
+  Headroom headroom{};      // feature 7, unless it is the default
   bool operator==(const ReplicaRoom&) const = default;
 };
 

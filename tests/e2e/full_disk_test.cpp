@@ -110,7 +110,7 @@ TEST_F(FullDisk, IsNamedAndDeletesMakeRoom) {
   EXPECT_EQ(write_until_refused("key-"), 507);
   EXPECT_TRUE(eventually(10s, [&] { return cluster_.member_status(kNode)["state"] == "read_only"; }));
   const HttpResponse ready = HttpClient(2s).once(cluster_.http(kNode), "GET", "/readyz");
-  EXPECT_EQ(ready.status, 503);
+  EXPECT_EQ(ready.status, 200);
   EXPECT_NE(ready.body.find("the disk is full"), std::string::npos) << ready.body;
   const Finished status = distrikv({"status"});
   EXPECT_EQ(status.code, 3) << status.out;

@@ -5,13 +5,13 @@ dkv_cold(dkv_sim_base -O1)
 
 add_library(dkv_sim STATIC failover_cluster.cpp failover_run.cpp failover_scenarios.cpp folder_run.cpp folder_scenarios.cpp kept_copies.cpp layout_run.cpp life.cpp move_scenarios.cpp mutations.cpp
   prefix_check.cpp register_check.cpp register_run.cpp repeaters.cpp replica_reads.cpp scanners.cpp scenario_steps.cpp sim_world.cpp traffic.cpp watchers.cpp command_scenarios.cpp backups.cpp backup_scenarios.cpp write_copies.cpp slow_read_scenarios.cpp outcome_scenarios.cpp
-  sick_run.cpp sick_scenarios.cpp steady_writer.cpp
+  sick_run.cpp sick_scenarios.cpp steady_writer.cpp full_disk_scenarios.cpp
   damage_run.cpp damage_scenarios.cpp repair_check.cpp sim_repairs.cpp transaction_client.cpp transaction_scenarios.cpp transactors.cpp
   lease_client.cpp lease_history.cpp lease_scenarios.cpp lease_users.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)
 dkv_cold(dkv_sim -O1)
 
-dkv_test(failover_sim_test OPTIMIZED LABEL sim TIMEOUT 600 SOURCES failover_test.cpp failover_seeds_test.cpp folder_seeds_test.cpp layout_seeds_test.cpp watch_seeds_test.cpp repeat_seeds_test.cpp backup_seeds_test.cpp damage_seeds_test.cpp transaction_seeds_test.cpp lease_seeds_test.cpp sick_seeds_test.cpp USES dkv_sim)
+dkv_test(failover_sim_test OPTIMIZED LABEL sim TIMEOUT 600 SOURCES failover_test.cpp failover_seeds_test.cpp folder_seeds_test.cpp layout_seeds_test.cpp watch_seeds_test.cpp repeat_seeds_test.cpp backup_seeds_test.cpp damage_seeds_test.cpp full_disk_seeds_test.cpp transaction_seeds_test.cpp lease_seeds_test.cpp sick_seeds_test.cpp USES dkv_sim)
 # A sanitizer makes a seed some ten times as long, and looks at the code, not at the seeds: all of that is in the
 # lives of whole clusters, some of which it sees.
 if(DKV_SANITIZE)

@@ -29,13 +29,26 @@ class SimFile : public File {
     const std::size_t end = offset + write.bytes.size();
     const std::size_t grows = end > size() ? end - size() : 0;
     const std::size_t used = platter_.size();
-    const std::size_t room = platter_.capacity > used ? platter_.capacity - used : 0;
+    std::size_t room = platter_.capacity > used ? platter_.capacity - used : 0;
+    if (platter_.volume && grows > 0) {
+      room = std::min(room, most_bytes() - size());
+      platter_.volume->failed_writes += grows > room;
+    }
     const bool full = grows > room;
     if (full) write.bytes.resize(write.bytes.size() - (grows - room));
     put(state_.content, write.offset, write.bytes);
     state_.unsynced.push_back(std::move(write));
     if (full) return Error{Errc::disk_full, "no space left on the simulated disk"};
     return {};
+  }
+
+  void reserve(std::uint64_t bytes) override {
+    if (platter_.volume && bytes <= most_bytes()) state_.reserved = std::max(state_.reserved, bytes);
+  }
+
+  /// A crash brings the bytes back.
+  void shrink(std::uint64_t bytes) override {
+    if (platter_.volume && bytes < size()) state_.content.resize(bytes);
   }
 
   Result<void> sync() override {
@@ -63,6 +76,8 @@ class SimFile : public File {
   }
 
  private:
+  std::size_t most_bytes() const { return std::max(size(), state_.reserved) + platter_.volume->free_bytes(); }
+
   /// Takes note of a sync that has finished since.
   void settle() {
     if (watch_.now + watch_.spent >= state_.sync_ends) state_.settle(std::exchange(state_.syncing, 0));
@@ -134,7 +149,7 @@ void Platter::crash(TimePoint now, Random& random) {
 
 std::size_t Platter::size() const {
   std::size_t bytes = 0;
-  for (const auto& [name, file] : files) bytes += file.content.size();
+  for (const auto& [name, file] : files) bytes += std::max(file.content.size(), file.reserved);
   return bytes;
 }
 

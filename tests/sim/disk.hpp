@@ -13,6 +13,7 @@
 #include "actors/runtime/time.hpp"
 #include "tests/sim/random.hpp"
 #include "tests/sim/sickness.hpp"
+#include "tests/sim/volume.hpp"
 
 namespace dkv::sim {
 
@@ -34,6 +35,7 @@ struct FileState {
   std::vector<Write> unsynced;  // oldest first
   std::size_t syncing = 0;      // that many of them are being synced, which ends at sync_ends
   TimePoint sync_ends{};
+  std::size_t reserved = 0;  // on a volume
 
   /// Some of a write reaches the platter.
   void keep(const Write& write, std::size_t first, std::size_t count);
@@ -59,6 +61,7 @@ struct Platter {
   bool sync_fails = false;  // and forgets what it should have synced, though reads still show it
   Duration sync_stalls{};   // that much longer a sync takes
   std::size_t capacity = SIZE_MAX;           // bytes of all files; past it, disk_full
+  std::shared_ptr<Volume> volume{};          // a second limit, if there is one
   std::uint64_t steps = 0;                   // operations that change something, so far
   std::uint64_t fails_at_step = UINT64_MAX;  // that one is not begun: PowerLoss
 

@@ -652,7 +652,7 @@ const Scenario* find_scenario(const std::string& name) {
   for (const auto* all :
        {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
         &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
-        &transaction_scenarios(), &lease_scenarios()}) {
+        &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }
@@ -675,12 +675,15 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
     if (scenario.shares_nodes) node = 0;
     shard.primary = NodeId{++node};
     while (node % scenario.members != 0) shard.replicas.push_back(NodeId{++node});
+    if (const std::size_t turn = (id - 1) % scenario.members; scenario.spreads_primaries && turn != 0)
+      std::swap(shard.primary, shard.replicas[turn - 1]);
   }
   topology->slots.fill(kShard);
   topology->resilience = scenario.resilience;
   if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;
+  if (scenario.set_limits != nullptr) scenario.set_limits(options);
   if (breaks) breaks(options);
   FailoverCluster cluster(scenario.seed, topology, options);
   cluster.backup_rules() = backup_rules;

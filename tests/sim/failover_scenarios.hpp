@@ -23,6 +23,8 @@ struct Scenario {
   bool shares_nodes = false;   // all shards are on the first one's nodes
   bool resilience = false;
   std::uint64_t seed = 1;
+  bool spreads_primaries = false;  // the shared nodes take turns
+  void (*set_limits)(NodeOptions& options) = nullptr;
 };
 
 const std::vector<Scenario>& scenarios();
@@ -34,6 +36,7 @@ const std::vector<Scenario>& move_scenarios();
 const std::vector<Scenario>& command_scenarios();
 const std::vector<Scenario>& sick_scenarios();
 const std::vector<Scenario>& outcome_scenarios();
+const std::vector<Scenario>& full_disk_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
 const std::vector<Scenario>& damage_scenarios();

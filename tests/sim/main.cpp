@@ -188,8 +188,9 @@ int main(int argc, char** argv) {
     for (const auto* all :
          {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
           &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
-          &transaction_scenarios(), &lease_scenarios()}) {
-      for (const Scenario& one : *all) {
+          &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios()}) {
+      for (Scenario one : *all) {
+        one.seed = options.first;
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
       }
     }

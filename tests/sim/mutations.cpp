@@ -15,6 +15,10 @@ template <SafetyRule KeyLeaseRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.key_leases.*kRule = SafetyRule::disabled();
 }
+template <SafetyRule DiskRules::*kRule>
+void without(NodeOptions& options) {
+  options.copy.disk_rules.*kRule = SafetyRule::disabled();
+}
 template <SafetyRule WaitRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.waits.*kRule = SafetyRule::disabled();
@@ -435,6 +439,19 @@ const std::vector<Mutation>& mutations() {
        "older-waiter-returns-last"},
       {"K3 queue", "a put that times out passes the queue", without<&WaitRules::timeout_queues>, 0,
        "lock-is-free-between-two-repeats"},
+      {"F1 claim-first", "a write is accepted while any room is left", without<&DiskRules::claims>, 0,
+       "shards-fill-one-disk"},
+      {"F2 replica-room", "a primary ignores the disks of its replicas", without<&DiskRules::replica_room>, 0,
+       "replica-has-the-smaller-disk"},
+      {"F3 log-tail", "a full disk keeps no checkpointed log", without<&DiskRules::log_tail>, 0,
+       "nodes-restart-on-full-disks"},
+      {"F4 deletes-first", "deletes wait for a checkpoint that does not fit",
+       without<&DiskRules::deletes_first>, 0, "checkpoint-does-not-fit"},
+      {"F5 catch-up", "a replica pauses although all that it lacks would fit", without<&DiskRules::catch_up>,
+       0, "replica-catches-up-on-a-low-disk"},
+      {"F6 keeper-space", "a keeper reserves no space",
+       [](NodeOptions& o) { o.register_rules.reserve_space = SafetyRule::disabled(); }, 0,
+       "keepers-have-no-byte-left"},
       {"W1 one-step", "a read parks although its key has changed", without<&WaitRules::one_step>, 0,
        "key-changes-before-a-wait"},
       {"W2 wake-up", "the end of a lease wakes nobody", without<&WaitRules::expiry_wakes>, 0,

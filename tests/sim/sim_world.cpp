@@ -71,6 +71,7 @@ void SimWorld::start(NodeId id) {
   options.process = random_.next();
   options.verdicts = std::make_shared<NodeVerdicts>();
   options.machine = machine_time(node);
+  options.copy.ledger = std::make_shared<DiskLedger>();
   options.crash_loop = node.crashes >= kCrashLoop;
   options.scrub.next_step_at = std::make_shared<std::atomic<TimePoint>>();
   options.track_health = [this, id](const ShardInfo& shard) { return track_health(id, shard.id); };
@@ -93,6 +94,10 @@ void SimWorld::start(NodeId id) {
 
 void SimWorld::place(NodeId id, std::vector<PlacedActor> actors) {
   Node& node = nodes_.at(id);
+  for (auto& [shard, folder] : node.folders) {
+    folder.platter.volume = node.volume;
+    if (folder.store) folder.store->mount(node.volume);
+  }
   for (PlacedActor& one : actors) {
     Thread& thread = node.threads[one.thread];
     node.thread_of[one.address] = &thread;
@@ -282,7 +287,20 @@ void SimWorld::limit_disks(NodeId id, std::size_t room) {
   for (auto& [shard, folder] : nodes_.at(id).folders) folder.platter.capacity = folder.platter.size() + room;
 }
 
+Volume& SimWorld::mount(NodeId id, std::uint64_t bytes) {
+  Node& node = nodes_.at(id);
+  const auto node_bytes = [&node] {
+    std::uint64_t used = 0;
+    for (auto& [shard, folder] : node.folders)
+      used += folder.platter.size() + (folder.store ? folder.store->bytes() : 0);
+    return used;
+  };
+  node.volume = std::make_shared<Volume>(Volume{bytes, node_bytes});
+  return *node.volume;
+}
+
 void SimWorld::unlimit_disks(NodeId id) {
+  if (const auto& volume = nodes_.at(id).volume) volume->capacity = std::uint64_t{1} << 40;
   for (auto& [shard, folder] : nodes_.at(id).folders) folder.platter.capacity = SIZE_MAX;
 }
 

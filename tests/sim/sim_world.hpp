@@ -95,6 +95,8 @@ class SimWorld {
   void set_faults(const NetworkFaults& faults) { faults_ = faults; }
   /// Each of the node's folders takes only so many bytes more.
   void limit_disks(NodeId node, std::size_t room);
+  /// From its next start on, all folders of the node share a volume of this size. heal() enlarges it.
+  Volume& mount(NodeId node, std::uint64_t bytes);
   /// There is as much room as anybody wants.
   void unlimit_disks(NodeId node);
   /// From now on a sync of that member's log takes so much longer.
@@ -218,6 +220,7 @@ class SimWorld {
     std::map<Address, Thread*> thread_of;
     std::map<std::string, Thread> threads;
     Folders folders;
+    std::shared_ptr<Volume> volume;
     std::map<std::string, Done> waiting;  // by connection
     TopologyPtr told;                     // the newest that it was told, which its disk remembers
     NodeOptions options;                  // of this process

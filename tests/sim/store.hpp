@@ -97,6 +97,13 @@ class SimStore : public MemoryStore {
     return MemoryStore::scan_expiries(after, guarded, nullptr);
   }
 
+  void mount(std::shared_ptr<Volume> volume) { volume_ = std::move(volume); }
+  std::uint64_t room() const override { return disk_level().room; }
+  DiskLevel disk_level() const override {
+    return volume_ ? DiskLevel::of(volume_->free_bytes(), volume_->capacity) : DiskLevel{};
+  }
+  std::uint64_t reusable_bytes() const override { return volume_ ? 0 : MemoryStore::reusable_bytes(); }
+
   Position reached() const override { return std::max(reached_, applied()); }
 
   Result<void> write(const Memtable& memtable, Position applied) override {
@@ -105,6 +112,8 @@ class SimStore : public MemoryStore {
       const auto at = memtable.seek(damage_->from);
       if (!at.at_end() && damage_->covers(at.key())) return damage_error();
     }
+    if (volume_ && !make_room_for(memtable, applied))
+      return Error{Errc::disk_full, "store: the disk is full"};
     // A full disk would make a damaged primary trim the log that its replicas need.
     if (damage_ || !random_.chance(faults_.cut_per_million)) return MemoryStore::write(memtable, applied);
     Memtable part;
@@ -145,6 +154,24 @@ class SimStore : public MemoryStore {
   }
 
  private:
+  /// Writes the removals, as LmdbStore does first. False if the other records do not fit then.
+  bool make_room_for(const Memtable& memtable, Position applied) {
+    Memtable removals;
+    std::uint64_t needed = 0;
+    for (auto at = memtable.seek(); !at.at_end(); at.next()) {
+      if (at.record().removed) {
+        removals.set(at.key(), at.record());
+      } else {
+        needed += at.key().size() + at.record().value.size();
+      }
+    }
+    removals.seal();
+    reached_ = std::max(reached_, applied);
+    const bool fits = MemoryStore::write(removals, MemoryStore::applied()) && needed <= volume_->free_bytes();
+    volume_->failed_writes += !fits;
+    return fits;
+  }
+
   /// Succeeds only if the caller stops before the damaged range.
   Result<void> scan_to_damage(std::string_view from, bool is_up, const Chooser& choose,
                               const Visitor& visit) {
@@ -178,6 +205,7 @@ class SimStore : public MemoryStore {
   const CheckpointFaults& faults_;
   ReadCosts& read_costs_;
   std::shared_ptr<SimPageCache> cache_;
+  std::shared_ptr<Volume> volume_;
   Position reached_;
   std::optional<StoreDamage> damage_;
   int damages_ = 0;

@@ -4,6 +4,11 @@
 
 namespace dkv {
 
+namespace {
+// How soon an idle store notices that other shards need its free pages.
+constexpr Duration kPageReleaseInterval = 1s;
+}  // namespace
+
 CheckpointActor::CheckpointActor(Address self, std::shared_ptr<Store> store, CompactorOptions options,
                                  ScrubOptions scrub_options)
     : member_{self.node, Role::member, self.shard},
@@ -18,6 +23,10 @@ void CheckpointActor::on_start(TimePoint now, Effects&) {
 }
 
 void CheckpointActor::on_turn_end(TimePoint now, Effects& out) {
+  if (compactor_ && now >= releases_at_) {
+    store_->space()->release_free_pages();
+    releases_at_ = now + kPageReleaseInterval;
+  }
   if (compactor_) compactor_->tick(now, out);
   scrubber_.tick(now, out);
 }

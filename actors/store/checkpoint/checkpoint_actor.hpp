@@ -23,7 +23,7 @@ class CheckpointActor : public Actor {
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
   TimePoint wake_at() const override {
-    return std::min(scrubber_.wake_at(), compactor_ ? compactor_->wake_at() : kNever);
+    return std::min(scrubber_.wake_at(), compactor_ ? std::min(compactor_->wake_at(), releases_at_) : kNever);
   }
 
  private:
@@ -35,6 +35,7 @@ class CheckpointActor : public Actor {
   std::shared_ptr<Store> store_;
   Scrubber scrubber_;
   std::optional<Compactor> compactor_;  // only for a store with a file
+  TimePoint releases_at_{};             // its free pages
 };
 
 }  // namespace dkv

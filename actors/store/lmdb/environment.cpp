@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
-#include <cstring>
 #include <fcntl.h>
 #include <filesystem>
 #include <linux/fs.h>
@@ -13,12 +12,15 @@
 #include <sys/resource.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/free_pages.hpp"
 #include "actors/store/lmdb/handles.hpp"
 #include "actors/store/lmdb/layout.hpp"
 #include "actors/store/lmdb/store_check.hpp"
+#include "actors/store/lmdb/store_format.hpp"
 
 namespace dkv::lmdb {
 
@@ -32,18 +34,19 @@ constexpr std::chrono::seconds kGrowthPatience{1};
 constexpr unsigned kNamedDatabases = 8;
 // LMDB writes at most this much at once, so a disk with less room counts as full.
 constexpr std::uint64_t kFullDiskBytes = std::uint64_t{1} << 20;
-// Disk space kept for deletes: the smaller of this size and this part of the disk. A checkpoint writes new
-// pages before it frees old ones, and as much log precedes it.
-constexpr std::uint64_t kMostReservedBytes = std::uint64_t{64} << 20;
-constexpr std::uint64_t kReservedShare = 16;
+// A large checkpoint leaves this part of the reserve, so that deletes can still be logged.
+constexpr std::uint64_t kLogFloorShare = 16;
+// Fewer free pages are not worth an extra commit, which itself frees a few.
+constexpr std::uint64_t kLeastReleasedPages = 16;
 // Pages that a transaction frees become reusable two transactions later. So each may take only this part of
 // the free space, but at least this many pages.
 constexpr std::uint64_t kTransactionShare = 4;
-constexpr std::uint64_t kLeastTransactionPages = 64;
+constexpr std::uint64_t kLeastTransactionPages = 8;
 
 struct DiskRoom {
   std::uint64_t free = UINT64_MAX;  // if unknown
-  std::uint64_t reserved = 0;
+  DiskLevel level;
+  std::uint64_t writable = UINT64_MAX;
 };
 
 DiskRoom disk_room(const std::string& path) {
@@ -51,7 +54,10 @@ DiskRoom disk_room(const std::string& path) {
   // ramfs, an unlimited tmpfs and some FUSE file systems report no size.
   if (::statvfs(path.c_str(), &about) != 0 || about.f_blocks == 0) return {};
   const std::uint64_t all = std::uint64_t{about.f_blocks} * about.f_frsize;
-  return {std::uint64_t{about.f_bavail} * about.f_frsize, std::min(kMostReservedBytes, all / kReservedShare)};
+  // The blocks that the file system keeps for root never count as room, but root's checkpoints can use them.
+  const std::uint64_t writable = ::geteuid() == 0 ? about.f_bfree : about.f_bavail;
+  const std::uint64_t free = std::uint64_t{about.f_bavail} * about.f_frsize;
+  return {free, DiskLevel::of(free, all), writable * about.f_frsize};
 }
 
 /// 64 GiB on x86-64, 256 MiB with 39 address bits.
@@ -98,15 +104,6 @@ void keep_lock_file_in_place(const std::string& folder) {
   if (::ioctl(file.get(), FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0) return;
   flags |= FS_NOCOW_FL;
   if (::ftruncate(file.get(), 0) == 0) ::ioctl(file.get(), FS_IOC_SETFLAGS, &flags);
-}
-
-/// The length of an entry of the free list, which is an array of words that starts with its length. 0 if the
-/// entry has another shape.
-std::size_t free_list_length(const MDB_val& list) {
-  std::size_t length = 0;
-  if (list.mv_size < sizeof length) return 0;
-  std::memcpy(&length, list.mv_data, sizeof length);
-  return length < list.mv_size / sizeof length ? length : 0;
 }
 
 }  // namespace
@@ -234,6 +231,8 @@ Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
   Result<void> written = write();
   while (std::exchange(map_is_full_, false) && grow_map()) written = write();
   if (written) count_free_pages();
+  if (!written && written.error().code == Errc::corrupt) keep_free_pages();
+  released_.reset();  // a failed commit may have filled holes
   // An I/O error on a meta page leaves the environment in MDB_PANIC.
   if (written || (env_ != nullptr && Transaction(env_, MDB_RDONLY).code() != MDB_PANIC)) return written;
   const auto opened = reopen();
@@ -243,33 +242,72 @@ Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
 /// LMDB reports a write that a full disk cut short as EIO.
 Error Environment::write_failure(const std::string& what, int code) {
   map_is_full_ = code == MDB_MAP_FULL;
-  const bool is_full = disk_room(path_).free < kFullDiskBytes;
+  // Other threads free space meanwhile, so the disk need not be at its last byte any more.
+  const DiskRoom disk = disk_room(path_);
+  const bool is_full = disk.free < kFullDiskBytes || disk.level.usable == 0;
   return failure(what, code == EIO && is_full ? ENOSPC : code);
 }
 
 /// Counts only when the disk is nearly full, because it reads one list per commit that freed pages.
-void Environment::count_free_pages() {
-  const DiskRoom disk = disk_room(path_);
-  std::uint64_t pages = 0;
-  if (disk.free < 4 * disk.reserved) {
-    constexpr MDB_dbi kFreePages = 0;
-    const Transaction txn(env_, MDB_RDONLY);
-    if (txn.code() != 0) return;
-    const Cursor lists(txn.get(), kFreePages);
-    MDB_val commit;
-    MDB_val list;
-    while (lists.code() == 0 && mdb_cursor_get(lists.get(), &commit, &list, MDB_NEXT) == 0)
-      pages += free_list_length(list);
+void Environment::count_free_pages() { free_bytes_ = is_room_scarce() ? FreePages(env_, trees_).bytes() : 0; }
+
+bool Environment::is_room_scarce() const { return disk_room(path_).level.room < kScarceRoomBytes; }
+
+void Environment::release_free_pages() {
+  if (!latest_ || released_.lock() == latest_ || keeps_free_pages_ || !lmdb_layout::is_known(library_) ||
+      !is_room_scarce())
+    return;
+  // The first round may make the space for the commit, which settles the pages for the second.
+  for (const bool is_last : {false, true}) {
+    if (!refresh() || !await_reader()) return;
+    FreePages pages(env_, trees_);
+    free_bytes_ = pages.bytes();
+    if (!pages.release()) can_punch_ = false;
+    if (is_last || pages.recent_bytes() < kLeastReleasedPages * page_bytes_) break;
+    if (!commit_nothing()) return;
   }
-  free_bytes_ = pages * page_bytes_;
+  released_ = latest_;
 }
 
-std::uint64_t Environment::room() const {
+/// LMDB skips a commit without writes, so this one rewrites the format. Reopens the environment if it breaks.
+bool Environment::commit_nothing() {
+  const auto rewrite_format = [&]() -> Result<void> {
+    Transaction txn(env_, 0);
+    MDB_val name = to_val("format");
+    MDB_val format = to_val(kStoreFormat);
+    int code = txn.code();
+    if (code == 0) code = mdb_put(txn.get(), trees_.meta, &name, &format, 0);
+    if (code == 0) code = txn.commit();
+    return code == 0 ? Result<void>{} : write_failure("cannot commit", code);
+  };
+  return attempt(rewrite_format).has_value();
+}
+
+/// False if the reader stays on an earlier commit.
+bool Environment::await_reader() {
+  std::unique_lock lock(mutex_);
+  return changed_.wait_for(lock, kGrowthPatience, [&] { return !reading_ || reading_ == latest_; });
+}
+
+/// Free pages that stay inside the file may be too scattered for a value, and the log cannot use them. So
+/// they replace only a part of the reserve.
+DiskLevel Environment::disk_level() const {
+  DiskRoom disk = disk_room(path_);
+  if (can_punch_ || disk.free == UINT64_MAX) return disk.level;
+  const std::uint64_t all = disk.free + std::min<std::uint64_t>(free_bytes_, disk.level.reserve / 4 * 3);
+  disk.level.room = all - std::min(all, disk.level.reserve);
+  return disk.level;
+}
+
+std::uint64_t Environment::reusable_bytes() const {
+  return std::min<std::uint64_t>(free_bytes_, can_punch_ ? disk_level().usable : UINT64_MAX);
+}
+
+std::uint64_t Environment::value_room() const {
   const DiskRoom disk = disk_room(path_);
-  const auto above = [](std::uint64_t all, std::uint64_t kept) { return all - std::min(all, kept); };
-  if (disk.free == UINT64_MAX) return UINT64_MAX;
-  // The log cannot use free pages inside the store's file.
-  return std::min(above(disk.free + free_bytes_, disk.reserved), above(disk.free, disk.reserved / 4));
+  if (disk.writable == UINT64_MAX) return UINT64_MAX;
+  const std::uint64_t inside = can_punch_ && !keeps_free_pages_ ? 0 : free_bytes_.load();
+  return disk.writable - std::min(disk.writable, disk.level.reserve / kLogFloorShare) + inside;
 }
 
 std::uint64_t Environment::transaction_room() const {

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <string>
 
+#include "actors/store/disk_level.hpp"
 #include "actors/store/lmdb/commit_view.hpp"
 #include "messages/result.hpp"
 
@@ -46,9 +47,10 @@ class Environment {
   /// Ends the batch. Until then the writer can neither grow the map nor reopen.
   void end_reading();
   /// See Store::room().
-  std::uint64_t room() const;
+  std::uint64_t room() const { return disk_level().room; }
+  DiskLevel disk_level() const;
   /// See Store::reusable_bytes().
-  std::uint64_t reusable_bytes() const { return free_bytes_; }
+  std::uint64_t reusable_bytes() const;
 
   // The writer's thread.
 
@@ -63,6 +65,14 @@ class Environment {
   Error write_failure(const std::string& what, int code);
   /// How many bytes one transaction may dirty, given the free disk space.
   std::uint64_t transaction_room() const;
+  /// How many bytes of values the file can take, if a little disk space is to remain for the logs.
+  std::uint64_t value_room() const;
+  /// Whether the disk has less than kScarceRoomBytes of room, without the free pages.
+  bool is_room_scarce() const;
+  /// See StoreSpace. Not inside attempt(). It may commit one that changes nothing.
+  void release_free_pages();
+  /// The file is damaged, so its list of free pages may be wrong.
+  void keep_free_pages() { keeps_free_pages_ = true; }
   std::size_t page_bytes() const { return page_bytes_; }
   /// Null after a failed reopen. attempt() and exchange() may change it.
   MDB_env* get() const { return env_; }
@@ -79,6 +89,8 @@ class Environment {
   void close();
   bool grow_map();
   void count_free_pages();
+  bool commit_nothing();
+  bool await_reader();
   Result<const CommitView*> begin_reading();
 
   const std::string path_;
@@ -97,6 +109,9 @@ class Environment {
   bool holds_reader_ = false;  // the reader must not start another batch
   std::condition_variable changed_;
   std::atomic<std::uint64_t> free_bytes_{0};  // inside the file; counted only when the disk is nearly full
+  std::atomic<bool> can_punch_{lmdb_layout::is_known(library_)};  // until the file system refuses
+  std::weak_ptr<const CommitView> released_;                      // whose free pages are holes
+  bool keeps_free_pages_ = false;
 };
 
 }  // namespace dkv::lmdb

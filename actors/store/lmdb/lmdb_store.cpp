@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <mutex>
 
 #include "actors/store/lmdb/environment.hpp"
 #include "actors/store/lmdb/handles.hpp"
@@ -32,26 +33,45 @@ constexpr std::size_t kExtraPurgedOutcomes = 4'000'000;
 // 4 MiB, for 4 GiB of the file.
 constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
 
+// A smaller checkpoint may take the last bytes of the disk. It lets the log be trimmed.
+constexpr std::size_t kSmallCheckpointBytes = std::size_t{64} << 10;
+
+/// Where room is scarce, a checkpoint writes its removals first, and then the records that the store lacks.
+enum class CheckpointPass : std::uint8_t { all, removals, missing };
+
+struct WriteLimits {
+  CheckpointPass pass = CheckpointPass::all;
+  std::size_t dirty_bytes = 0;             // the transaction ends after this
+  std::uint64_t value_bytes = UINT64_MAX;  // and before this
+};
+
 lmdb_layout::Library loaded_library() {
   lmdb_layout::Library library;
   mdb_version(&library.major, &library.minor, nullptr);
   return library;
 }
 
-/// Writes records until so many bytes are dirty.
+/// Writes the records of one transaction. Errors: disk_full if not even the first one fits.
 Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
-                        lmdb::WriteLoader& loader, std::size_t bytes) {
+                        lmdb::WriteLoader& loader, const WriteLimits& limits) {
   lmdb::RecordWriter writer(txn);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = txn.page_bytes();
   const MappedTree* committed = txn.committed().mapped(Tree::records);
   std::vector<RecordView> outcomes;
-  for (std::size_t dirty = 0; !at.at_end() && dirty < bytes; at.next()) {
+  for (std::size_t dirty = 0; !at.at_end() && dirty < limits.dirty_bytes; at.next()) {
     if (committed != nullptr) loader.before_write(*committed, at);
     const Record& record = at.record();
     const RecordView view{at.key(), record.version, record.value, record.expires_ms};
     const bool is_outcome = is_outcome_key(view.key);
     const bool is_gone = record.removed || (is_outcome && expired.covers(view.expires_ms));
+    if (limits.pass == CheckpointPass::removals && !record.removed) continue;
+    if (limits.pass == CheckpointPass::missing && (record.removed || (!is_gone && writer.has(view))))
+      continue;
+    if (!is_gone && dirty + view.value.size() >= limits.value_bytes) {
+      if (dirty == 0) return failure("cannot write a record", ENOSPC);
+      break;
+    }
     if (is_outcome && !is_gone) {
       const std::string_view previous = outcomes.empty() ? std::string_view() : outcomes.back().key;
       dirty += lmdb::outcome_cost(previous, view.key, page_bytes) + view.value.size();
@@ -128,7 +148,8 @@ struct LmdbStore::Databases {
   int put_meta(MDB_txn* txn, std::string_view name, std::string_view bytes) const;
   Result<void> commit(lmdb::WriteTransaction& txn, Position new_applied, std::optional<Import> new_import,
                       Position new_reached = {});
-  Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes);
+  Result<void> write(const Memtable& memtable, Position upto, std::size_t bytes, CheckpointPass pass);
+  Result<void> write_sparingly(const Memtable& memtable, Position upto, std::size_t bytes);
   Result<void> begin_import(Position at);
   Result<void> add_chunk(const std::vector<RecordView>& chunk, std::string_view next_key, Position at);
 };
@@ -378,10 +399,11 @@ Result<void> LmdbStore::Databases::purge_outcomes(const Memtable& memtable, std:
   return {};
 }
 
-Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto, std::size_t bytes) {
+Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto, std::size_t bytes,
+                                         CheckpointPass pass) {
   // A compaction repeats only the memtable's records in its new file, so outcomes wait for a later horizon.
   const OutcomeExpiry expired = space.is_compacting() ? OutcomeExpiry{} : memtable.outcomes();
-  if (expired.horizon_ms != 0) {
+  if (expired.horizon_ms != 0 && pass != CheckpointPass::missing) {
     if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
   }
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
@@ -390,22 +412,47 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
   do {
     lmdb::WriteTransaction txn(env);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-    const std::uint64_t fits = env.transaction_room();
-    auto written = write_some(txn, at, expired, loader, std::min(bytes, fits));
-    if (!written) return written;
-    if (!at.at_end() && reached < upto) {
+    WriteLimits limits{pass, std::min(bytes, env.transaction_room())};
+    if (pass == CheckpointPass::missing && memtable.bytes() > kSmallCheckpointBytes)
+      limits.value_bytes = env.value_room();
+    if (auto written = write_some(txn, at, expired, loader, limits); !written) return written;
+    const bool is_complete = at.at_end() && pass != CheckpointPass::removals;
+    if (!is_complete && reached < upto) {
       if (const int code = put_meta(txn.get(), "reached", encode_position(upto)); code != 0)
         return txn.failure("cannot write a record", code);
     }
-    if (auto committed = commit(txn, at.at_end() ? upto : applied(), import, upto); !committed)
+    if (auto committed = commit(txn, is_complete ? upto : applied(), import, upto); !committed)
       return committed;
   } while (!at.at_end());
   return {};
 }
 
+/// A transaction needs new pages before it frees old ones. So the stores of a process, which share a disk,
+/// take turns, and each returns what it has freed.
+Result<void> LmdbStore::Databases::write_sparingly(const Memtable& memtable, Position upto,
+                                                   std::size_t bytes) {
+  static std::mutex turn;
+  const std::lock_guard lock(turn);
+  const auto run = [&](CheckpointPass pass) {
+    auto written = attempt([&] { return write(memtable, upto, bytes, pass); });
+    if (written || written.error().code == Errc::disk_full) space.release_free_pages();
+    return written;
+  };
+  auto removal = memtable.seek();
+  while (!removal.at_end() && !removal.record().removed) removal.next();
+  if (!removal.at_end() || memtable.outcomes().horizon_ms != 0) {
+    if (auto removed = run(CheckpointPass::removals); !removed) return removed;
+  }
+  auto written = run(CheckpointPass::missing);
+  // The records that it has replaced may have made room.
+  return written || written.error().code != Errc::disk_full ? written : run(CheckpointPass::missing);
+}
+
 Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
-  auto written =
-      databases_->attempt([&] { return databases_->write(memtable, applied, options_.transaction_bytes); });
+  const std::size_t bytes = options_.transaction_bytes;
+  const auto write_at_once = [&] { return databases_->write(memtable, applied, bytes, CheckpointPass::all); };
+  auto written = databases_->env.is_room_scarce() ? databases_->write_sparingly(memtable, applied, bytes)
+                                                  : databases_->attempt(write_at_once);
   databases_->space.on_checkpoint(memtable, written);
   return written;
 }
@@ -413,6 +460,8 @@ Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
 StoreSpace* LmdbStore::space() { return &databases_->space; }
 
 std::uint64_t LmdbStore::room() const { return databases_->env.room(); }
+
+DiskLevel LmdbStore::disk_level() const { return databases_->env.disk_level(); }
 
 std::uint64_t LmdbStore::reusable_bytes() const { return databases_->env.reusable_bytes(); }
 
@@ -436,7 +485,9 @@ std::uint64_t LmdbStore::shared_pages() {
 Result<ScrubStep> LmdbStore::scrub(std::string_view resume_at, ScrubReads reads) {
   if (!lmdb_layout::is_known(databases_->library))
     return Error{Errc::wrong_version, "store: cannot scrub the pages of this version of LMDB"};
-  return lmdb::scrub_some(databases_->env.folder(), resume_at, reads);
+  auto step = lmdb::scrub_some(databases_->env.folder(), resume_at, reads);
+  if (!step && step.error().code == Errc::corrupt) databases_->env.keep_free_pages();
+  return step;
 }
 
 ScrubProgress LmdbStore::load_scrub_progress() { return lmdb::load_scrub_progress(databases_->env.folder()); }

@@ -5,7 +5,7 @@
 // - an open reader keeps pages from reuse: the reader moves to the last commit after each batch;
 // - a second open in one process breaks its locks: the data folder's exclusive lock is the node's duty;
 // - an I/O error on its meta page makes the environment unusable: it is closed and opened anew;
-// - it never shortens its file: free pages count as room, and a compaction replaces the file.
+// - it never shortens its file: free pages become holes when room is scarce, and a compaction replaces it.
 // Format: store_format.hpp. lmdb::Environment keeps the file open and mapped; this class holds the records.
 #pragma once
 
@@ -50,6 +50,7 @@ class LmdbStore : public Store {
   Result<void> write(const Memtable& memtable, Position applied) override;
   StoreSpace* space() override;
   std::uint64_t room() const override;
+  DiskLevel disk_level() const override;
   std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
   std::uint64_t bytes() override;

@@ -29,6 +29,16 @@ class RecordWriter {
     return expiry_.put(encode_expiry(record.expires_ms, record.key), nothing, 0);
   }
 
+  /// Whether exactly this record is stored. False after an error, which put() then meets too.
+  bool has(const RecordView& record) {
+    MDB_val value;
+    if (records_.get(record.key, value) != 0 ||
+        head_in(to_view(value)) != RecordHead{record.version, record.expires_ms})
+      return false;
+    const auto stored = decode_record(record.key, to_view(value));
+    return stored && stored->value == record.value;
+  }
+
   int remove(std::string_view key) {
     if (const int code = forget_expiry(key); code != 0) return code;
     const int code = records_.erase(key);

@@ -169,6 +169,10 @@ bool Space::shrink_old_file() {
   return ::ftruncate(old_file_.get(), rest) != 0 || rest == 0;
 }
 
+void Space::release_free_pages() {
+  if (!is_name_unsynced_) env_.release_free_pages();
+}
+
 /// LMDB keeps the memory of dirty pages until the environment is closed. The reader must not wait for that,
 /// so it moves to a second environment on the same file. LMDB allows this only with another lock file.
 void Space::release_memory() {

@@ -36,6 +36,7 @@ class Space final : public StoreSpace {
   Result<bool> continue_compaction() override;
   void cancel_compaction() override;
   std::uint64_t compacted_bytes() const override { return compacted_bytes_; }
+  void release_free_pages() override;
   void release_memory() override;
 
  private:

@@ -21,6 +21,12 @@ struct OutcomeExpiry {
     first_ms = std::min(first_ms, expires_ms);
     horizon_ms = std::min(horizon_ms, expires_ms - 1);
   }
+  /// Adds the events of the next memtable.
+  void append(const OutcomeExpiry& later) {
+    add_outcome(later.first_ms);
+    horizon_ms = std::max(horizon_ms, later.horizon_ms);
+    horizons += later.horizons;
+  }
   bool covers(std::uint64_t expires_ms) const { return expires_ms != 0 && expires_ms <= horizon_ms; }
 };
 

@@ -58,9 +58,10 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
     return table.add(std::move(row));
   }
   const bool is_bad = is_damaged(*member) || compat::state_of(*member) == compat::State::failed;
-  const Tone tone = is_bad                                            ? Tone::bad
-                    : member->ready && !compat::lacks_copies(*member) ? Tone::good
-                                                                      : Tone::warning;
+  const Tone tone = is_bad ? Tone::bad
+                    : member->ready && !is_read_only(*member) && !compat::lacks_copies(*member)
+                        ? Tone::good
+                        : Tone::warning;
   const std::uint64_t lag = lag_of(*member);
   table.add({{node.name},
              {shard.name},

@@ -91,7 +91,8 @@ constexpr std::string_view kReadyButIsolated =
 std::string ready_text(const NodeStatus& status) {
   if (status.isolated) return std::string(kReadyButIsolated);
   for (const MemberStatus& member : status.members) {
-    if (compat::lacks_copies(member)) return "ready, but " + member.problem + "\n";
+    if (compat::lacks_copies(member) || compat::state_of(member) == compat::State::read_only)
+      return "ready, but " + member.problem + "\n";
   }
   return "ready\n";
 }

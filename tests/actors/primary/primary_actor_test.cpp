@@ -258,7 +258,7 @@ TEST_F(Shard, RefusesWritesWhileTheDiskIsFullAndGoesOnByItself) {
   world_.tell(StatusQuery{1});
   const auto status = world_.said<StatusReport>().status;
   EXPECT_NE(status.problem.find("the disk is full"), std::string::npos) << status.problem;
-  EXPECT_FALSE(status.ready) << "balancers send writes to who is ready";
+  EXPECT_TRUE(status.ready) << "balancers must still send reads";
   EXPECT_EQ(status.state, "read_only");
 
   world_.tell(Durable{append.last});
@@ -655,7 +655,7 @@ TEST_F(SmallDiskShard, TakesOnlyDeletesBeforeItsDiskIsFullSoThatTheyCanMakeRoom)
   checkpoint();
   EXPECT_EQ(told(put("c", "1")), Errc::disk_full);
   EXPECT_EQ(status().state, "read_only");
-  EXPECT_FALSE(status().ready);
+  EXPECT_TRUE(status().ready);
   EXPECT_EQ(told(get("a")), Errc::ok);
   EXPECT_EQ(told(remove("a")), Errc::ok);
   EXPECT_EQ(status().state, "read_only") << "not before it has made room";
