@@ -117,7 +117,9 @@ std::string problem_of(const ClusterView& view, const std::string& node, const M
       const MemberStatus* copy = heir == nullptr ? nullptr : view.member(heir->id, member.shard);
       return one.in_sync && (copy == nullptr || !is_damaged(*copy));
     });
-    if (!has_heir) return where + member.problem + ". Free disk space or delete keys.";
+    // A failover does not help if the full disk is a replica's.
+    if (!has_heir || member.problem.starts_with("the disk is full on replica"))
+      return where + member.problem + ". Free disk space or delete keys.";
     return where + member.problem +
            ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
            member.shard_name + ".";

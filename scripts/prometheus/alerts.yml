@@ -49,11 +49,11 @@ groups:
           summary: "A keeper is unreachable. Run distrikv status."
 
       - alert: DistrikvNodeNotReady
-        expr: distrikv_ready == 0
+        expr: distrikv_ready == 0 or max without (shard) (distrikv_copy_read_only) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A copy on {{ $labels.instance }} is not ready. Run distrikv status."
+          summary: "A copy on {{ $labels.instance }} is full or not ready. Run distrikv status."
 
       - alert: DistrikvKeysStayLocked
         expr: sum by (job, home) (distrikv_locked_keys) > 0

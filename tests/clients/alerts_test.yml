@@ -120,7 +120,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "A copy on a is not ready. Run distrikv status."}
+            exp_annotations: {summary: "A copy on a is full or not ready. Run distrikv status."}
       - alertname: DistrikvOpenPorts
         eval_time: 60m
         exp_alerts:

@@ -13,6 +13,7 @@ import threading
 import time
 import unittest
 
+from named_machines import CLONE_NEWNS
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, request
 from system_test import SystemTest
 
@@ -20,7 +21,6 @@ MIB = 1 << 20
 DISK_BYTES = int(os.environ.get("DKV_DISK_MIB", "128")) * MIB
 LARGEST = min(16 * MIB, DISK_BYTES // 64)
 VALUE = random.Random(1).randbytes(16 * MIB)
-CLONE_NEWNS = 0x20000
 ONE_NODE = {"s1": ["a"], "s2": ["a"], "s3": ["a"]}
 THREE_NODES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "a"], "s3": ["c", "a", "b"]}
 
@@ -173,6 +173,7 @@ class FullDisk(SystemTest):
         self.fill(cluster)
         eventually(lambda: self.put(cluster, LARGEST // 8) == 507 and "the disk is full on replica b" in cluster.cli("status").stdout,
                    "status names the replica")
+        self.assertNotIn("distrikv failover", cluster.cli("status").stdout)
         cluster.wait_ready("a", "b")
         self.delete_a_quarter(cluster)
         self.expect_writes(cluster)
@@ -215,3 +216,15 @@ class FullDisk(SystemTest):
 
     def test_an_ext4_that_an_older_release_has_filled_recovers(self):
         self.recover_from_release("ext4")
+
+    def test_low_disks_do_not_disturb_a_rolling_upgrade(self):
+        cluster = self.small_cluster(THREE_NODES, programs=self.release("2bd0112"))
+        cluster.programs = PROGRAMS
+        for node in "abc":
+            cluster.stop(node)
+            cluster.start(node)
+            cluster.wait_ready("a", "b", "c")
+            eventually(lambda: self.put(cluster, LARGEST) == 201, "a write succeeds")
+        self.expect_values(cluster)
+        for node in "abc":
+            self.assertNotRegex(cluster.log(node), "malformed|damaged message")
