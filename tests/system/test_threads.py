@@ -23,6 +23,13 @@ PAGES = ("/metrics", "/readyz", "/v1/status", "/v1/cluster", "/v1/slow", "/v1/to
 ACCOUNTS = [f"account/{number}" for number in range(6)]
 
 
+def sanitizer_reports(log):
+    """ThreadSanitizer sees neither libzmq close a socket, nor openat() and fcntl() reuse its number, and takes both for one
+    descriptor. So reports about a descriptor whose creation it has missed are left out."""
+    reports = re.findall(r"WARNING: ThreadSanitizer.*?SUMMARY[^\n]*|ThreadSanitizer(?!: reported)[^\n]*", log, re.DOTALL)
+    return [report for report in reports if not re.search(r"Location is file descriptor .*\n +\[failed to restore", report)]
+
+
 class Unavailable(Exception):
     """An answer that is allowed during a failover."""
 
@@ -102,9 +109,7 @@ class Users:
 
 class Threads(SystemTest):
     def expect_no_reports(self, cluster):
-        logs = "".join(map(cluster.log, cluster.processes))
-        reports = re.findall(r"WARNING: ThreadSanitizer.*?SUMMARY[^\n]*|ThreadSanitizer[^\n]*", logs, re.DOTALL)
-        if reports:
+        if reports := [report for node in cluster.processes for report in sanitizer_reports(cluster.log(node))]:
             self.fail("\n\n".join(reports))
 
     def await_progress(self, users, loops):
@@ -142,6 +147,15 @@ class Threads(SystemTest):
             self.assertEqual(set(client.get_many(users.acknowledged)), {b"value"})
             self.assertEqual(len(set(client.get_many(ACCOUNTS))), 1)
         self.assertEqual([cluster.stop(node) for node in "abc"], [0, 0, 0])
+
+    def test_only_reports_about_unknown_descriptors_are_ignored(self):
+        for place, stack, count in (("file descriptor 68 created by thread T-1", "[failed to restore the stack]", 0),
+                                    ("file descriptor 68 created by thread T2", "#0 accept4", 1),
+                                    ("heap block of size 8", "[failed to restore the stack]", 1)):
+            log = (f"WARNING: ThreadSanitizer: data race\n  Location is {place} at:\n    {stack}\n\n"
+                   "SUMMARY: ThreadSanitizer: data race\nThreadSanitizer: reported 1 warnings\n")
+            self.assertEqual(len(sanitizer_reports(log)), count, place)
+        self.assertTrue(sanitizer_reports("==1==ERROR: ThreadSanitizer: SEGV on unknown address"))
 
     def test_an_open_cluster(self):
         self.exercise(secure=False)
