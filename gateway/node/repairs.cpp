@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/disk_level.hpp"
 #include "gateway/node/small_file.hpp"
 #include "messages/repair.hpp"
 
@@ -15,10 +16,6 @@ namespace fs = std::filesystem;
 
 // Beside the new store, for its log and its first checkpoints.
 constexpr std::uintmax_t kRebuildReserveBytes = std::uintmax_t{8} << 20;
-// A replica stops catching up before the disk is full: this part of it, at most this size, is kept for
-// deletes.
-constexpr std::uintmax_t kUnusableShare = 16;
-constexpr std::uintmax_t kMostUnusableBytes = std::uintmax_t{64} << 20;
 
 std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) {
   std::vector<fs::path> entries;
@@ -150,7 +147,7 @@ std::string Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
   if (stored == 0) return {};
   const fs::space_info space = fs::space(data_.path(), code);
   const std::uintmax_t needed = stored + bytes_promised_beside(copy) + kRebuildReserveBytes +
-                                std::min(space.capacity / kUnusableShare, kMostUnusableBytes);
+                                DiskLevel::of(space.available, space.capacity).reserve;
   // Some file systems do not report their size.
   if (code || space.capacity == 0 || space.available >= needed) return {};
   return std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) +
