@@ -148,7 +148,8 @@ class Damage(LastCopyTest):
         cluster.kill(*"ab")
         damage(cluster, "a", 500)
         self.restart(cluster)
-        self.assertIn("was not removed", cluster.cli("shard", "remove-copy", "s1", "b").stderr)
+        # The damage that the command finds also makes a hand over, which may be faster.
+        self.assertRegex(cluster.cli("shard", "remove-copy", "s1", "b").stderr, "was not removed|b is the primary")
         cluster.wait_healthy()
         self.assertEqual(self.exported(cluster), records)
 
