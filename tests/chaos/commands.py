@@ -1,7 +1,9 @@
 """Operators who give random commands: useful and ill-advised, interrupted and repeated, several at once."""
 
 import contextlib
+import functools
 import itertools
+import pathlib
 import random
 import subprocess
 import threading
@@ -14,6 +16,12 @@ from nodes import NO_ANSWER, request
 
 MAX_NODES, MIN_NODES, MAX_SHARDS = 9, 3, 6
 Effect = Callable[[dict[str, Any]], bool]  # whether a topology shows what a command asked for
+
+
+@functools.cache
+def can_enable(programs: pathlib.Path, feature: str) -> bool:
+    usage = subprocess.run([programs / "distrikv", "enable", "--help"], capture_output=True, text=True, check=False).stdout
+    return f"  {feature} " in usage
 
 
 def copies(topology: dict[str, Any], shard: str) -> list[str]:
@@ -64,12 +72,13 @@ class Commands:
             self.journal.violation("command", f"distrikv {line} reported success without effect: {topology}")
         return code == 0
 
-    def enable_transactions(self) -> bool:
-        """It must fail while a node runs a release."""
+    def enable(self, feature: str) -> bool:
+        """It must fail while a node runs a release that lacks the feature."""
         time.sleep(0.5)
-        is_enabled = self.run("enable transactions --timeout 1", 4)
-        left = set(self.cluster.old_nodes) & set(self.cluster.nodes())
-        assert not (is_enabled and left), f"transactions were enabled before the upgrade of {left}"
+        is_enabled = self.run(f"enable {feature} --timeout 1", 4)
+        left = {node for node, release in list(self.cluster.old_nodes.items())
+                if node in self.cluster.nodes() and not can_enable(release, feature)}
+        assert not (is_enabled and left), f"`enable {feature}` succeeded before the upgrade of {left}"
         return is_enabled
 
     def give_one(self, choice: random.Random) -> None:
@@ -103,7 +112,7 @@ class Commands:
         nodes, shards = list(by_name(topology["nodes"])), list(by_name(topology["shards"]))
         node, shard, weight = choice.choice(nodes), choice.choice(shards), choice.randint(1, 3)
         holder, new = choice.choice(copies(topology, shard)), f"s{choice.randint(1, MAX_SHARDS)}"
-        homes = copies(topology, new) or choice.sample(nodes, 2)
+        homes = copies(topology, new) or choice.sample(nodes, min(len(nodes), choice.choice([2, 3])))
         keepers = choice.sample(nodes, min(len(nodes), choice.choice([3, 5, *[len(topology["keepers"])] * 6])))
         table: list[tuple[int, str, Effect | None]] = [
             (6, f"shard add {new} {' '.join(homes)} --weight {weight}", has_weight(new, weight)),
@@ -117,6 +126,7 @@ class Commands:
             (2, f"node zone {node} z{weight}", lambda after: by_name(after["nodes"])[node].get("zone") == f"z{weight}"),
             (2, "min-in-sync 2", lambda after: after.get("min_in_sync") == 2),
             (1, "min-in-sync 1", lambda after: "min_in_sync" not in after),
+            (2 if self.cluster.is_resilient else 0, "enable resilience", None),
             (1, f"shard add {new} --weight {weight}", has_weight(new, weight)),
             (2, f"failover {shard} --to {holder}", None),
             (1, f"promote {shard} --to {holder}", None),

@@ -6,10 +6,12 @@ import random
 import time
 from collections.abc import Iterator
 
+import recovery
 from commands import Commands, probe
 from file_damage import choose_damage, parts_of
-from machines import RESERVE_BYTES, Machines, by_name, members
+from machines import Machines, Pods, by_name, members
 from nodes import eventually
+from sick_faults import Fault, SickFaults
 from strangers import Strangers
 
 RELOAD_S = 3  # nodes read their credentials every second
@@ -22,11 +24,13 @@ class Faults:
     def __init__(self, cluster: Machines, commands: Commands, choice: random.Random, strangers: Strangers | None) -> None:
         self._strangers = strangers
         self.cluster, self.commands, self.choice, self.journal = cluster, commands, choice, cluster.journal
+        self.sick = SickFaults(cluster, commands, choice)
         self._overlapping = [self.kill, self.kill, self.terminate, self.freeze, self.freeze, self.cut_link, self.partition]
         # A full disk shortens the log. The gaps that follow hide missing watch events, so most seeds do without.
         if choice.random() < 0.4 and not cluster.short_of_memory:
-            self._overlapping += [self.fill_disk] * 3
+            self._overlapping += [self.sick.fill_disk] * 3
         self._rotations = choice.sample([self.rotate_ca, self.rotate_node_key], 2) if cluster.credentials else []
+        self.rest_s = 0.0  # the least time between two faults
         self._injected = 0
         self._damaged: collections.Counter[str] = collections.Counter()
 
@@ -39,12 +43,25 @@ class Faults:
             faults = self._rotations[:1]
         elif self._strangers and self._injected % 6 == 2:
             faults = [self.take_over]
+        elif self.cluster.is_resilient and self.choice.random() < 0.35:
+            faults = [self.choice.choice([self.sick.one_sick_node, self.sick.one_sick_node, self.sick.fail_all_reads,
+                                          self.sick.unmount_volume, self.sick.unmount_most_keepers])]
         elif self.cluster.scrubs and self.choice.random() < 0.25:
             faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
         elif self.choice.random() < 0.3:
-            faults = [self.choice.choice([self.lose_folder, self.lose_folder, self.restart_all, self.move])]
+            moves = [] if isinstance(self.cluster, Pods) else [self.move]
+            faults = [self.choice.choice([self.lose_folder, self.lose_folder, self.restart_all, *moves])]
         else:
-            faults = self.choice.choices(self._overlapping, k=self.choice.choice([1, 1, 2]))
+            sick = self.sick.overlapping if self.cluster.is_resilient else []
+            faults = self.choice.choices([*self._overlapping, *sick], k=self.choice.choice([1, 1, 2]))
+        self._apply(faults)
+
+    def inject_first(self) -> None:
+        """Before the operators begin, because these faults need a healthy cluster."""
+        if self.cluster.is_resilient:
+            self._apply(self.choice.choices([self.sick.one_sick_node, self.sick.unmount_volume, self.sick.unmount_most_keepers], [6, 1, 1]))
+
+    def _apply(self, faults: list[Fault]) -> None:
         nodes = self.cluster.nodes()
         for node in nodes:
             self.cluster.evict(node)
@@ -57,7 +74,8 @@ class Faults:
         self.journal.note("faults end")
         for node in self.cluster.nodes():
             self.cluster.revive(node)
-        time.sleep(self.choice.uniform(0, 2))
+        time.sleep(self.rest_s + self.choice.uniform(0, 2))
+        recovery.attend_to_lost_folders(self.cluster, self.commands)
 
     def kill(self, node: str) -> Iterator[None]:
         self.cluster.kill(node)
@@ -121,20 +139,16 @@ class Faults:
         for sender in (*side, *others):
             self.cluster.reconnect(sender)
 
-    def fill_disk(self, node: str) -> Iterator[None]:
-        self.cluster.fill_disk(node, self.choice.choice([0, RESERVE_BYTES * 3 // 4]))
-        yield
-        self.cluster.free_disk(node)
-
     def lose_folder(self, node: str) -> Iterator[None]:
         """Only if other nodes have all its data. Then an operator may try to remove those copies."""
-        was_healthy = any(not self.cluster.status()["problems"] or time.sleep(0.5) for _ in range(5))
+        was_healthy = self.cluster.becomes_healthy()
         self.cluster.kill(node)
         time.sleep(0.5)  # changes that the node has agreed to take effect
         shards = self.cluster.look(timeout_s=5)["shards"]
         if was_healthy and all({shard["primary"], *shard["in_sync"]} != {node} for shard in shards):
             self.journal.note(f"wipe {node}")
             self.cluster.wipe(node)
+            self.cluster.was_wiped = True
             for shard in shards:
                 if shard["primary"] == node and self.choice.random() < 0.5:
                     self.commands.run(f"shard remove-copy {shard['name']} {shard['in_sync'][0]} --copies 1", 0.5)
@@ -189,7 +203,7 @@ class Faults:
     def _copy_to_damage(self, node: str) -> Iterator[str | None]:
         """Yields a shard, or None. Operators and other faults wait for the repair, since they could remove the sound copy."""
         with self.commands.paused():
-            is_healthy = any(not self.cluster.status()["problems"] or time.sleep(0.5) for _ in range(5))
+            is_healthy = self.cluster.becomes_healthy()
             shards = self._shards_with_sibling(node) if is_healthy and self._damaged[node] < MOST_DAMAGE else []
             shard = self.choice.choice(shards) if shards else None
             yield shard

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
 TOTALS = ("operations", "transactions", "leases", "locked updates", "fenced out", "waits", "scans", "events", "gaps", "commands", "faults",
-          "damaged files", "takeovers", "restores")
+          "damaged files", "takeovers", "progress checks", "missing volumes", "restores")
 
 
 class Journal:

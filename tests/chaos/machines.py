@@ -4,23 +4,26 @@ Use it only inside the private network and mount namespaces that run.py makes. T
 """
 
 import json
-import os
 import pathlib
-import shutil
+import re
 import subprocess
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import chart_machines
 from journal import Journal
 from nodes import NO_ANSWER, Cluster, request
+from sickness import Disk
 
 NETWORK = "10.77.0."
 NAME_PREFIX = "host-"  # host-5 is the name of 10.77.0.5
 DISK_BYTES = 96 << 20
-RESERVE_BYTES = DISK_BYTES // 16  # a node refuses writes when less is free
 # Small limits make checkpoints and new log segments frequent.
 SMALL_LIMITS = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
+FREQUENT_SCRUBS = ["--scrub-interval", "1s", "--scrub-rate", "100MiB"]
+HEALTH_S = 5  # the wait for a healthy cluster; a dropped replica must first keep pace for 2 s or more
 NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for it vanish
 
 
@@ -29,7 +32,7 @@ def system(command: str, *arguments: object) -> None:
 
 
 def address_of(host: str) -> str:
-    return host.replace(NAME_PREFIX, NETWORK)
+    return re.sub(f".*{NAME_PREFIX}", NETWORK, host)
 
 
 def members(shard: Mapping[str, Any]) -> list[str]:
@@ -41,8 +44,12 @@ def by_name(entries: Sequence[Any]) -> dict[str, Any]:
 
 
 class Machines(Cluster):
+    disk_bytes = DISK_BYTES
+
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 journal: Journal, named: bool = False, short_of_memory: bool = False) -> None:
+                 journal: Journal, named: bool = False, short_of_memory: bool = False, ext4: bool = False) -> None:
+        self._ext4 = ext4
+        self.disks: dict[str, Disk] = {}  # with `ext4`: those that can be sick
         self.short_of_memory = short_of_memory
         if named:
             (folder / "hosts").write_text("".join(f"{NETWORK}{n} {NAME_PREFIX}{n}\n" for n in range(2, 255)), encoding="utf-8")
@@ -54,6 +61,8 @@ class Machines(Cluster):
         self.lock = threading.RLock()
         self.topology: dict[str, Any] = {"version": -1}  # the newest that a node has reported
         self.disk_was_exhausted = False
+        self.was_wiped = False  # some folder is gone for good
+        self.is_resilient = False  # as after `distrikv enable resilience`
         self.taken_over: str | None = None  # another cluster uses this node's address
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
         self._may_refuse: set[subprocess.Popen[bytes]] = set()
@@ -64,7 +73,7 @@ class Machines(Cluster):
             self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
         self.scrubs = "--scrub-interval" in subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
         if self.scrubs:
-            self.options += ["--scrub-interval", "1s", "--scrub-rate", "100MiB"]
+            self.options += FREQUENT_SCRUBS
 
     def new_host(self, node: str) -> str:
         with self.lock:
@@ -74,8 +83,10 @@ class Machines(Cluster):
                 for device in ("lo", "eth0"):
                     system(f"ip -n {node} link set {device} up")
                 self.data(node).parent.mkdir()
-                if not self.short_of_memory:  # a tmpfs is always cached
-                    system(f"mount -n -t tmpfs -o size={DISK_BYTES} none", self.data(node).parent)
+                if self._ext4:
+                    self.disks[node] = Disk(self.data(node).parent, self.disk_bytes)
+                elif not self.short_of_memory:  # a tmpfs is always cached
+                    system(f"mount -n -t tmpfs -o size={self.disk_bytes} none", self.data(node).parent)
             host = super().new_host(node)
             system(f"ip -n {node} address add {address_of(host)}/24 dev eth0")
             return host
@@ -137,18 +148,6 @@ class Machines(Cluster):
     def reconnect(self, sender: str) -> None:
         system(f"ip -n {sender} neighbour flush dev eth0 nud permanent")
 
-    def fill_disk(self, node: str, leave_bytes: int) -> None:
-        self.disk_was_exhausted |= leave_bytes == 0
-        with open(self.data(node).with_name("ballast"), "ab") as file:
-            while (excess := shutil.disk_usage(file.name).free - leave_bytes) > 0:
-                try:
-                    os.posix_fallocate(file.fileno(), os.path.getsize(file.name), (excess + 1) // 2)
-                except OSError:  # the node took the rest
-                    break
-
-    def free_disk(self, node: str) -> None:
-        self.data(node).with_name("ballast").unlink(missing_ok=True)
-
     def look(self, timeout_s: float = 0.3) -> dict[str, Any]:
         """Asks all running nodes, and returns the newest topology."""
         for node in self.running():
@@ -167,3 +166,35 @@ class Machines(Cluster):
     def status(self) -> dict[str, Any]:
         status = json.loads(self.cli("status", "--json", "--timeout", "2").stdout)
         return {"problems": [status["error"]["message"]], "shards": []} if "error" in status else status
+
+    def becomes_healthy(self) -> bool:
+        deadline = time.monotonic() + HEALTH_S
+        while (problems := self.status()["problems"]) and time.monotonic() < deadline:
+            time.sleep(0.5)
+        return not problems
+
+    def awaits_keepers(self) -> bool:
+        """Whether most keepers have come back empty, so that the nodes wait for their folders or for an operator."""
+        return any("distrikv rebuild-keepers" in problem for problem in self.status()["problems"])
+
+
+class Pods(Machines):
+    """Three nodes at first. All have the options of the Helm chart at every start, and keep their host names."""
+
+    disk_bytes = chart_machines.DISK_BYTES
+
+    def __init__(self, folder: pathlib.Path, journal: Journal, ext4: bool) -> None:
+        super().__init__(folder, {"unused": chart_machines.NODES}, chart_machines.NODES, journal, named=True, ext4=ext4)
+        self.options = [*chart_machines.CHART_OPTIONS, *FREQUENT_SCRUBS]
+
+    def new_host(self, node: str) -> str:
+        with self.lock, open(self.folder / "hosts", "a", encoding="utf-8") as names:
+            self.network = f"{node}.{NAME_PREFIX}"
+            host = super().new_host(node)
+            print(address_of(host), host, file=names)
+            return host
+
+    def start(self, *nodes: str, source: Sequence[str] | None = None) -> None:
+        for node in nodes:
+            initial = chart_machines.chart_source(self.hosts[node], (self.hosts[first] for first in self.first_nodes))
+            super().start(node, source=[*initial, "--join", ",".join(map(self.rpc, self.hosts))])

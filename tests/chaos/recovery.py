@@ -3,6 +3,7 @@
 import collections
 import random
 import re
+import subprocess
 import time
 
 from commands import Commands, probe
@@ -12,12 +13,23 @@ from nodes import eventually
 HEAL_S = 90
 SELF_HEAL_S = 3
 LAST_RESORT_S = 30  # before `promote`, which is meant for copies that are lost for good
-ADVICE = re.compile(r"distrikv ((?:rebalance|failover|promote|(?:node|shard) [a-z-]+)(?: (?:--[a-z-]+|[ns]?\d+(?:\.\d+)*)\b)*)")
+ADVICE = re.compile(r"distrikv ((?:rebalance|failover|promote|(?:node|shard) [a-z-]+)(?: (?:--[a-z-]+|(?:n|s|shard-)?\d+(?:\.\d+)*)\b)*)")
 
 
 def is_settled(cluster: Machines) -> bool:
     status = cluster.status()
     return not (status["problems"] or status["moves"] or status["leaving"]) and all(shard["weight"] for shard in status["shards"])
+
+
+def attend_to_lost_folders(cluster: Machines, commands: Commands) -> None:
+    """Does what `status` advises. The history shows whether writes that were set aside had been acknowledged."""
+    if cluster.was_wiped and cluster.awaits_keepers():
+        commands.run("rebuild-keepers --yes", 30)
+    for file in cluster.folder.glob("*/data/set-aside/*"):
+        if any(str(file) in problem for problem in cluster.status()["problems"]):
+            records = subprocess.check_output([cluster.programs / "distrikv", "export-set-aside", file], stderr=subprocess.STDOUT)
+            cluster.journal.note(f"delete {file}, whose export has {len(records.splitlines())} lines")
+            file.unlink()
 
 
 def heal(cluster: Machines, commands: Commands) -> None:
@@ -30,6 +42,7 @@ def heal(cluster: Machines, commands: Commands) -> None:
         waited_s = time.monotonic() - began
         if waited_s < SELF_HEAL_S:
             continue
+        attend_to_lost_folders(cluster, commands)
         report = cluster.cli("status", "--timeout", "2").stdout
         assert waited_s < HEAL_S, f"the cluster does not heal, and no command that status names helps:\n{report}"
         for line in dict.fromkeys(ADVICE.findall(report)):

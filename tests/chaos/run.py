@@ -21,7 +21,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The namespaces also end if this program is killed.
 UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
            *(["--map-root-user"] if os.geteuid() else [])]
-OVERTIME_S = 400  # for healing and the final checks
+OVERTIME_S = 600  # for progress checks, healing and the final checks
 MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
 
 
@@ -32,11 +32,12 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=25, metavar="N", help="length of each seed's faults (default: 25)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="seeds at a time (default: one per core)")
     parser.add_argument("--cities", action="store_true", help="no faults: grow and shrink the cluster of scripts/run-multi")
+    parser.add_argument("--chart", action="store_true", help="the Helm chart's options: --initial-hosts, three copies, --memory 1GiB")
     parser.add_argument("--secure", action="store_true", help="encrypt all ports, change users, and rotate all credentials")
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
     parser.add_argument("--upgrade-from", type=pathlib.Path, metavar="DIR",
-                        help="begin with distrikvd of this release (0.1.2), upgrade under faults, and enable transactions")
+                        help="begin with this release (0.1.2 or later), upgrade under faults, and enable all features")
     parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
     arguments = parser.parse_args()
     if min(arguments.count, arguments.seconds, arguments.jobs) < 1:
@@ -44,12 +45,13 @@ def parse_arguments() -> argparse.Namespace:
     if arguments.seconds > MAX_SECONDS:
         parser.error(f"--seconds takes at most {MAX_SECONDS}; use --count for a longer test")
     for name in ("distrikvd", "distrikv"):
-        if arguments.programs and not os.access(arguments.programs / name, os.X_OK):
-            parser.error(f"there is no program {arguments.programs / name}")
-    if arguments.upgrade_from and not os.access(arguments.upgrade_from / "distrikvd", os.X_OK):
-        parser.error(f"there is no program {arguments.upgrade_from / 'distrikvd'}")
+        for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
+            if not os.access(folder / name, os.X_OK):
+                parser.error(f"there is no program {folder / name}")
     if arguments.upgrade_from and arguments.cities:
         parser.error("--cities does not upgrade; leave out --upgrade-from")
+    if arguments.chart and arguments.cities:
+        parser.error("--cities has a cluster of its own; leave out --chart")
     return arguments
 
 
@@ -61,7 +63,8 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
-               "cities" if arguments.cities else str(arguments.seconds), "secure" if arguments.secure else "open",
+               str(arguments.seconds), "cities" if arguments.cities else "chart" if arguments.chart else "random",
+               "secure" if arguments.secure else "open",
                *([arguments.upgrade_from.resolve()] if arguments.upgrade_from else [])]
     environment.pop("DISTRIKV_CREDENTIALS", None)
     try:

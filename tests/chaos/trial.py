@@ -1,4 +1,6 @@
-"""One seed of the chaos test, in namespaces that run.py makes: trial.py FOLDER TOOLS SEED SECONDS|cities open|secure [RELEASE]"""
+"""One seed of the chaos test, in namespaces that run.py makes.
+
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities open|secure [RELEASE]"""
 
 import functools
 import os
@@ -10,38 +12,51 @@ import threading
 import time
 
 import recovery
+import sickness
 import typescript_door
 from backups import Backups
-from commands import Commands
+from commands import Commands, can_enable
 from faults import Faults
 from journal import Journal
 from load import Load, has_command
-from machines import Machines, system
+from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT, eventually
 from strangers import Strangers
 from users import Users, add_client_user
 
 UPGRADE_S = 120
+OVERTIME_REST_S = 6  # between the faults that go on until every client has committed some transactions
 
 
-def random_cluster(folder: pathlib.Path, choice: random.Random, journal: Journal, named: bool, short_of_memory: bool) -> Machines:
+def random_cluster(folder: pathlib.Path, seed: int, journal: Journal, is_current: bool) -> Machines:
+    choice = random.Random(f"{seed} cluster")
     nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
-    shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
-    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named, short_of_memory)
+    shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named=is_current and seed % 3 == 0,
+                    short_of_memory=is_current and seed % 4 == 0, ext4=seed % 2 == 1 and not sickness.absence())
+
+
+def finish_upgrade(cluster: Machines, commands: Commands, load: Load) -> None:
+    """While the faults upgrade the nodes. With a release that has transactions, these run during the upgrade."""
+    eventually(lambda: commands.enable("transactions"), "transactions are enabled", UPGRADE_S)
+    load.start_transactions()
+    if can_enable(PROGRAMS, "resilience"):
+        cluster.is_resilient = eventually(lambda: commands.enable("resilience"), "resilience is enabled", UPGRADE_S)
 
 
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float,
-          release: pathlib.Path | None) -> None:
+          release: pathlib.Path | None, chart: bool) -> None:
     def choice(purpose: str) -> random.Random:
         return random.Random(f"{seed} {purpose}")
 
     is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
-    cluster = random_cluster(folder, choice("cluster"), journal, is_current and seed % 3 == 0, is_current and seed % 4 == 0)
+    cluster = Pods(folder, journal, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
+    cluster.is_resilient = not release and can_enable(PROGRAMS, "resilience")
     if release:
         cluster.old_nodes = dict.fromkeys(cluster.first_nodes, release)
     if secure:
         cluster.secure()
-    strangers = Strangers(cluster, choice("strangers")) if is_current else None
+    strangers = Strangers(cluster, choice("strangers")) if is_current and not chart else None
     if strangers:
         strangers.bootstrap()
     cluster.start(*cluster.first_nodes)
@@ -54,17 +69,19 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         load.start_transactions()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
     commands, stop = Commands(cluster), threading.Event()
+    faults = Faults(cluster, commands, choice("faults"), strangers)
+    faults.inject_first()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
-               journal.repeat(Faults(cluster, commands, choice("faults"), strangers).inject, 1.0, stop),
+               journal.repeat(faults.inject, 1.0, stop),
                journal.repeat(functools.partial(recovery.monitor, cluster, choice("monitor")), 0.1, stop)]
     users = Users(cluster, commands, choice("users"))
     if secure:
         threads.append(journal.repeat(users.change_one, 1.5, stop))
     if release:
-        eventually(commands.enable_transactions, "transactions are enabled", UPGRADE_S)
-        load.start_transactions()
+        finish_upgrade(cluster, commands, load)
     time.sleep(seconds * 0.6 if release else seconds)
+    faults.rest_s = OVERTIME_REST_S
     load.await_progress()
     stop.set()
     for thread in threads:
@@ -74,6 +91,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         if backups:
             backups.stop()
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        faults.sick.progress.check_nothing_is_lost()
         if load.transactions:
             recovery.check_nothing_is_locked(cluster)
         restores = journal.spawn(lambda: backups and backups.check(choice("restore"), 1 + int(seconds) // 20))
@@ -111,12 +129,13 @@ def cities(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journa
 def main() -> None:
     assert os.getpid() == 1, "start this with scripts/chaos"
     system("ip link set lo up")
-    folder, tools, seed, length = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4]
+    folder, tools, seed, seconds = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4])
+    shape, security = sys.argv[5:7]
     journal = Journal(folder)
-    release = pathlib.Path(sys.argv[6]) if sys.argv[6:] else None
-    run = cities if length == "cities" else functools.partial(chaos, seconds=float(length), release=release)
-    journal.guard(lambda: run(folder, tools, seed, journal, sys.argv[5] == "secure"))
-    print(journal.summary() + (f"\n  note: {typescript_door.ABSENCE}" if typescript_door.ABSENCE else ""), flush=True)
+    release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
+    run = cities if shape == "cities" else functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart")
+    journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
+    print(journal.summary(), *filter(None, [typescript_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
 
 
