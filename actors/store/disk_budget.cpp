@@ -21,10 +21,15 @@ constexpr Duration kHeadroomLifetime = 2s;
 // After this many failed checkpoints the disk is full, whatever it reports. A quota may be exceeded.
 constexpr int kFailuresUntilFull = 5;
 
+// A full disk accepts writes again with this much room, or this part of a small reserve. Otherwise
+// each trimmed log segment would end the state.
+constexpr std::uint64_t kResumeBytes = std::uint64_t{1} << 20;
+constexpr std::uint64_t kResumeShare = 4;
+
 // Parts of the reserve.
-constexpr std::uint64_t kResumeShare = 64;     // the room at which a full disk accepts writes again
 constexpr std::uint64_t kOverdraftShare = 32;  // claims may exceed the room by this much
 constexpr std::uint64_t kLogTailShare = 8;     // for the tails of all logs
+constexpr std::uint64_t kLeastTailShare = 64;  // the same, once the reserve is used up
 
 std::uint64_t bytes_beyond(std::uint64_t bytes, std::uint64_t taken) {
   return bytes == UINT64_MAX ? bytes : bytes - std::min(bytes, taken);
@@ -92,7 +97,7 @@ void DiskBudget::judge(const Pending& pending, TimePoint now) {
   }
   is_stuck_ = now < ledger_->stuck_until;
   is_reclaiming_ = now < ledger_->reclaims_until;
-  if (level_.room > (is_full_ ? level_.reserve / kResumeShare : 0)) {
+  if (level_.room > (is_full_ ? std::min(kResumeBytes, level_.reserve / kResumeShare) : 0)) {
     had_room_at_ = now;
     is_full_ = false;
   } else if (!had_room_at_ || now >= *had_room_at_ + (is_reclaiming_ ? kLongestReclaim : kReclaimInterval)) {
@@ -153,7 +158,7 @@ bool DiskBudget::wants_checkpoint(std::uint64_t log_bytes, bool has_removals, Ti
 std::uint64_t DiskBudget::log_tail_bytes() const {
   if (!rules_.log_tail || level_.room == UINT64_MAX) return 0;
   const std::uint64_t all = is_stuck_ || level_.usable == 0
-                                ? level_.reserve / kResumeShare
+                                ? level_.reserve / kLeastTailShare
                                 : level_.reserve / kLogTailShare + level_.room / 2;
   return all / ledger_->copies->used();
 }

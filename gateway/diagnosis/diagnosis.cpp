@@ -122,7 +122,7 @@ std::string problem_of(const ClusterView& view, const std::string& node, const M
       return where + member.problem + ". Free disk space or delete keys.";
     return where + member.problem +
            ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
-           member.shard_name + ".";
+           member.shard_name + ". Writes then resume once the full copy is out of sync or removed.";
   }
   if (compat::lacks_copies(member)) {
     const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),

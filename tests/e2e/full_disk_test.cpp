@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <sched.h>
 #include <sys/mount.h>
+#include <thread>
 
 #include "tests/e2e/cluster.hpp"
 
@@ -54,6 +55,7 @@ class FullDisk : public testing::Test {
     int status = 0;
     for (int i = 0; i < kTooMany && status != 507; ++i) {
       status = write(key_of_shard(cluster_.http(kNode), kNode, prefix + std::to_string(i) + "-"));
+      if (status == 429) std::this_thread::sleep_for(20ms);
     }
     return status;
   }
@@ -139,7 +141,13 @@ TEST_F(FullPrimary, HandsOverToAReplicaThatHasRoom) {
   EXPECT_EQ(heir, "delhi-replica");
   for (const auto& [key, value] : acknowledged_)
     ASSERT_TRUE(HttpClient(20s).once(cluster_.http(heir), "GET", kv_path(key)).body == value) << key;
-  EXPECT_EQ(HttpClient(20s).once(cluster_.http(heir), "PUT", kv_path("later"), "x").status, 201);
+  // The full copy is the only replica, so it stays in sync and limits the shard.
+  const auto put = [&] {
+    return HttpClient(20s).once(cluster_.http(heir), "PUT", kv_path("later"), "x").status;
+  };
+  EXPECT_TRUE(eventually(20s, [&] { return put() == 507; }));
+  std::filesystem::remove(ballast());
+  EXPECT_TRUE(eventually(20s, [&] { return put() / 100 == 2; }));
 }
 
 }  // namespace
