@@ -100,8 +100,12 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   }
   // Thread names show in tools and hold 15 characters.
   const std::string number = std::to_string(shard.id.value);
-  const LogOptions log_options{shard.id, limits.process, limits.log_segment_bytes, limits.log_retain_bytes,
-                               limits.log_retain_bytes / (limits.retains_idle_log ? 1 : 4)};
+  const LogOptions log_options{shard.id,
+                               limits.process,
+                               limits.log_segment_bytes,
+                               limits.log_retain_bytes,
+                               limits.log_retain_bytes / (limits.retains_idle_log ? 1 : 4),
+                               options.member_rules.readable_end};
   const CompactorOptions compactor_options{shard.name, limits.copy.measures, limits.is_compacting};
   limits.scrub.unix_time_at_zero = limits.machine.system - limits.machine.steady.time_since_epoch();
   actors.push_back({"main", member, std::make_unique<MemberActor>(member, storage->store, member_options)});

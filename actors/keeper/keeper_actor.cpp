@@ -1,6 +1,7 @@
 #include "actors/keeper/keeper_actor.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/keeper/quorum.hpp"
 #include "actors/runtime/jitter.hpp"
@@ -27,17 +28,23 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   const std::uint64_t incarnation = SplitMix64(options_.process ^ self_.node.value).next() | 1;
   auto state = file_.open(incarnation);
   if (!state && state.error().code == Errc::disk_full) return say_full(state.error(), now, out);
-  if (!state) return fail(state.error(), out);
+  if (!state) return fail(state.error(), now, out);
   state_ = std::move(*state);
+  if (phase_ == Phase::failed) out.log(LogLevel::info, "keeper: the disk works again; voting resumes");
   phase_ = Phase::open;
+  unsaved_ = false;
   retry_at_ = kNever;
   if (file_.was_repaired()) {
     out.log(LogLevel::warning, "keeper: one state file was damaged or incomplete; recovered from the other");
   }
+  if (chosen_.topology) handle(TopologyChosen(chosen_), self_, out);
 }
 
 void KeeperActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
-  if (phase_ != Phase::open) return;
+  if (phase_ != Phase::open) {
+    if (const auto* chosen = std::get_if<TopologyChosen>(&envelope.message)) chosen_ = *chosen;
+    return;
+  }
   std::visit([&](auto& message) { handle(message, envelope.from, out); }, envelope.message);
 }
 
@@ -149,7 +156,7 @@ void KeeperActor::answer(const Address& from, Message message) {
 }
 
 void KeeperActor::on_turn_end(TimePoint now, Effects& out) {
-  if (phase_ == Phase::opening && now >= retry_at_) open(now, out);
+  if (phase_ != Phase::open && now >= retry_at_) open(now, out);
   const bool may_answer = phase_ == Phase::open && (!unsaved_ || save(now, out));
   if (may_answer) {
     for (auto& [to, message] : answers_) out.send(to, std::move(message));
@@ -160,7 +167,7 @@ void KeeperActor::on_turn_end(TimePoint now, Effects& out) {
 /// False: it is not on disk, so nothing of this turn may be answered.
 bool KeeperActor::save(TimePoint now, Effects& out) {
   if (auto saved = file_.save(state_); !saved) {
-    saved.error().code == Errc::disk_full ? say_full(saved.error(), now, out) : fail(saved.error(), out);
+    saved.error().code == Errc::disk_full ? say_full(saved.error(), now, out) : fail(saved.error(), now, out);
     return false;
   }
   if (retry_at_ != kNever) out.log(LogLevel::info, "keeper: disk space is available again");
@@ -175,10 +182,12 @@ void KeeperActor::say_full(const Error& error, TimePoint now, Effects& out) {
   retry_at_ = now + kRetryInterval;
 }
 
-void KeeperActor::fail(const Error& error, Effects& out) {
-  phase_ = Phase::failed;
-  retry_at_ = kNever;
-  out.log(LogLevel::error, "keeper: stopped voting; fix the cause and restart the node: " + error.message);
+void KeeperActor::fail(const Error& error, TimePoint now, Effects& out) {
+  const bool may_pass = error.code == Errc::io_error;
+  retry_at_ = may_pass ? now + kRetryInterval : kNever;
+  if (std::exchange(phase_, Phase::failed) == Phase::failed && may_pass) return;
+  const std::string until = may_pass ? " until the disk works: " : "; fix the cause and restart the node: ";
+  out.log(LogLevel::error, "keeper: stopped voting" + until + error.message);
 }
 
 }  // namespace dkv

@@ -42,7 +42,7 @@ class KeeperActor final : public Actor {
   enum class Phase {
     opening,  // the folder is not open: not tried yet, or it is full
     open,
-    failed,  // for good: it answers nothing any more
+    failed,  // it answers nothing. After an I/O error it opens its files again, as at a start
   };
 
   void open(TimePoint now, Effects& out);
@@ -66,7 +66,7 @@ class KeeperActor final : public Actor {
   void answer(const Address& from, Message message);
   bool save(TimePoint now, Effects& out);
   void say_full(const Error& error, TimePoint now, Effects& out);
-  void fail(const Error& error, Effects& out);
+  void fail(const Error& error, TimePoint now, Effects& out);
 
   Address self_;
   KeeperOptions options_;
@@ -78,7 +78,7 @@ class KeeperActor final : public Actor {
   unsigned own_polls_ = 0;
   bool unsaved_ = false;  // of state_: nothing may be answered before it is on disk
   std::vector<std::pair<Address, Message>> answers_;  // of this turn
-  TimePoint retry_at_ = kNever;                       // while the disk is full
+  TimePoint retry_at_ = kNever;                       // while the disk is full or fails
 };
 
 }  // namespace dkv

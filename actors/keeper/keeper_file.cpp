@@ -99,13 +99,19 @@ std::vector<std::string> KeeperFile::damaged_files(Disk& disk) {
   return damaged;
 }
 
-Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
-  DKV_ASSERT(new_incarnation != 0);
+/// An unreadable file is replaced by an empty one, but only if the other is whole. It cannot be overwritten,
+/// because the kernel first reads a block of which only a part is written.
+Result<std::array<KeeperFile::Found, 2>> KeeperFile::read_both() {
   std::array<Found, 2> found;
+  std::optional<std::pair<std::size_t, Error>> unreadable;
   for (std::size_t i = 0; i < found.size(); ++i) {
     auto file = disk_->open(kNames[i], true);
     if (!file) return file.error();
     auto read_one = read(**file);
+    if (!read_one && read_one.error().code == Errc::io_error) {
+      unreadable.emplace(i, read_one.error());
+      continue;
+    }
     if (!read_one) return read_one.error();
     if (read_one->whole && (read_one->cluster != cluster_ || read_one->node != node_))
       return Error{Errc::in_use, "keeper: its files belong to another node or cluster"};
@@ -113,7 +119,27 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
     reserve(*files_[i]);
     found[i] = std::move(*read_one);
   }
-  const auto& [a, b] = found;
+  if (!unreadable) return found;
+  const std::size_t bad = unreadable->first;
+  if (!found[1 - bad].whole) return unreadable->second;
+  // The other may be whole only in the page cache.
+  const auto other = files_[1 - bad]->read(0, files_[1 - bad]->size());
+  if (!other) return other.error();
+  if (auto written = write(*files_[1 - bad], *other); !written) return written.error();
+  if (auto removed = disk_->remove(kNames[bad]); !removed) return removed.error();
+  auto file = disk_->open(kNames[bad], true);
+  if (!file) return file.error();
+  files_[bad] = std::move(*file);
+  return found;
+}
+
+Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
+  DKV_ASSERT(new_incarnation != 0);
+  // R2: after a failed save, files_[first_] may be whole only in the page cache.
+  const bool follows_failure = generation_ != 0;
+  const auto found = read_both();
+  if (!found) return found.error();
+  const auto& [a, b] = *found;
   // The second is written once the first is synced. So without a second nothing was ever answered, and a
   // folder of a new incarnation is safe in any case: it counts nowhere until others admit it.
   if (!a.whole && b.empty) {
@@ -129,9 +155,9 @@ Result<KeeperState> KeeperFile::open(std::uint64_t new_incarnation) {
   }
   const Found& newest = !b.whole || (a.whole && a.generation > b.generation) ? a : b;
   generation_ = newest.generation;
-  if (!a.whole || !b.whole || a.generation != b.generation) {
+  if (!a.whole || !b.whole || a.generation != b.generation || follows_failure) {
     repaired_ = !a.whole || !b.whole;
-    first_ = &newest == &a ? 1 : 0;
+    if (repaired_ || !follows_failure) first_ = &newest == &a ? 1 : 0;
     if (auto saved = save(newest.state); !saved) return saved.error();
   }
   return newest.state;

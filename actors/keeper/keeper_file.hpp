@@ -41,14 +41,13 @@ class KeeperFile {
   KeeperFile(std::unique_ptr<Disk> disk, std::uint64_t cluster, NodeId node, SafetyRule reserves_space = {})
       : disk_(std::move(disk)), cluster_(cluster), node_(node), reserves_space_(reserves_space) {}
 
-  /// Once, and again after disk_full. Reads the state, and writes it again where one of its files was cut
+  /// First, and again after an error. Reads the state, and writes it again where one of its files was cut
   /// short or damaged; in an empty folder begins one of that incarnation. Errors: corrupt, wrong_version,
   /// in_use (another cluster's or node's), disk_full, io_error.
   Result<KeeperState> open(std::uint64_t new_incarnation);
 
   /// After success, and only then, `state` survives. After disk_full the old state or this one does, and
-  /// save() may be tried again; after any other error nothing may be assumed, and it must not be used any
-  /// more.
+  /// save() may be tried again; after any other error nothing may be assumed, and open() must follow.
   Result<void> save(const KeeperState& state);
 
   /// A file was found damaged by open(), or cut short.
@@ -68,6 +67,7 @@ class KeeperFile {
 
   static Result<Found> read(const File& file);
   void reserve(File& file) const;
+  Result<std::array<Found, 2>> read_both();
   Result<void> write(File& file, const std::string& bytes);
   std::string pack(const KeeperState& state) const;
 

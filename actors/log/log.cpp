@@ -92,8 +92,9 @@ Result<Log::Segment> Log::open_segment(std::uint64_t number) const {
   if (!file) return file.error();
   segment.file = std::move(*file);
   auto bytes = segment.file->read(0, kSegmentHeaderBytes);
-  if (!bytes) return bytes.error();
-  auto header = decode_segment_header(*bytes);
+  if (!bytes && bytes.error().code != Errc::corrupt) return bytes.error();
+  segment.has_bad_sector = !bytes;
+  auto header = bytes ? decode_segment_header(*bytes) : bytes.error();
   if (!header && !(seal_ && seal_->headers.contains(number))) return header.error();
   segment.has_damaged_header = !header;
   segment.header = header ? *header : seal_->headers.at(number);
@@ -241,12 +242,14 @@ Result<bool> Log::scan(std::uint64_t max_bytes, const Take& take) {
       replaying.last_turn = start;
       continue;
     }
+    segment.has_bad_sector = segment.has_bad_sector || reader.has_unreadable();
     const auto skipped = head_.seq < replaying.applied.seq ? skip_in_replay() : Result<bool>(false);
     if (!skipped) return skipped.error();
     if (*skipped) continue;
     if (auto ended = check_end(segment, next, reader); !ended) {
       return at_offset(ended.error(), segment.name, reader.end());
     }
+    segment.has_bad_sector = segment.has_bad_sector || reader.has_unreadable();
     replaying.reader.reset();
     ++replaying.at;
   }
@@ -286,14 +289,21 @@ Result<void> Log::finish_replay() {
     // After drop_all(). On a full disk, the first append begins the new log.
     if (auto begun = reset(head_); !begun && begun.error().code != Errc::disk_full) return begun;
   } else if (!segments_.empty()) {
-    Segment& last = segments_.back();
-    if (auto wiped = wipe_torn_marker(last); !wiped) return wiped;
-    if (auto written = write_again(last, replaying_->last_turn); !written) return written;
-    // From here on it counts as durable.
-    if (auto synced = last.file->sync(); !synced) return synced;
+    if (auto settled = settle_last_segment(); !settled) return settled;
   }
   replaying_.reset();
   return {};
+}
+
+/// After this, the last turn counts as durable.
+Result<void> Log::settle_last_segment() {
+  Segment& last = segments_.back();
+  if (auto wiped = wipe_torn_marker(last); !wiped) return wiped;
+  if (auto written = write_again(last, replaying_->last_turn); !written) return written;
+  if (auto synced = last.file->sync(); !synced) return synced;
+  if (!last.has_bad_sector) return {};
+  warnings_.push_back("log: " + last.name + " has an unreadable sector. No data is lost");
+  return leave_last_segment();
 }
 
 /// What stands from `offset` on, the last turn, may be in the page cache only: after a kill, or after a sync
@@ -338,8 +348,15 @@ Log::Progress Log::progress() const {
 /// first must not become whole: its marker goes.
 Result<void> Log::wipe_torn_marker(Segment& segment) {
   const auto left = segment.file->read(segment.end, kMarkerBytes);
-  if (!left) return left.error();
+  if (!left)
+    return left.error().code == Errc::corrupt && segment.has_bad_sector ? Result<void>{} : left.error();
   if (left->find_first_not_of('\0') == std::string::npos) return {};
+  if (!is_sealed_at(head_)) {
+    warnings_.push_back("log: " + segment.name + " ends with invalid data at offset " +
+                        std::to_string(segment.end) + ", after position " + to_string(head_) +
+                        ". This is normal if a crash interrupted a write. If the disk damaged it instead, "
+                        "this copy has lost the writes after that position");
+  }
   return segment.file->write(segment.end, {std::string(left->size(), '\0')});
 }
 
@@ -360,7 +377,7 @@ Result<void> Log::check_end(const Segment& segment, const Segment* next, Segment
   const auto lost = reader.marker_follows();
   if (!lost) return lost.error();
   if (*lost) return Error{Errc::corrupt, "synced data is unreadable; the disk may be failing"};
-  return {};
+  return check_readable_end(reader);
 }
 
 Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
@@ -374,8 +391,13 @@ Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
   if (!file) return file.error();
   segment.file = std::move(*file);
   const std::string header = encode_segment_header(segment.header);
-  if (auto written = segment.file->write(0, {header}); !written) return written.error();
-  if (auto synced = segment.file->sync(); !synced) return synced.error();
+  auto written = segment.file->write(0, {header});
+  if (written) written = segment.file->sync();
+  if (!written) {
+    // A spare with a bad sector would stop the log after every start.
+    if (written.error().code == Errc::io_error && disk_->remove(spares_.back())) spares_.pop_back();
+    return written.error();
+  }
   if (auto renamed = disk_->rename(spares_.back(), segment.name); !renamed) return renamed.error();
   spares_.pop_back();
   ++next_number_;
@@ -553,7 +575,7 @@ Result<void> Log::free_segments(Seq upto, std::uint64_t retained, bool keeps_spa
 }
 
 Result<void> Log::free_segment(const Segment& segment, bool keeps_spares) {
-  const bool fits = segment.file->size() < 2 * options_.segment_bytes;
+  const bool fits = segment.file->size() < 2 * options_.segment_bytes && !segment.has_bad_sector;
   if (!keeps_spares || !fits || spares_.size() >= most_spares_) return disk_->remove(segment.name);
   std::string spare = spare_name(std::to_string(segment.number));
   if (auto renamed = disk_->rename(segment.name, spare); !renamed) {
@@ -607,6 +629,7 @@ Result<Log::DamagedAt> Log::read_segment(Segment& segment, Seq last, Position& f
   while (from.seq < last && result.frames.size() < max_bytes) {
     auto found = reader.next();
     if (!found) return found.error();
+    segment.has_bad_sector = segment.has_bad_sector || reader.has_unreadable();
     const FrameView& frame = reader.frame();
     if (*found != SegmentReader::Found::frame || frame.prev != at) return DamagedAt(reader.offset());
     note(segment, frame.prev, reader.offset());

@@ -22,6 +22,7 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/disk.hpp"
 #include "actors/runtime/survey.hpp"
+#include "actors/safety_rule.hpp"
 #include "messages/frame.hpp"
 
 namespace dkv {
@@ -33,6 +34,7 @@ struct LogOptions {
   std::uint64_t retain_bytes = std::uint64_t{256} << 20;  // trim() leaves this much for followers
   /// A shard that has long been idle retains as much as its store holds, but at least this.
   std::uint64_t least_idle_retain_bytes = UINT64_MAX;
+  SafetyRule readable_end{};  // D11
 };
 
 /// What verify() found.
@@ -159,6 +161,7 @@ class Log {
     std::string name;
     SegmentHeader header;
     bool has_damaged_header = false;  // `header` is the seal's copy
+    bool has_bad_sector = false;      // so the file is neither written nor recycled
     Resume start;                     // right after the header, or after damage
     std::unique_ptr<File> file;
     // Of its turns, or of its last frame before a cut; behind it, anything may stand. Until it is scanned: of
@@ -236,6 +239,8 @@ class Log {
   Result<bool> skip_in_read(std::size_t at, std::uint64_t damaged_at);
   Result<void> remove_left_over();
   Result<void> repair_files();
+  Result<void> check_readable_end(SegmentReader& reader) const;
+  Result<void> settle_last_segment();
 
   // A file grows in advance, in steps of this part of a segment: most syncs then need not write its new
   // length too, which is what makes them slow.

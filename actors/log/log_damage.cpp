@@ -12,7 +12,9 @@ Result<void> Log::read_seal(bool exists) {
   if (!exists) return {};
   const auto file = disk_->open(kSealFile, false);
   if (!file) return file.error();
-  if (const auto bytes = (*file)->read(0, (*file)->size())) seal_ = decode_log_seal(*bytes);
+  const auto bytes = (*file)->read(0, (*file)->size());
+  if (!bytes && bytes.error().code != Errc::corrupt) return bytes.error();
+  if (bytes) seal_ = decode_log_seal(*bytes);
   is_seal_damaged_ = !seal_;
   return {};
 }
@@ -53,6 +55,16 @@ const LogSeal* Log::current_seal() const {
 bool Log::is_sealed_at(Position at) const {
   const LogSeal* const seal = current_seal();
   return seal != nullptr && seal->is_final && seal->head == at;
+}
+
+/// D11: where the next turn would be, an unreadable block may hide acknowledged events.
+Result<void> Log::check_readable_end(SegmentReader& reader) const {
+  if (!reader.has_unreadable() || is_sealed_at(head_) || !options_.readable_end) return {};
+  const auto begun = reader.begun_bytes();
+  if (!begun) return begun.error();
+  if (!reader.has_unreadable(reader.end(), reader.end() + std::max<std::uint64_t>(*begun, kMarkerBytes)))
+    return {};
+  return Error{Errc::corrupt, "the disk cannot read the end of the log"};
 }
 
 /// The name of the segment that the log ended with at its last clean stop, if that file is gone.
@@ -154,7 +166,7 @@ Result<void> Log::repair_files() {
     if (auto removed = disk_->remove(kSealFile); !removed) return removed;
   }
   for (Segment& segment : segments_) {
-    if (!std::exchange(segment.has_damaged_header, false)) continue;
+    if (!std::exchange(segment.has_damaged_header, false) || segment.has_bad_sector) continue;
     warnings_.push_back("log: the header of " + segment.name + " was damaged; restored from the seal");
     auto written = segment.file->write(0, {encode_segment_header(segment.header)});
     if (written) written = segment.file->sync();

@@ -16,6 +16,8 @@ constexpr std::string_view kSegmentMagic = "dkvlog2\n";
 constexpr std::string_view kMarkerMagic = "dkvt";
 constexpr std::string_view kNamePrefix = "log-";
 constexpr std::size_t kReadAheadBytes = std::size_t{256} << 10;
+// The page cache fails no less than this.
+constexpr std::uint64_t kUnreadableBlockBytes = 4096;
 
 constexpr std::size_t kMarkerLengthOffset = 4;
 constexpr std::size_t kMarkerChecksumOffset = 8;
@@ -115,11 +117,32 @@ Result<std::string_view> SegmentReader::window(std::uint64_t offset, std::size_t
   const std::uint64_t end = buffer_offset_ + buffer_.size();
   if (offset < buffer_offset_ || offset + bytes > end) {
     auto read = file_.read(offset, std::max(bytes, kReadAheadBytes));
+    if (!read && read.error().code == Errc::corrupt)
+      read = read_blocks(offset, std::max(bytes, kReadAheadBytes));
     if (!read) return read.error();
     buffer_ = std::move(*read);
     buffer_offset_ = offset;
   }
   return std::string_view(buffer_).substr(offset - buffer_offset_);
+}
+
+Result<std::string> SegmentReader::read_blocks(std::uint64_t offset, std::size_t bytes) {
+  std::string all;
+  for (const std::uint64_t end = std::min(offset + bytes, file_.size()); offset < end;) {
+    const std::uint64_t block = offset / kUnreadableBlockBytes;
+    const std::size_t size = std::min((block + 1) * kUnreadableBlockBytes, end) - offset;
+    auto read = unreadable_.contains(block) ? Error{Errc::corrupt, ""} : file_.read(offset, size);
+    if (!read && read.error().code != Errc::corrupt) return read;
+    if (!read) unreadable_.insert(block);
+    all += read ? *read : std::string(size, '\0');
+    offset += size;
+  }
+  return all;
+}
+
+bool SegmentReader::has_unreadable(std::uint64_t from, std::uint64_t to) const {
+  const auto block = unreadable_.lower_bound(from / kUnreadableBlockBytes);
+  return block != unreadable_.end() && *block * kUnreadableBlockBytes < to;
 }
 
 Result<std::uint64_t> SegmentReader::begun_bytes() {

@@ -14,11 +14,12 @@
 // A turn is what was written and synced at once, and counts as a whole. It is written only after the one
 // before it has been synced. So where a turn should begin and none is whole, a marker of this life further on
 // proves that something durable was there: that is corruption. Without one, the log ends: what may be there
-// was never synced, and nobody was told of it.
+// was never synced, unless the disk has damaged the last turns, which no reader can tell.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -57,7 +58,7 @@ std::string segment_name(std::uint64_t number);
 /// The number in a segment's name, or 0 when it is none.
 std::uint64_t segment_number(std::string_view name);
 
-/// Reads the turns of a segment in order, frame by frame.
+/// Reads the turns of a segment in order, frame by frame. A block with a lasting read error reads as zeros.
 class SegmentReader {
  public:
   /// Of the turns between `offset`, where a turn or a frame begins, and `end`, which are known to be whole.
@@ -75,6 +76,8 @@ class SegmentReader {
   /// Moves to the first whole turn that begins behind end(), takes it in, and returns its offset. Errors:
   /// io_error.
   Result<std::optional<std::uint64_t>> skip_to_whole_turn();
+  /// Whether the reader has met a lasting read error between these offsets.
+  bool has_unreadable(std::uint64_t from = 0, std::uint64_t to = UINT64_MAX) const;
 
   enum class Found { frame, end, bad };
   /// Moves to the next frame, over markers. `bad`: what starts at offset() is neither, or its checksum
@@ -89,6 +92,7 @@ class SegmentReader {
 
  private:
   Result<std::string_view> window(std::uint64_t offset, std::size_t bytes);
+  Result<std::string> read_blocks(std::uint64_t offset, std::size_t bytes);
   Result<std::optional<std::uint64_t>> next_marker();
 
   const File& file_;
@@ -100,6 +104,7 @@ class SegmentReader {
   std::uint64_t buffer_offset_ = 0;
   std::string_view frame_bytes_;
   FrameView frame_;
+  std::set<std::uint64_t> unreadable_;  // block numbers
 };
 
 }  // namespace dkv

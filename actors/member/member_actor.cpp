@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/reply.hpp"
+#include "actors/runtime/disk_faults.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/verify.hpp"
@@ -55,6 +56,7 @@ void MemberActor::on_wake(TimePoint now, Effects& out) {
 }
 
 TimePoint MemberActor::wake_at() const {
+  if (view_.health->faults().is_closed()) return kNever;
   TimePoint wake = role() == nullptr ? kNever : role()->wake_at();
   if (is_leading()) wake = std::min({wake, term_.wake_at(), in_sync_->policy().wake_at()});
   if (replica_ && !repair_.is_released()) wake = std::min(wake, election_.wake_at(*replica_));
@@ -62,6 +64,7 @@ TimePoint MemberActor::wake_at() const {
 }
 
 void MemberActor::on_turn_end(TimePoint now, Effects& out) {
+  if (tick_disk_faults(now, out)) return;
   if (view_.shard != nullptr) tick_repair(now, out);
   if (role() == nullptr) return;
   if (is_leading() && term_.is_deposed()) step_down(now, out);
@@ -296,6 +299,7 @@ bool MemberActor::handle(LogReadFailed& message, const Address&, TimePoint, Effe
 bool MemberActor::handle(LogFailed& message, const Address&, TimePoint, Effects&) {
   // No marker: the log is read again at every start.
   if (message.error.code == Errc::corrupt) view_.health->note_damage(message.error.message, false);
+  if (message.error.code == Errc::io_error) has_io_error_ = true;
   return false;
 }
 
@@ -436,8 +440,7 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
     compat::set_state(status, compat::State::starting);
     if (view_.shard == nullptr) status.problem = "waiting for a majority of the cluster's keepers";
   }
-  if (is_unreadable()) compat::set_state(status, compat::State::damaged);
-  repair_.explain(has_successor(now), now, status);
+  explain_health(now, status);
   status.scrubbed_ms = options_.copy.measures->scrubbed_ms.value();
   status.transactions.commits = options_.copy.measures->transaction_commits.value();
   status.transactions.restarts = options_.copy.measures->transaction_restarts.value();
@@ -465,6 +468,8 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
 
 /// The router's topology may be older or newer than this member's.
 std::optional<Error> MemberActor::refusal_of(const rpc::Request& request, TimePoint now) const {
+  if (view_.health->faults().is_closed() || (is_unreadable() && view_.health->is_in_doubt()))
+    return Error{Errc::unavailable, "this node's copy of the shard is recovering from a disk error; retry"};
   if (is_unreadable()) {
     const bool is_last = view_.shard != nullptr && view_.is_registered_primary() && !has_successor(now);
     const bool is_verify = request.maintenance && request.maintenance->service == rpc::Service::verify;

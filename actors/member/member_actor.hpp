@@ -83,6 +83,7 @@ class MemberActor final : public Actor {
   bool handle(ForcePromotion& message, const Address& from, TimePoint now, Effects& out);
   bool handle(CompactionEnded& message, const Address& from, TimePoint now, Effects& out);
   bool handle(LogFailed& message, const Address& from, TimePoint now, Effects& out);
+  bool handle(CheckpointFailed& message, const Address& from, TimePoint now, Effects& out);
   bool handle(ImportFailed& message, const Address& from, TimePoint now, Effects& out);
   bool handle(StoreDamaged& message, const Address& from, TimePoint now, Effects& out);
   bool handle(StoreScrubbed& message, const Address& from, TimePoint now, Effects& out);
@@ -116,6 +117,11 @@ class MemberActor final : public Actor {
   void step_down(TimePoint now, Effects& out);
   void become_replica(TimePoint now, Effects& out);
 
+  // In member_disk_faults.cpp.
+  /// Returns whether the copy is closed, and waits for its node to reopen it.
+  bool tick_disk_faults(TimePoint now, Effects& out);
+  void explain_health(TimePoint now, MemberStatus& status) const;
+
   std::shared_ptr<Store> store_;
   MemberOptions options_;
   ShardView view_;
@@ -137,6 +143,7 @@ class MemberActor final : public Actor {
   std::unique_ptr<PrimaryActor> primary_;
   std::unique_ptr<InSyncSet> in_sync_;  // only while primary_ leads
   std::uint64_t demotions_ = 0;
+  bool has_io_error_ = false;  // of the log or a checkpoint
 };
 
 }  // namespace dkv

@@ -125,13 +125,13 @@ Replacement Repair::replacement() const {
 
 void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
   if (!is_wanted() || is_released_) return;
-  if (view_.health->is_damaged() && !std::exchange(is_damage_logged_, true)) {
+  if (view_.health->is_damaged() && !view_.health->is_in_doubt() && !std::exchange(is_damage_logged_, true)) {
     requested_in_.reset();
     view_.log(LogLevel::error, "this copy is damaged: " + view_.health->damage(), out);
   }
   if (need_ != Need::room) follow_node();
   if (requested_in_) review_request(now, out);
-  const bool is_node_able = obstacle_ == "" || lacks_room();
+  const bool is_node_able = (obstacle_ == "" || lacks_room()) && !view_.health->is_in_doubt();
   const Disposal disposal = is_node_able ? disposal_of(replacement(), view_.rules) : Disposal::wait;
   is_leaving_ = is_wanted() && disposal != Disposal::wait && may_leave && !view_.is_registered_primary();
   if (is_leaving_ && !view_.isolated && (!view_.is_in_sync(view_.self.node) || !view_.rules.leave_first))

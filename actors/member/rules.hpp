@@ -36,6 +36,8 @@ struct MemberRules {
   SafetyRule keep_old{};          // D7: a snapshot does not overwrite a complete copy
   SafetyRule two_checked{};       // D8: without room for both, old files go only if two copies are checked
   SafetyRule keep_after_salvage{};  // D9: the other copies keep their files when a salvaged one leads
+  SafetyRule retry_reads{};         // D10: a read error is damage only if it lasts
+  SafetyRule readable_end{};        // D11: an unreadable sector is not the end of a log
   SafetyRule sound_confirms{};    // C1: a damaged copy does not confirm the removal of another
 };
 

@@ -130,8 +130,7 @@ void PrimaryActor::fail(const std::string& problem, Effects& out) {
   phase_ = Phase::failed;
   problem_ = problem;
   if (!state_.copy.health().is_damaged())  // otherwise the member reports it, and no restart is needed
-    state_.log(LogLevel::error, "the primary has stopped; fix the cause and restart the node: " + problem,
-               out);
+    state_.log(LogLevel::error, "the primary has stopped: " + problem, out);
   abandon_pending("the shard's primary has stopped: " + problem, out);
 }
 
@@ -375,10 +374,11 @@ rpc::Reply PrimaryActor::refusal(const rpc::Request& request, WaitReason reason,
 /// An operation that met damage has had no effect, and the next primary can execute it.
 void PrimaryActor::invite_retry(rpc::Reply& reply) const {
   if (!awaits_successor()) return;
-  const auto amend = [](Errc& code, std::string& message) {
+  const auto amend = [this](Errc& code, std::string& message) {
     if (code != Errc::corrupt) return;
     code = Errc::unavailable;
-    message = "the primary's copy is damaged, and a replica is taking over; retry";
+    message = has_successor_ ? "the primary's copy is damaged, and a replica is taking over; retry"
+                             : "the primary's disk has failed a read; retry";
   };
   if (auto* error = std::get_if<Error>(&reply.body)) amend(error->code, error->message);
   if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {

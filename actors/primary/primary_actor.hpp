@@ -147,7 +147,9 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   bool is_overloaded() const;
 
   bool is_held(std::optional<SlotId> slot) const override;
-  bool awaits_successor() const override { return has_successor_ && state_.copy.health().is_damaged(); }
+  bool awaits_successor() const override {
+    return (has_successor_ && state_.copy.health().is_damaged()) || state_.copy.health().is_in_doubt();
+  }
   void answer(Asker&& asker, Response&& response) override;
   void wake(WaitReason reason, std::uint64_t subject) override;
   void recover_transactions(TimePoint now, Effects& out);

@@ -439,8 +439,7 @@ void ReplicaActor::stop(const std::string& problem, Effects& out) {
   state_.problem = problem;
   if (state_.copy.health().is_damaged()) return;  // the member reports it, and no restart is needed
   const std::string shard = state_.topology ? state_.shard().name : std::to_string(state_.self.shard.value);
-  out.log(LogLevel::error, "replica of shard " + shard +
-                               " has stopped; fix the cause and restart the node: " + state_.problem);
+  out.log(LogLevel::error, "replica of shard " + shard + " has stopped: " + state_.problem);
 }
 
 void ReplicaActor::handle(CheckpointWritten message, TimePoint, Effects& out) {

@@ -31,7 +31,8 @@ class File {
   virtual void shrink(std::uint64_t /*bytes*/) {}
   /// After success everything written is durable (fdatasync). After an error nothing may be assumed.
   virtual Result<void> sync() = 0;
-  /// Up to `count` bytes from `offset`; fewer only at the end of the file.
+  /// Up to `count` bytes from `offset`; fewer only at the end of the file. Errors: also corrupt, for a read
+  /// error that is known to last (disk_faults.hpp).
   virtual Result<std::string> read(std::uint64_t offset, std::size_t count) const = 0;
 };
 

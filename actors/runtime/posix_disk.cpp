@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/failed_reads.hpp"
 
 namespace dkv {
 
@@ -43,8 +44,8 @@ Error not_synced(int code, const std::string& path) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor descriptor, std::string path, std::uint64_t size)
-      : descriptor_(std::move(descriptor)), path_(std::move(path)), size_(size) {}
+  PosixFile(Descriptor descriptor, std::string path, std::uint64_t size, PosixDisk::Access access)
+      : descriptor_(std::move(descriptor)), path_(std::move(path)), size_(size), access_(access) {}
 
   std::uint64_t size() const override { return size_; }
   Result<void> write(std::uint64_t offset, const std::vector<std::string_view>& parts) override;
@@ -60,11 +61,13 @@ class PosixFile final : public File {
 
  private:
   Result<void> write_direct(std::uint64_t offset, const std::vector<std::string_view>& blocks);
+  ssize_t read_direct(char* into, std::size_t count, std::uint64_t offset) const;
   bool set_direct(bool is_direct) const;
 
   Descriptor descriptor_;
   std::string path_;
   std::uint64_t size_;
+  PosixDisk::Access access_;
   std::vector<iovec> vectors_;  // kept for its memory
   bool supports_direct_ = true;  // until the file system refuses it
   mutable bool is_direct_ = false;
@@ -159,16 +162,35 @@ Result<void> PosixFile::sync() {
   return {};
 }
 
+/// As pread(2), up to the end of one block. For one bad sector, the page cache fails up to 2 MiB around it.
+ssize_t PosixFile::read_direct(char* into, std::size_t count, std::uint64_t offset) const {
+  alignas(kBlockBytes) std::array<char, kBlockBytes> block;
+  const std::size_t skipped = offset % kBlockBytes;
+  const ssize_t done =
+      set_direct(true) ? pread_with_retries(descriptor_.get(), block.data(), kBlockBytes, offset - skipped)
+                       : -1;
+  if (!set_direct(false) || done <= static_cast<ssize_t>(skipped)) return -1;
+  const std::string_view bytes(block.data(), static_cast<std::size_t>(done));
+  return static_cast<ssize_t>(bytes.copy(into, count, skipped));
+}
+
 Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t count) const {
   if (offset >= size_) return std::string();
   if (!set_direct(false)) return system_error(errno, "cannot read", path_);
   std::string bytes(static_cast<std::size_t>(std::min<std::uint64_t>(count, size_ - offset)), '\0');
   std::size_t filled = 0;
   while (filled < bytes.size()) {
-    const ssize_t done = ::pread(descriptor_.get(), bytes.data() + filled, bytes.size() - filled,
-                                 static_cast<off_t>(offset + filled));
-    if (done < 0 && errno == EINTR) continue;
-    if (done < 0) return system_error(errno, "cannot read", path_);
+    const std::size_t left = bytes.size() - filled;
+    ssize_t done = pread_with_retries(descriptor_.get(), bytes.data() + filled, left, offset + filled);
+    const int code = errno;
+    if (done < 0) done = read_direct(bytes.data() + filled, left, offset + filled);
+    if (done < 0) {
+      Error error = system_error(code, "cannot read", path_);
+      if (access_ == PosixDisk::Access::read_only ||
+          report_failed_read(descriptor_.get(), offset + filled, left))
+        error.code = Errc::corrupt;
+      return error;
+    }
     if (done == 0) break;
     filled += static_cast<std::size_t>(done);
   }
@@ -229,8 +251,8 @@ Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, bool crea
   if (descriptor.get() < 0) return system_error(errno, create ? "cannot create" : "cannot open", path);
   struct stat about {};
   if (::fstat(descriptor.get(), &about) != 0) return system_error(errno, "cannot examine", path);
-  std::unique_ptr<File> file =
-      std::make_unique<PosixFile>(std::move(descriptor), path, static_cast<std::uint64_t>(about.st_size));
+  std::unique_ptr<File> file = std::make_unique<PosixFile>(
+      std::move(descriptor), path, static_cast<std::uint64_t>(about.st_size), access_);
   if (create) {
     if (auto synced = sync_folder(folder_); !synced) return synced.error();
   }

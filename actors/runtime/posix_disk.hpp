@@ -14,7 +14,7 @@ namespace dkv {
 class PosixDisk final : public Disk {
  public:
   /// read_only: whatever would change something is an io_error, by the system's own word for what is open;
-  /// also nothing is synced.
+  /// also nothing is synced. A read error counts as lasting, because no node follows it up.
   enum class Access { read_write, read_only };
 
   /// `folder` must exist.

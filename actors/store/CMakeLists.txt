@@ -8,6 +8,6 @@ dkv_library(dkv_store
           lmdb/store_check.cpp lmdb/page_cache.cpp lmdb/scan_window.cpp lmdb/scan_guard.cpp lmdb/write_loader.cpp
           lmdb/trees.cpp lmdb/free_pages.cpp lmdb/live_bytes.cpp lmdb/rewrite.cpp lmdb/space.cpp lmdb/outcomes.cpp lmdb/layout.cpp
           lmdb/tree_checker.cpp lmdb/tree_path.cpp lmdb/lookup_guard.cpp lmdb/write_guard.cpp
-          lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/scrub.cpp
+          lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/foreign_format.cpp lmdb/scrub.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash)

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "actors/runtime/disk_faults.hpp"
+
 namespace dkv {
 
 namespace {
@@ -17,6 +19,9 @@ std::string printable_damage(std::string_view text) {
 }
 }  // namespace
 
+CopyHealth::CopyHealth(std::function<void()> wake)
+    : wake_(std::move(wake)), faults_(std::make_shared<DiskFaults>()) {}
+
 template <class Change>
 void CopyHealth::change_and_wake(Change change) {
   {
@@ -30,10 +35,14 @@ void CopyHealth::note_damage(std::string_view what, bool needs_marker) {
   if (is_damaged_) return;
   change_and_wake([&] {
     state_.damage = printable_damage(what);
-    state_.needs_marker = needs_marker;
+    follows_failed_read_ = faults_->note_damage();
+    // A marker would outlast the error.
+    state_.needs_marker = needs_marker && !follows_failed_read_;
     is_damaged_ = true;
   });
 }
+
+bool CopyHealth::is_in_doubt() const { return follows_failed_read_ && faults_->is_in_doubt(); }
 
 std::string CopyHealth::damage() const {
   const std::lock_guard lock(mutex_);
@@ -84,6 +93,7 @@ bool CopyHealth::is_salvaged() const {
 CopyHealth::State CopyHealth::poll() {
   const std::lock_guard lock(mutex_);
   State state = state_;
+  state.wants_rebuild = state.wants_rebuild && !is_in_doubt();
   state_.is_history_cut = false;
   return state;
 }

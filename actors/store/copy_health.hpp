@@ -5,12 +5,15 @@
 
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 
 namespace dkv {
+
+class DiskFaults;
 
 class CopyHealth {
  public:
@@ -27,7 +30,7 @@ class CopyHealth {
   };
 
   /// `wake` is called when the node has something to do. It must not wait.
-  explicit CopyHealth(std::function<void()> wake = {}) : wake_(std::move(wake)) {}
+  explicit CopyHealth(std::function<void()> wake = {});
 
   // For the member.
 
@@ -35,6 +38,9 @@ class CopyHealth {
   void note_damage(std::string_view what, bool needs_marker = true);
   bool is_damaged() const { return is_damaged_; }
   std::string damage() const;
+  /// The damage may be only a read error that passes (D10). poll() then asks for no rebuild.
+  bool is_in_doubt() const;
+  DiskFaults& faults() const { return *faults_; }
   void set_wants_rebuild(bool wants);
   /// Why the node cannot rebuild the copy now. Empty if it can, and nothing until it has looked.
   std::optional<std::string> obstacle() const;
@@ -52,6 +58,8 @@ class CopyHealth {
 
   // For the node.
 
+  /// Before the copy's actors start.
+  void set_faults(std::shared_ptr<DiskFaults> faults) { faults_ = std::move(faults); }
   /// Clears is_history_cut, which otherwise stays set.
   State poll();
   void set_obstacle(std::string obstacle);
@@ -62,6 +70,8 @@ class CopyHealth {
   void change_and_wake(Change change);
 
   std::function<void()> wake_;
+  std::shared_ptr<DiskFaults> faults_;
+  std::atomic<bool> follows_failed_read_ = false;
   std::atomic<bool> is_damaged_ = false;  // read on every turn, so without the mutex
   std::atomic<bool> has_old_files_ = false;
   mutable std::mutex mutex_;

@@ -20,6 +20,7 @@
 #include "gateway/node/clock_files.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
+#include "gateway/node/disk_recovery.hpp"
 #include "gateway/node/folder_files.hpp"
 #include "gateway/node/foreign_nodes.hpp"
 #include "gateway/node/history_files.hpp"
@@ -211,6 +212,7 @@ class RunningNode final : public Node {
     data_.tend_ballast();
     clocks_.keep();
     memory_.tend();
+    for (const ShardId id : recovery_.tend(runtime::boot_now())) layout_.suspend(id);
     repairs_.tend(std::chrono::system_clock::now());
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
@@ -249,9 +251,11 @@ class RunningNode final : public Node {
       lasts_ = true;
       data_.forget_crashes();
     }
-    failed_ = !members.empty() && std::all_of(members.begin(), members.end(), [](const MemberStatus& member) {
-      return compat::state_of(member) == compat::State::failed;
-    });
+    const bool has_copies = !members.empty() || recovery_.is_reopening();
+    failed_ = has_copies && std::all_of(members.begin(), members.end(), [](const MemberStatus& member) {
+                return compat::state_of(member) == compat::State::failed;
+              });
+    failed_ = failed_ && !recovery_.may_recover(runtime::boot_now());
     return failed_;
   }
 
@@ -432,6 +436,7 @@ class RunningNode final : public Node {
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
     repairs_.forget(id);
+    recovery_.on_ended(id, runtime::boot_now());
     memory_.remove_copy(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     histories_.forget(data_.shard_paths(name).log);
@@ -468,6 +473,7 @@ class RunningNode final : public Node {
   }
 
   Result<MemberStorage> open_storage(const ShardInfo& shard) {
+    recovery_.watch(shard);
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (storage) storage->clock = clocks_.open(clock_file(shard));
@@ -488,7 +494,11 @@ class RunningNode final : public Node {
     options.copy.has_readers = true;
     options.starts_with_transactions = true;
     options.user_policy = setup_.security.user_policy();
-    options.track_health = [this](const ShardInfo& shard) { return repairs_.track(shard); };
+    options.track_health = [this](const ShardInfo& shard) {
+      auto health = repairs_.track(shard);
+      health->set_faults(recovery_.on_opened(shard));
+      return health;
+    };
     options.disk_health = [this] { return disk_health(); };
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
@@ -531,6 +541,7 @@ class RunningNode final : public Node {
   HistoryFiles histories_;
   Layout layout_;
   Repairs repairs_;
+  DiskRecovery recovery_{data_, setup_.log};
   std::mutex introduced_mutex_;
   ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
   ReportedTopology discovered_;

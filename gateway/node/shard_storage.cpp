@@ -6,6 +6,7 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
+#include "gateway/node/small_file.hpp"
 
 namespace dkv {
 
@@ -23,6 +24,7 @@ Result<std::string> missing_part(const DataFolder::ShardFolder& folder, ShardId 
   const bool has_log = std::any_of(files->begin(), files->end(),
                                    [](const std::string& name) { return segment_number(name) != 0; });
   if (!std::filesystem::exists(folder.store + "/data.mdb", code)) {
+    if (code) return system_error(code.value(), "cannot examine", folder.store);
     if (!has_log) return std::string(files->empty() ? "" : "its log and its store are");
     LogOptions options;
     options.shard = shard;
@@ -50,6 +52,10 @@ bool holds_only_incarnation(const std::string& folder) {
 Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
                            const std::function<void(LogLevel, std::string_view)>& say,
                            const LmdbOptions& options) {
+  // LMDB would map it, and the node would exit. It holds nothing that outlasts the process.
+  const std::string lock_file = data.shard_paths(shard.name).store + "/lock.mdb";
+  if (std::error_code code; !read_small_file(lock_file) && std::filesystem::remove(lock_file, code))
+    say(LogLevel::warning, lock_file + " was unreadable, and is created again");
   const auto missing = missing_part(data.shard_paths(shard.name), shard.id);
   if (!missing) return missing.error();
   if (!missing->empty() && holds_only_incarnation(data.shard_paths(shard.name).log)) {

@@ -8,7 +8,11 @@
 #include <signal.h>
 #include <string_view>
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
+
+#include "actors/runtime/failed_reads.hpp"
 
 namespace dkv {
 
@@ -17,7 +21,7 @@ namespace {
 int exit_code = 1;
 std::uintptr_t system_page_bytes = 0;
 
-// All below runs in a signal handler: system calls and the stack, nothing else.
+// All below runs in a signal handler: system calls and the stack, unless it says otherwise.
 
 /// Reads /proc/self/maps, whose lines are "7f00-7f80 r--s 00000000 fe:01 42    /the/file".
 class Maps {
@@ -91,6 +95,36 @@ bool replace_by_zeros(char* address) {
   return ::mmap(page, system_page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == page;
 }
 
+bool is_truncated(const Place& place) {
+  struct stat about {};
+  return ::stat(place.path, &about) == 0 && static_cast<std::uintptr_t>(about.st_size) <= place.offset;
+}
+
+/// False once this thread's faults have followed each other for too long.
+bool pause_before_retry() {
+  constexpr time_t kPatienceSeconds = 10;
+  constexpr time_t kNewIncidentSeconds = 60;  // longer than a failing read takes
+  constexpr timespec kPause{0, 100'000'000};
+  thread_local time_t first = 0;
+  thread_local time_t last = -kNewIncidentSeconds;
+  timespec now{};
+  ::clock_gettime(CLOCK_MONOTONIC, &now);
+  if (now.tv_sec - last >= kNewIncidentSeconds) first = now.tv_sec;
+  last = now.tv_sec;
+  ::nanosleep(&kPause, nullptr);
+  return last - first < kPatienceSeconds;
+}
+
+/// Returns whether the access can be repeated.
+bool recover_page(const Place& place, char* address) {
+  if (!std::string_view(place.path).ends_with("/data.mdb"))
+    return !is_truncated(place) && pause_before_retry();
+  // Before another thread can see the zeros. This call may lock and allocate: the signal comes from this
+  // thread's own access to the map, which neither malloc nor the holder of those locks makes.
+  if (!is_truncated(place)) report_failed_read({place.path, place.offset, 1});
+  return replace_by_zeros(address);
+}
+
 void handle(int, siginfo_t* info, void*) {
   const int saved_errno = errno;
   Place place;
@@ -100,8 +134,7 @@ void handle(int, siginfo_t* info, void*) {
     ::raise(SIGBUS);
     return;
   }
-  if (std::string_view(place.path).ends_with("/data.mdb") &&
-      replace_by_zeros(static_cast<char*>(info->si_addr))) {
+  if (recover_page(place, static_cast<char*>(info->si_addr))) {
     errno = saved_errno;
     return;
   }

@@ -32,9 +32,9 @@ QUIET = {"CHECKPOINT_DISABLE": "1", "TF_CLI_ARGS": "-no-color", "TF_INPUT": "0",
 SCRIPT_SECONDS = 200
 TOO_LARGE = "head -c 17M /dev/urandom"
 STATE = "/v1/files/terraform/prod"
-# The resource is built in, so no provider is downloaded.
 GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
 GITLAB_ADDRESSES = """sed -i '/lock_address/s|prod"|prod/lock"|' backend.tf; tf init -reconfigure"""
+# The resource is built in, so no provider is downloaded.
 RESOURCE = """
 variable "command" { default = "true" }
 resource "terraform_data" "step" {

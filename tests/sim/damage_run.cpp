@@ -9,7 +9,7 @@ namespace dkv::sim {
 
 namespace {
 
-constexpr Duration kRepairedWithin = 28s;
+constexpr Duration kRepairedWithin = 45s;
 constexpr Duration kOperatorInterval = 4s;
 
 /// Three to five nodes, and one or two shards with up to three copies.
@@ -39,7 +39,7 @@ class DamageRun : public Life {
 
  private:
   void cause_trouble(NodeId node) override {
-    switch (random().below(10)) {
+    switch (random().below(12)) {
       case 0:
         return crash(node);
       case 1:
@@ -53,9 +53,30 @@ class DamageRun : public Life {
       case 5:
         for (const NodeInfo& one : world_.topology().nodes) crash(one.id);
         return damage_any_copy();
+      case 6:
+        return interrupt_disks(node);
+      case 7:
+        return break_log(node);
       default:
         return damage_any_copy();
     }
+  }
+
+  /// Of one node, or of all.
+  void interrupt_disks(NodeId node) {
+    ++cluster_.result().damaged;
+    const Duration time = random().between(Duration{100ms}, Duration{5s});
+    const bool is_shared = random().chance(500'000);
+    const bool syncs_too = random().chance(500'000);
+    for (const NodeInfo& one : world_.topology().nodes) {
+      if (is_shared || one.id == node) world_.interrupt_disk(one.id, time, syncs_too);
+    }
+    outage_ends_ = std::max(outage_ends_, world_.now() + time);
+  }
+
+  void break_log(NodeId node) {
+    crash(node);
+    cluster_.result().damaged += world_.break_log_sector(node, ShardId{1}, "key-");
   }
 
   void damage_any_copy() {
@@ -69,7 +90,8 @@ class DamageRun : public Life {
     if (!world_.store_of(node, shard.id) || world_.is_damaged(node, shard.id)) return;
     const std::size_t range = random().below(kBounds.size() - 1);
     const bool is_unopenable = random().chance(300'000);
-    cluster_.damage(node, shard.id, {kBounds.at(range), kBounds.at(range + 1), is_unopenable});
+    const bool is_read_error = random().chance(300'000);
+    cluster_.damage(node, shard.id, {kBounds.at(range), kBounds.at(range + 1), is_unopenable, is_read_error});
     if (is_unopenable) crash(node);
   }
 
@@ -78,11 +100,13 @@ class DamageRun : public Life {
     for (const ShardInfo& shard : newest->shards) {
       std::vector<NodeId> trusted = shard.folders.empty() ? shard.replicas : shard.in_sync;
       trusted.push_back(shard.primary);
-      const auto is_damaged = [&](NodeId node) { return world_.is_damaged(node, shard.id); };
+      const auto is_damaged = [&](NodeId node) {
+        return world_.is_damaged(node, shard.id) || world_.has_bad_log_sector(node, shard.id);
+      };
       // Until the register names a folder, a primary needs an answer from every copy.
       const bool is_stuck = shard.folders.empty() ? std::ranges::any_of(trusted, is_damaged)
                                                   : std::ranges::all_of(trusted, is_damaged);
-      if (!is_stuck) continue;
+      if (!is_stuck || world_.now() <= outage_ends_) continue;
       const NodeId node = *std::ranges::find_if(trusted, is_damaged);
       crash(node);
       world_.undo_damage(node, shard.id);
@@ -90,11 +114,14 @@ class DamageRun : public Life {
     }
     world_.at(world_.now() + kOperatorInterval, [this] { act_as_operator(); });
   }
+
+  TimePoint outage_ends_{};
 };
 
 }  // namespace
 
 FailoverResult run_damage(FailoverOptions options) {
+  options.length += 30s;  // most of kRepairedWithin, in which no new faults begin
   options.breaks = [breaks = options.breaks](NodeOptions& node) {
     node.scrub.interval = 2s;
     if (breaks) breaks(node);

@@ -72,7 +72,10 @@ class SimFile : public File {
 
   Result<std::string> read(std::uint64_t offset, std::size_t count) const override {
     if (offset >= state_.content.size()) return std::string{};
-    return state_.content.substr(offset, count);
+    if (platter_.can_read(state_, offset, count)) return state_.content.substr(offset, count);
+    const auto file = std::ranges::find_if(platter_.files, [&](auto& one) { return &one.second == &state_; });
+    const bool lasts = platter_.on_failed_read && platter_.on_failed_read(file->first, offset, count);
+    return Error{lasts ? Errc::corrupt : Errc::io_error, "the simulated disk cannot read " + file->first};
   }
 
  private:

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@ struct FileState {
   std::size_t syncing = 0;      // that many of them are being synced, which ends at sync_ends
   TimePoint sync_ends{};
   std::size_t reserved = 0;  // on a volume
+  std::optional<std::size_t> bad_sector;  // a read that includes this offset fails
 
   /// Some of a write reaches the platter.
   void keep(const Write& write, std::size_t first, std::size_t count);
@@ -64,6 +66,13 @@ struct Platter {
   std::shared_ptr<Volume> volume{};          // a second limit, if there is one
   std::uint64_t steps = 0;                   // operations that change something, so far
   std::uint64_t fails_at_step = UINT64_MAX;  // that one is not begun: PowerLoss
+  bool reads_fail = false;
+  /// As report_failed_read(). Empty: no error is known to last.
+  std::function<bool(const std::string& name, std::uint64_t offset, std::size_t bytes)> on_failed_read;
+
+  bool can_read(const FileState& file, std::uint64_t offset, std::size_t bytes) const {
+    return !reads_fail && !(file.bad_sector >= offset && file.bad_sector < offset + bytes);
+  }
 
   /// Of a turn that a crash at `now` cuts short.
   void take_back_names(TimePoint now);

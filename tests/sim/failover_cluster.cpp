@@ -60,6 +60,8 @@ bool is_expected(const std::string& alarm) {
       "discarding its history",            // after either
       "keepers have lost their",           // all of them, or most
       "another replica has a longer log",  // its last one was not level when the others were lost
+      "ends with invalid data",            // a crash while a log writes
+      "the simulated disk",                // interrupt_disk, break_log_sector
       "recovered from the other",          // a crash while a keeper writes
       "repair was cancelled",              // a failover during verify --repair
       "ignored a damaged message"          // corruption
@@ -147,7 +149,7 @@ bool FailoverCluster::has_failed(NodeId node) {
     if (status_of(*one, world_.now_at(node)).state != "failed") return false;
     any = true;
   }
-  return any;
+  return any && !world_.may_recover(node);
 }
 
 void FailoverCluster::supervise() {
@@ -433,9 +435,10 @@ void FailoverCluster::read_at_replica(std::size_t client, const std::string& key
   const auto name = [this, node, id = shard.id] {
     const MemberActor* one = member(node, id);
     return "replica " + std::to_string(node.value) + ", process " + std::to_string(world_.generation(node)) +
-           ", folder " + std::to_string(one == nullptr ? 0 : one->incarnation()) + ", part " +
-           std::to_string(
-               one == nullptr ? 0 : one->demotions() + (one->primary() == nullptr ? 0 : 1'000'000));
+           "." + std::to_string(world_.reopenings(node)) + ", folder " +
+           std::to_string(one == nullptr ? 0 : one->incarnation()) + ", part " +
+           std::to_string(one == nullptr ? 0
+                                         : one->demotions() + (one->primary() == nullptr ? 0 : 1'000'000));
   };
   rpc::Request request = request_for(++requests_, Operation{OpCode::get, key, {}});
   request.read = ReadMode::replica;
@@ -853,6 +856,7 @@ std::string FailoverCluster::say_status(NodeId node, Actor& member) {
 void FailoverCluster::check_alarms() {
   for (const std::string& alarm : world_.alarms()) {
     if (result_.damaged > 0 && alarm.find("damaged") != std::string::npos) continue;
+    if (result_.damaged > 0 && alarm.find(": log: log-") != std::string::npos) continue;
     if (!is_expected(alarm) && (lossy_.empty() || !is_of_contest(alarm))) violated("alarm: " + alarm);
   }
 }

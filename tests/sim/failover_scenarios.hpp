@@ -39,6 +39,7 @@ const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& full_disk_scenarios();
 const std::vector<Scenario>& backup_scenarios();
 const std::vector<Scenario>& slow_read_scenarios();
+const std::vector<Scenario>& read_error_scenarios();
 const std::vector<Scenario>& damage_scenarios();
 const std::vector<Scenario>& transaction_scenarios();
 const std::vector<Scenario>& lease_scenarios();

@@ -63,6 +63,9 @@ INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenari
 INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 
+INSTANTIATE_TEST_SUITE_P(ReadErrors, FailoverScenario, testing::ValuesIn(read_error_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
+
 INSTANTIATE_TEST_SUITE_P(SlowReads, FailoverScenario, testing::ValuesIn(slow_read_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 

@@ -160,7 +160,7 @@ int main(int argc, char** argv) {
       "other lives: clusters of any shape, in which data folders are lost or replaced by older copies");
   app.add_flag("--layout", options.layout,
                "other lives: nodes, copies, keepers' seats and shards are added and removed by command");
-  app.add_flag("--damage", options.damage, "stores are damaged, and must be repaired");
+  app.add_flag("--damage", options.damage, "stores are damaged, and disks fail reads and syncs");
   app.add_flag("--min-in-sync", options.min_in_sync, "every write needs two copies, and no folder is lost");
   app.add_flag("--sick", options.sick, "slow and hung disks, thin links and lost large packets");
   app.add_flag("--one-sick", options.one_sick, "the same on one of three nodes, and the others must serve");
@@ -188,7 +188,7 @@ int main(int argc, char** argv) {
     for (const auto* all :
          {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
           &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
-          &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios()}) {
+          &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios()}) {
       for (Scenario one : *all) {
         one.seed = options.first;
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;

@@ -22,6 +22,7 @@ void SimWorld::undo_damage(NodeId id, ShardId shard) {
   Folder& folder = node.folders.at(shard);
   folder.store->set_damage(std::nullopt);
   folder.marker.clear();
+  for (auto& [name, file] : folder.platter.files) file.bad_sector.reset();
 }
 
 void SimWorld::salvage(NodeId id, ShardId shard) {
@@ -40,6 +41,7 @@ std::shared_ptr<CopyHealth> SimWorld::track_health(NodeId id, ShardId shard) {
       folder != node.folders.end() && !folder->second.marker.empty())
     health->note_damage(folder->second.marker);
   health->set_salvaged(node.folders.contains(shard) && node.folders.at(shard).is_salvaged);
+  health->set_faults(watch_reads(id, shard));
   return node.healths[shard] = std::move(health);
 }
 
@@ -65,12 +67,17 @@ void SimWorld::tend_repairs(NodeId id) {
 void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state) {
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
-  // The real node waits for the copy's threads, so nothing that they sent reaches the next member.
-  TimePoint ended = now_;
-  for (const auto& [name, thread] : node.threads) ended = std::max(ended, thread.busy_until);
   retire_copy(id, shard);
   OldFolders& old = node.old_folders[shard];
   ++(state.discards_old_files ? old.deleted : state.keeps_files ? old.kept : old.waiting);
+  start_copy_later(id, shard);
+}
+
+void SimWorld::start_copy_later(NodeId id, ShardId shard) {
+  Node& node = nodes_.at(id);
+  // The real node waits for the copy's threads, so nothing that they sent reaches the next member.
+  TimePoint ended = now_;
+  for (const auto& [name, thread] : node.threads) ended = std::max(ended, thread.busy_until);
   at(ended + random_.between(Duration{1ms}, Duration{50ms}), [this, id, shard, generation = node.generation] {
     Node& later = nodes_.at(id);
     if (later.generation != generation || later.told->find_shard(shard) == nullptr) return;

@@ -160,7 +160,7 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
   if (!has_copy(*nodes_.at(id).told, id, shard)) retire_copy(id, shard);  // unless it has one again
 }
 
-void SimWorld::retire_copy(NodeId id, ShardId shard) {
+void SimWorld::end_actors(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   const auto is_its = [&](const Address& address) {
     return address.shard == shard && address.role != Role::client;
@@ -175,9 +175,15 @@ void SimWorld::retire_copy(NodeId id, ShardId shard) {
   std::erase_if(subscriptions_, [&](const auto& entry) {
     return entry.first.first.node == id && entry.first.first.shard == shard;
   });
-  node.folders.erase(shard);
   node.healths.erase(shard);
   node.clocks.erase(shard);
+}
+
+void SimWorld::retire_copy(NodeId id, ShardId shard) {
+  end_actors(id, shard);
+  Node& node = nodes_.at(id);
+  node.folders.erase(shard);
+  node.disk_faults.erase(shard);
   node.kept_times.erase(shard);
 }
 
@@ -198,6 +204,7 @@ void SimWorld::crash(NodeId id) {
   node.threads.clear();
   node.waiting.clear();
   node.healths.clear();
+  node.disk_faults.clear();
   for (auto& [shard, folder] : node.folders) folder.platter.lose_power(now_, random_);
   std::erase_if(subscriptions_, [&](const auto& entry) { return entry.first.first.node == id; });
   mix(id.value);
@@ -212,7 +219,8 @@ OpenStorage SimWorld::storage_of(NodeId id) {
     Node& node = nodes_.at(id);
     if (is_damaged(id, shard.id) && store_of(id, shard.id)->damage()->is_unopenable) {
       node.clocks.erase(shard.id);
-      return SimStore::damage_error();
+      watch_reads(id, shard.id);
+      return store_of(id, shard.id)->meet_damage();
     }
     auto& clock = node.clocks[shard.id];
     clock = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
@@ -370,12 +378,16 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
   if (node.frozen_until <= now_) {
     const bool all_known = std::all_of(node.clocks.begin(), node.clocks.end(),
                                        [](const auto& one) { return one.second->is_known(); });
-    if (all_known) node.time_kept = now_;
+    // A copy that cannot be opened saves no time, so after a boot it would follow a changed system clock.
+    const bool all_open = std::ranges::all_of(
+        node.kept_times, [&](const auto& one) { return node.clocks.contains(one.first); });
+    if (all_known && all_open) node.time_kept = now_;
     for (const auto& [shard, clock] : node.clocks) {
       auto& kept = node.kept_times[shard];
       if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;
     }
   }
+  review_disk_faults(id);
   tend_repairs(id);
   at(now_ + 1s, [this, id, generation] { keep_times(id, generation); });
 }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "actors/assembly.hpp"
+#include "actors/runtime/disk_faults.hpp"
 #include "tests/sim/disk.hpp"
 #include "tests/sim/random.hpp"
 #include "tests/sim/store.hpp"
@@ -120,6 +121,14 @@ class SimWorld {
   void undo_damage(NodeId node, ShardId shard);
   /// The same, and the copy counts as salvaged until it has led.
   void salvage(NodeId node, ShardId shard);
+  /// For this long, all reads of the node's disk fail, and with `syncs_too` all syncs.
+  void interrupt_disk(NodeId node, Duration time, bool syncs_too);
+  /// The sector at the last occurrence of `text` in the log becomes unreadable. False if there is none.
+  bool break_log_sector(NodeId node, ShardId shard, std::string_view text);
+  bool has_bad_log_sector(NodeId node, ShardId shard);
+  /// See DiskFaults::may_recover().
+  bool may_recover(NodeId node) const;
+  std::uint64_t reopenings(NodeId node) const { return nodes_.at(node).reopenings; }
   /// Why the node rebuilds no copy. Empty: it does.
   void set_repair_obstacle(NodeId node, std::string obstacle) {
     nodes_.at(node).obstacle = std::move(obstacle);
@@ -227,6 +236,8 @@ class SimWorld {
     std::map<ShardId, std::shared_ptr<CopyHealth>> healths;  // of the copies that run
     std::map<ShardId, OldFolders> old_folders;
     std::string obstacle;
+    std::map<ShardId, std::shared_ptr<DiskFaults>> disk_faults;
+    std::uint64_t reopenings = 0;
   };
   /// A member's subscription to a publisher: effective once connected, anew after the publisher restarts.
   struct Subscription {
@@ -261,7 +272,13 @@ class SimWorld {
   void end_copy(NodeId node, ShardId shard);
   /// Its actors end, and its folder goes.
   void retire_copy(NodeId node, ShardId shard);
+  void end_actors(NodeId node, ShardId shard);
+  // In sim_disk_faults.cpp.
+  std::shared_ptr<DiskFaults> watch_reads(NodeId node, ShardId shard);
+  void review_disk_faults(NodeId node);
   // In sim_repairs.cpp.
+  /// With a new process number, once the node's threads have ended their turns.
+  void start_copy_later(NodeId node, ShardId shard);
   std::shared_ptr<CopyHealth> track_health(NodeId node, ShardId shard);
   void tend_repairs(NodeId node);
   void rebuild(NodeId node, ShardId shard, const CopyHealth::State& state);

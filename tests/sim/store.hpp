@@ -20,6 +20,7 @@ struct StoreDamage {
   std::string from;
   std::string to;
   bool is_unopenable = false;
+  bool is_read_error = false;  // the bytes are intact
 
   bool covers(std::string_view key) const { return key >= from && key < to; }
 };
@@ -39,13 +40,13 @@ class SimStore : public MemoryStore {
         cache_(std::make_shared<SimPageCache>(random, watch, read_costs)) {}
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override {
-    if (damage_ && damage_->covers(key)) return damage_error();
+    if (damage_ && damage_->covers(key)) return meet_damage();
     if (key != kSlotsKey) cache_->touch(key);  // that one is read only when a role or the slots change
     return MemoryStore::get(key, most_bytes);
   }
 
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override {
-    if (damage_ && damage_->covers(key)) return damage_error();
+    if (damage_ && damage_->covers(key)) return meet_damage();
     cache_->touch(key);
     return MemoryStore::head_of(key, check);
   }
@@ -60,7 +61,7 @@ class SimStore : public MemoryStore {
   Result<ScrubStep> scrub(std::string_view resume_at, ScrubReads) override {
     watch_.spent += 10ms;
     if (resume_at.size() < 2) return ScrubStep{std::string(resume_at) + '+'};
-    if (damage_) return damage_error();
+    if (damage_) return meet_damage();
     return ScrubStep{};
   }
 
@@ -72,6 +73,11 @@ class SimStore : public MemoryStore {
   /// It is damaged, and was never damaged before.
   bool has_first_damage() const { return damage_ && damages_ == 1; }
   static Error damage_error() { return {Errc::corrupt, "store: a page is damaged"}; }
+  Error meet_damage() const {
+    if (damage_->is_read_error) on_failed_read_();
+    return damage_error();
+  }
+  void on_failed_read(std::function<void()> callback) { on_failed_read_ = std::move(callback); }
 
   std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing) override {
     for (const std::string_view key : keys) {
@@ -110,7 +116,7 @@ class SimStore : public MemoryStore {
     watch_.spent += faults_.record_cost * static_cast<std::int64_t>(memtable.size());
     if (damage_) {
       const auto at = memtable.seek(damage_->from);
-      if (!at.at_end() && damage_->covers(at.key())) return damage_error();
+      if (!at.at_end() && damage_->covers(at.key())) return meet_damage();
     }
     if (volume_ && !make_room_for(memtable, applied))
       return Error{Errc::disk_full, "store: the disk is full"};
@@ -128,7 +134,7 @@ class SimStore : public MemoryStore {
   }
 
   Result<void> begin_import(Position at) override {
-    if (damage_) return damage_error();
+    if (damage_) return meet_damage();
     reached_ = at;
     return MemoryStore::begin_import(at);
   }
@@ -189,7 +195,7 @@ class SimStore : public MemoryStore {
       return !is_stopped;
     };
     auto scanned = MemoryStore::scan_cached(from, is_up, guarded_choose, guarded_visit, nullptr);
-    return is_stopped ? scanned : damage_error();
+    return is_stopped ? scanned : meet_damage();
   }
 
   bool is_cached(std::string_view key, Uncached* missing) {
@@ -209,6 +215,7 @@ class SimStore : public MemoryStore {
   Position reached_;
   std::optional<StoreDamage> damage_;
   int damages_ = 0;
+  std::function<void()> on_failed_read_;
 };
 
 }  // namespace dkv::sim

@@ -16,6 +16,11 @@ import fusepy
 
 # A process that waits for a disk cannot be killed. So a hang ends even if the test that caused it never does.
 LONGEST_HANG_S = 300
+BLOCK_BYTES = 4096
+
+
+def blocks_in(offset: int, size: int) -> range:
+    return range(offset // BLOCK_BYTES, (offset + size - 1) // BLOCK_BYTES + 1)
 
 
 class Image(fusepy.Operations):
@@ -23,6 +28,8 @@ class Image(fusepy.Operations):
 
     def __init__(self, path: str) -> None:
         self.sync_s, self.hangs, self.fails_reads = 0.0, False, False
+        self.bad_blocks: list[int] = []  # unreadable until they are written, as on a real disk
+        self.unwritable_blocks: list[int] = []
         self._file = os.open(path, os.O_RDWR)
         os.unlink(path)  # so that its space is freed however the server ends
         os.mknod(path)
@@ -50,12 +57,17 @@ class Image(fusepy.Operations):
 
     def read(self, _: str, size: int, offset: int, _handle: int) -> bytes:
         self._wait_while_hung()
-        if self.fails_reads:
+        if self.fails_reads or any(block in blocks_in(offset, size) for block in self.bad_blocks):
             raise fusepy.FuseOSError(errno.EIO)
         return os.pread(self._file, size, offset)
 
     def write(self, _: str, data: bytes, offset: int, _handle: int) -> int:
         self._wait_while_hung()
+        written = blocks_in(offset, len(data))
+        if any(block in written for block in self.unwritable_blocks):
+            raise fusepy.FuseOSError(errno.EIO)
+        with self._changed:
+            self.bad_blocks = [block for block in self.bad_blocks if block not in written]
         return os.pwrite(self._file, data, offset)
 
     def fsync(self, *_: object) -> int:

@@ -6,18 +6,22 @@ A node's network namespace has its name, and its link is eth0 there and to-NAME 
 
 import contextlib
 import ctypes
+import fcntl
 import importlib.util
 import json
 import os
 import pathlib
+import re
 import shutil
+import struct
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from named_machines import system
 
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+FIBMAP, BLOCK_BYTES = 1, 4096
 Fault = contextlib.AbstractContextManager[None]
 
 
@@ -30,12 +34,21 @@ def absence() -> str | None:
     return None
 
 
+def device_blocks(path: pathlib.Path, offsets: Iterable[int]) -> list[int]:
+    """Where these bytes of the file are on its device. Also drops the file from the page cache."""
+    with open(path, "rb") as file:
+        os.fsync(file)
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return [struct.unpack("i", fcntl.ioctl(file, FIBMAP, struct.pack("i", offset // BLOCK_BYTES)))[0] for offset in offsets]
+
+
 class Disk:
     """An ext4 file system at `folder`, on a loop device whose file comes from disk_server.py. A healthy sync takes `sync_s`."""
 
     def __init__(self, folder: pathlib.Path, size_bytes: int, sync_s: float = 0) -> None:
         self.folder = folder
-        self._healthy = {"sync_s": sync_s, "hangs": False, "fails_reads": False}
+        self._healthy = {"sync_s": sync_s, "hangs": False, "fails_reads": False, "unwritable_blocks": []}
+        self._bad_blocks: list[int] = []
         image = folder.with_name(f"{folder.name}.image")
         with open(image, "xb") as file:
             file.truncate(size_bytes)
@@ -62,12 +75,12 @@ class Disk:
         if not self._server.stdout.readline():
             raise OSError(f"the server of the disk {self.folder} exited with {self._server.wait()}")
 
-    def _set(self, fields: dict[str, float]) -> None:
+    def _set(self, fields: Mapping[str, object]) -> None:
         self._server.stdin.write(json.dumps(fields).encode() + b"\n")
         self._await_server()
 
     @contextlib.contextmanager
-    def _changed(self, field: str, value: float) -> Iterator[None]:
+    def _changed(self, field: str, value: object) -> Iterator[None]:
         self._set({field: value})
         try:
             yield
@@ -94,6 +107,18 @@ class Disk:
                 with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             yield
+
+    def unwritable(self, *paths: pathlib.Path) -> Fault:
+        """Writes to the present blocks of these files fail. The journal works, so the volume does not become read-only."""
+        blocks = [block for path in paths for block in device_blocks(path, range(0, path.stat().st_size, BLOCK_BYTES))]
+        return self._changed("unwritable_blocks", blocks)
+
+    def break_sector(self, path: pathlib.Path, pattern: bytes = b"^") -> None:
+        """The blocks of the file where `pattern` matches fail every read until they are written. Stop the node first."""
+        offsets = [match.start() for match in re.finditer(pattern, path.read_bytes())]
+        assert offsets, f"{path} lacks {pattern!r}"
+        self._bad_blocks += device_blocks(path, offsets)
+        self._set({"bad_blocks": self._bad_blocks})
 
     def _page_out(self, pid: int) -> None:
         maps = pathlib.Path(f"/proc/{pid}/maps").read_text(encoding="utf-8").splitlines()

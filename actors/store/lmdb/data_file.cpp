@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actors/runtime/failed_reads.hpp"
 #include "actors/runtime/posix_disk.hpp"
 
 namespace dkv::lmdb {
@@ -37,9 +38,12 @@ Result<std::string> DataFile::read(std::uint64_t offset, std::size_t count) cons
   std::size_t done = 0;
   while (done < skipped + count && offset - skipped + done < size_) {
     const ssize_t size =
-        ::pread(descriptor_, aligned + done, whole - done, static_cast<off_t>(offset - skipped + done));
-    if (size < 0 && errno != EINTR && !(errno == EINVAL && stop_direct_reads(descriptor_)))
-      return system_error(errno, "cannot read", "data.mdb");
+        pread_with_retries(descriptor_, aligned + done, whole - done, offset - skipped + done);
+    if (size < 0 && !(errno == EINVAL && stop_direct_reads(descriptor_))) {
+      Error error = system_error(errno, "cannot read", "data.mdb");
+      report_failed_read(descriptor_, offset, count);
+      return error;
+    }
     if (size == 0) break;
     if (size > 0) done += static_cast<std::size_t>(size);
   }

@@ -16,6 +16,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/foreign_format.hpp"
 #include "actors/store/lmdb/free_pages.hpp"
 #include "actors/store/lmdb/handles.hpp"
 #include "actors/store/lmdb/layout.hpp"
@@ -83,6 +84,7 @@ Result<void> settle_file(const std::string& folder, const lmdb_layout::Library& 
   const auto file = PosixDisk(folder).open("data.mdb", true);
   if (!file) return file.error();
   if ((*file)->size() > 0 && lmdb_layout::is_known(library)) {
+    if (auto known = refuse_foreign_format(**file); !known) return known;
     if (auto sound = StoreOutline(**file).result(); !sound) return sound;
   }
   const auto head = (*file)->read(0, lmdb_layout::kFormatBytes);

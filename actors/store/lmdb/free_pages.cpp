@@ -61,6 +61,8 @@ bool FreePages::release() {
   const off_t end = offset_of(all_pages_);
   bool has_released = ::lseek(file_, 0, SEEK_END) > end && ::ftruncate(file_, end) == 0;
   std::sort(settled_.begin(), settled_.end());
+  // A part of the list that the disk could not read appears as zeros.
+  if (!settled_.empty() && settled_.front() < kLeadingMetaPages) return true;
   for (std::size_t first = 0, next = 1; first < settled_.size(); first = next++) {
     while (next < settled_.size() && settled_[next] == settled_[next - 1] + 1) ++next;
     const off_t from = offset_of(settled_[first]);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <xxhash.h>
 
+#include "actors/store/lmdb/foreign_format.hpp"
 #include "actors/store/lmdb/store_format.hpp"
 
 namespace dkv {
@@ -144,6 +145,7 @@ Result<StoreSurvey> check_store(Disk& folder, const CheckProgress& progress) {
   if (!is_there) return survey;
   const auto file = folder.open(kFile, false);
   if (!file) return file.error();
+  if (auto known = refuse_foreign_format(**file); !known) return known.error();
   // LMDB makes an empty file first.
   return (*file)->size() == 0 ? survey : check_file(**file, progress);
 }

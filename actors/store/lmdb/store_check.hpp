@@ -61,7 +61,8 @@ class StoreOutline {
 };
 
 /// Checks every page and every record of the store in `folder`, of which nothing is changed. Past a damaged
-/// page it goes on with the next. Errors: io_error, the folder cannot be listed or the file not be opened.
+/// page it goes on with the next. Errors: io_error, the folder cannot be listed or the file not be opened;
+/// wrong_version, it has another format of LMDB.
 Result<StoreSurvey> check_store(Disk& folder, const CheckProgress& progress);
 
 }  // namespace dkv

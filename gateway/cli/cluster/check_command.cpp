@@ -31,7 +31,7 @@ void print_log(const LogSurvey& log) {
                 to_string(log.end).c_str(), format_size(log.bytes).c_str());
   }
   if (log.unfinished_bytes > 0) {
-    std::printf("         the last write (%s) is unfinished and was not acknowledged; normal after a crash\n",
+    std::printf("         the last write (%s) is unfinished, which is normal after a crash, or damaged\n",
                 format_size(log.unfinished_bytes).c_str());
   }
   if (log.left_over > 0) {

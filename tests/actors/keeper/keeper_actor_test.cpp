@@ -102,7 +102,7 @@ TEST_F(KeeperTest, WritesOncePerTurn) {
   EXPECT_EQ(disk_.platter.steps, before + 4);  // two files, each written and synced
 }
 
-TEST_F(KeeperTest, WhoseSyncFailsAnswersNothingEverAgain) {
+TEST_F(KeeperTest, WhoseSyncFailsAnswersNothingUntilItHasWrittenItsFilesAgain) {
   disk_.platter.sync_fails = true;
   tell(peer::RegisterPrepare{ballot(1), {}});
   disk_.platter.sync_fails = false;
@@ -112,6 +112,28 @@ TEST_F(KeeperTest, WhoseSyncFailsAnswersNothingEverAgain) {
   EXPECT_FALSE(talk_->has_said<peer::RegisterState>());
   EXPECT_TRUE(keeper_->has_failed());
   EXPECT_EQ(talk_->logged().size(), 1U);
+  talk_->pass(1s);
+  tell(peer::RegisterPrepare{ballot(1), {}});
+  EXPECT_TRUE(talk_->has_said<peer::RegisterPromise>());
+  restart();
+  EXPECT_EQ(keeper_->state().promised, ballot(1));
+}
+
+TEST_F(KeeperTest, ReplacesOneUnreadableFileAndWaitsForTwo) {
+  accept(1, first());
+  const KeeperState before = keeper_->state();
+  for (const char* name : {"keeper-a", "keeper-b"}) {
+    disk_.platter.files.at(name).bad_sector = 0;
+    restart();
+    EXPECT_EQ(keeper_->state(), before);
+    EXPECT_FALSE(disk_.platter.files.at(name).bad_sector);
+  }
+  disk_.platter.reads_fail = true;
+  restart();
+  EXPECT_TRUE(keeper_->has_failed());
+  disk_.platter.reads_fail = false;
+  talk_->pass(1s);
+  EXPECT_EQ(keeper_->state(), before);
 }
 
 TEST_F(KeeperTest, OnAFullDiskSaysSoAndAnswersOnceThereIsRoom) {

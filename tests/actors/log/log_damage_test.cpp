@@ -102,6 +102,44 @@ class LogDamage : public testing::Test {
   std::uint64_t process_ = 0;
 };
 
+TEST_F(LogDamage, AGarbledEndAfterACrashIsReportedOnce) {
+  run(3, false);
+  segment(1).replace(in_turn(1) + 1, 100, 100, 'x');
+  for (const std::size_t warnings : {1U, 0U}) {
+    Log log = make_log();
+    EXPECT_EQ(*open(log), frames(0, 1));
+    EXPECT_EQ(log.take_warnings().size(), warnings);
+  }
+}
+
+TEST_F(LogDamage, AReadErrorThatMayPassChangesNothing) {
+  run(11);
+  const Files before = files();
+  for (const auto& [name, bytes] : before) {
+    restore(before);
+    platter_.files.at(name).bad_sector = 0;
+    EXPECT_EQ(reopen(11).error().code, Errc::io_error) << name;
+    EXPECT_EQ(files(), before);
+  }
+}
+
+TEST_F(LogDamage, ALastingReadErrorIsDamageOnlyInEventsThatTheStoreLacks) {
+  run(11, false);
+  platter_.on_failed_read = [](auto&&...) { return true; };
+  platter_.files.at(segment_name(3)).bad_sector = in_turn(3);
+  EXPECT_EQ(reopen(8).error().code, Errc::corrupt);
+  EXPECT_EQ(verify(8).problems.count, 1U);
+  restore(files());
+  platter_.files.at(segment_name(1)).bad_sector = in_turn(2);
+  segment(3).resize(8192);
+  platter_.files.at(segment_name(3)).bad_sector = 5000;
+  const std::string last = segment(3);
+  Log log = make_log();
+  EXPECT_EQ(*open(log, 8), frames(8, 11));
+  expect_usable(log, 8, 11);
+  EXPECT_EQ(segment(3), last);
+}
+
 TEST_F(LogDamage, ASealedLogOpensWholeOrIsCorruptAndVerifyAgrees) {
   constexpr std::uint64_t kLast = 11;
   run(kLast);

@@ -253,6 +253,24 @@ TEST_F(StoreCheck, WithAnUnknownLibraryTheStoreNamesNoOffset) {
   EXPECT_TRUE(found.error().message.starts_with("store: data.mdb: ")) << found.error().message;
 }
 
+TEST_F(StoreCheck, AnotherFormatInBothMetaPagesIsNotDamage) {
+  write(*open(), {{"a", "1"}});
+  std::string newer = file();
+  std::string big_endian = file();
+  for (const std::size_t page : {std::size_t{0}, kPageBytes}) {
+    newer[page + lmdb_layout::kVersionAt] = 3;
+    big_endian.replace(page + lmdb_layout::kMagicAt, 4, "\xbe\xef\xc0\xde");
+  }
+  // The last two have page headers of 12 and 24 bytes.
+  for (const std::string& bytes : {newer, big_endian, file().substr(4), std::string(8, '\0') + newer}) {
+    OneFile disk(bytes);
+    EXPECT_EQ(check_store(disk, [](std::uint64_t) {}).error().code, Errc::wrong_version);
+    replace_file(bytes);
+    EXPECT_EQ(LmdbStore::open(path_, kSurveyed).error().code, Errc::wrong_version);
+    EXPECT_TRUE(file() == bytes);
+  }
+}
+
 TEST_F(StoreCheck, AFileOfAnUnknownFormatIsNeitherParsedNorChanged) {
   write(*open(), {{"a", "1"}});
   const std::string known = file();
@@ -262,8 +280,7 @@ TEST_F(StoreCheck, AFileOfAnUnknownFormatIsNeitherParsedNorChanged) {
   newer[lmdb_layout::kVersionAt] = 3;
   std::string big_endian = known;
   big_endian.replace(lmdb_layout::kMagicAt, 4, "\xbe\xef\xc0\xde");
-  const std::string narrow = known.substr(4);  // as with page numbers of 32 bits
-  for (const std::string& bytes : {newer, big_endian, narrow}) {
+  for (const std::string& bytes : {newer, big_endian}) {
     EXPECT_FALSE(lmdb_layout::known_page_bytes(bytes));
     EXPECT_GE(lmdb_layout::meta_pages_bytes(bytes), 2 * lmdb_layout::kMaxPageBytes);
     const auto survey = check(bytes);

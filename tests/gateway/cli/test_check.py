@@ -250,7 +250,7 @@ class CheckTest(unittest.TestCase):
         os.remove(os.path.join(self.shard, "seal"))
         report = self.check(0)
         self.assertGreater(report["log"]["unfinished_bytes"], 0)
-        self.assertIn("was not acknowledged; normal", self.words)
+        self.assertIn("is normal after a crash, or damaged", self.words)
 
     def test_leaves_what_a_start_would_clean_up(self):
         for number in range(5):
