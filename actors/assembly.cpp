@@ -153,11 +153,11 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
                             const NodeOptions& options, const std::vector<Address>& listeners,
                             const OpenKeeper& open_keeper) {
   const Address registrar{node, Role::registrar, {}};
-  actors.push_back(
-      {"main", registrar,
-       std::make_unique<RegisterActor>(registrar, std::make_shared<const Topology>(file),
-                                       RegisterOptions{options.process, options.register_rules, listeners,
-                                                       options.starts_with_transactions})});
+  actors.push_back({"main", registrar,
+                    std::make_unique<RegisterActor>(
+                        registrar, std::make_shared<const Topology>(file),
+                        RegisterOptions{options.process, options.register_rules, listeners,
+                                        options.starts_with_transactions, options.expects_cluster})});
   auto disk = open_keeper();
   if (!disk) return disk.error();
   const Address keeper{node, Role::keeper, {}};

@@ -44,6 +44,7 @@ struct NodeOptions {
   ReplicaRules replica_rules;
   RegisterRules register_rules;
   bool starts_with_transactions = false;  // see RegisterOptions
+  bool expects_cluster = false;           // see RegisterOptions
   LeaseTiming timing;
   MemberRules member_rules;
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();

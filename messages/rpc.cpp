@@ -266,6 +266,7 @@ bool is_complete(const Control& control) {
     case ControlAction::set_min_in_sync:
     case ControlAction::enable_transactions:
     case ControlAction::enable_resilience:
+    case ControlAction::rebuild_keepers:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:

@@ -107,8 +107,9 @@ enum class ControlAction : std::uint8_t {
   set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included
   enable_transactions = 25,  ///< sets Topology::transactions, for good
   enable_resilience = 26,    ///< sets Topology::resilience, for good
+  rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::enable_resilience;
+inline constexpr ControlAction kLastControlAction = ControlAction::rebuild_keepers;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.

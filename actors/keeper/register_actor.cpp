@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "messages/compat.hpp"
+#include "messages/lost_keepers.hpp"
 #include "topology/codec.hpp"
 #include "topology/lineage.hpp"
 
@@ -25,8 +26,8 @@ constexpr Duration kIsolatedAfter = 2500ms;
 constexpr Duration kRepairSpread = 1s;
 /// After so many polls that show no majority at one ballot, something was left half done.
 constexpr unsigned kMostUnclearPolls = 2;
-/// And after so many, with too few keepers that have their folders, that a person is needed.
-constexpr unsigned kHopelessPolls = 5;
+/// How long an operator's consent lasts. It must not cover a later loss.
+constexpr Duration kRebuildsWithin = 30s;
 /// Rounds that fail in a row until nobody is left who could tell a keeper of its seat: whoever knows does so
 /// each second.
 constexpr unsigned kUntoldRounds = 8;
@@ -40,6 +41,20 @@ bool introduces_keeper(const Topology& topology) {
   return topology.version > 1 &&
          std::any_of(topology.keepers.begin(), topology.keepers.end(),
                      [&](const Keeper& keeper) { return keeper.since == topology.version; });
+}
+
+/// The keepers that answer from another folder than `topology` names. None, if the others are a majority.
+std::vector<NodeId> replaced_majority(const Topology& topology,
+                                      const std::map<NodeId, peer::KeeperIdentity>& folders) {
+  std::vector<NodeId> replaced;
+  for (const Keeper& keeper : topology.keepers) {
+    const auto folder = folders.find(keeper.node);
+    if (folder != folders.end() && keeper.incarnation != 0 &&
+        folder->second.incarnation != keeper.incarnation)
+      replaced.push_back(keeper.node);
+  }
+  if (2 * replaced.size() < topology.keepers.size()) replaced.clear();
+  return replaced;
 }
 
 }  // namespace
@@ -85,7 +100,7 @@ void RegisterActor::handle(Listen&, const Address& from, TimePoint, Effects& out
 }
 
 void RegisterActor::handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out) {
-  RegisterReport report{message.token, isolated_, {}};
+  RegisterReport report{message.token, isolated_, {}, problem(now)};
   for (const Keeper& keeper : seats_->keepers) {
     const auto heard = heard_.find(keeper.node);
     const Duration silent = now - (heard == heard_.end() ? started_ : heard->second.at);
@@ -170,6 +185,7 @@ void RegisterActor::propose(TimePoint now, Effects& out) {
     return ask_again(now, out);
   }
   const TopologyPtr from = round_->newest();
+  if (overrules(*from, now)) return give_up_round(now, out);
   settle(changes_.expire(now), out);
   // Round::may_finish() needs a change of keepers to follow a chosen topology, with nothing on top of it.
   if (!is_known(*from) && (introduces_keeper(*from) || changes_.changes_keepers())) {
@@ -252,6 +268,9 @@ void RegisterActor::finish_round(Effects& out) {
   unclear_polls_ = 0;
   seeks_all_ = false;
   recalled_.clear();
+  promised_.reset();
+  may_rebuild_until_.reset();
+  refuses_bootstrap_ = false;
   given_up_.clear();
   const Balloted chosen{round.ballot(), round.proposed()};
   // First: the world lets go of nodes that are not in it.
@@ -272,8 +291,11 @@ void RegisterActor::finish_round(Effects& out) {
 }
 
 void RegisterActor::give_up_round(TimePoint now, Effects& out) {
+  if (round_->newest()) promised_ = round_->newest();
+  refuses_bootstrap_ = options_.expects_cluster && remembered().change == 0 &&
+                       (refuses_bootstrap_ || (round_->may_begin_anew(true) && is_remembered_by_all()));
   if (round_->may_begin_anew(true) || !round_->newest()) seeks_all_ = true;
-  if (seeks_all_ && !round_->accepting() && failures_ > 2 && !said_waiting_) {
+  if (seeks_all_ && !round_->accepting() && failures_ > 2 && !said_waiting_ && problem(now).empty()) {
     const std::string nodes = awaited();  // none, if the round lost to another node's
     said_waiting_ = !nodes.empty();
     if (said_waiting_) out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + nodes);
@@ -290,6 +312,76 @@ void RegisterActor::tend_round(TimePoint now, Effects& out) {
   if (now >= round_due_at()) begin_round(now, out);
 }
 
+// ---- lost folders (R28)
+
+/// The topology whose keepers this node expects. It need not have been chosen.
+const Topology& RegisterActor::remembered() const {
+  if (promised_ && (!known_.topology || promised_->version > known_.topology->version)) return *promised_;
+  return known_.topology ? *known_.topology : *file_;
+}
+
+/// Whether this round must not begin anew by itself. An empty folder may be a volume that is not mounted,
+/// and the nodes that remember the cluster may lack its latest writes.
+bool RegisterActor::needs_operator() const {
+  const Topology& newest = round_->newest() ? *round_->newest() : *file_;
+  if (newest.change == 0) return options_.expects_cluster && options_.rules.no_bootstrap;
+  return options_.rules.await_folders && !may_rebuild_until_ && given_up_.empty() &&
+         !replaced_majority(newest, round_->folders()).empty();
+}
+
+std::vector<NodeId> RegisterActor::lost_majority(TimePoint now) const {
+  std::map<NodeId, peer::KeeperIdentity> folders;
+  for (const auto& [node, heard] : heard_) {
+    if (now - heard.at < kIsolatedAfter) folders[node] = heard.identity;
+  }
+  return replaced_majority(remembered(), folders);
+}
+
+std::string RegisterActor::problem(TimePoint now) const {
+  if (refuses_bootstrap_) {
+    return "no data folder holds the cluster, and --existing-cluster forbids forming one. Check that the "
+           "volumes are mounted. To form a new cluster, restart the nodes without that option";
+  }
+  const std::vector<NodeId> lost = lost_majority(now);
+  if (lost.empty()) return {};
+  return std::string(kLostKeepers) + " (" + names_of(lost) +
+         "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
+         "mounted, and restart those nodes. Only if the folders are permanently lost, start all nodes and "
+         "run: distrikv rebuild-keepers";
+}
+
+/// A majority of the keepers acts on `older`. If this starting node remembers a rebuilt register that replaced
+/// their folders, it holds on to that one and rebuilds again, as a running node does in judge_poll().
+bool RegisterActor::overrules(const Topology& older, TimePoint now) {
+  const TopologyPtr newer = promised_ && promised_->version > file_->version ? promised_ : file_;
+  if (ready_ || newer->version < older.version + kRestartStep / 2) return false;
+  std::map<NodeId, peer::KeeperIdentity> folders;
+  for (const Keeper& keeper : older.keepers) folders[keeper.node] = {keeper.incarnation, keeper.since};
+  if (replaced_majority(*newer, folders).empty()) return false;
+  if (known_.topology != newer) known_ = {{++highest_counter_, self_.node, options_.process}, newer};
+  seats_ = newer;
+  allow_rebuild(now);
+  return true;
+}
+
+void RegisterActor::allow_rebuild(TimePoint now) {
+  may_rebuild_until_ = now + kRebuildsWithin;
+  want_repair(now);
+}
+
+void RegisterActor::handle(ChangeLayout& message, const Address& from, TimePoint now, Effects& out) {
+  const std::vector<NodeId> lost = lost_majority(now);
+  if (lost.empty()) {
+    return out.send(from, ControlReport{message.token, Errc::bad_request,
+                                        "this node is not waiting for the data folders of most keepers"});
+  }
+  const std::string step = "giving up the earlier data folders of " + names_of(lost);
+  out.send(from, ControlReport{message.token, Errc::ok, step});
+  if (message.control.only_tells) return;
+  if (!may_rebuild_until_) out.log(LogLevel::info, "register: " + step + ", as requested by an operator");
+  allow_rebuild(now);
+}
+
 // ---- what an operator gives up
 
 /// Whoever does not answer from now on is gone for good.
@@ -298,6 +390,7 @@ void RegisterActor::handle(BeginRegisterAnew&, const Address&, TimePoint now, Ef
   out.log(LogLevel::warning,
           "register: rebuilding without the unreachable nodes, as requested by an operator");
   answered_.clear();
+  may_rebuild_until_ = now + kRebuildsWithin;
   gives_up_at_ = now + kAnswersWithin;
   for (const NodeInfo& node : seats_->nodes)
     out.send(keeper_at(node.id), peer::RegisterRecall{options_.process, known_.ballot});
@@ -346,7 +439,7 @@ std::vector<NodeId> RegisterActor::of_unknown_release() const {
 /// Keepers that this node has only heard of since the round began are asked by the next one.
 bool RegisterActor::may_begin_anew() const {
   if (!round_ || !round_->may_begin_anew(failures_ >= kUntoldRounds) || !is_remembered_by_all()) return false;
-  if (!of_unknown_release().empty()) return false;
+  if (!of_unknown_release().empty() || needs_operator()) return false;
   return std::all_of(seats_->keepers.begin(), seats_->keepers.end(),
                      [&](const Keeper& keeper) { return round_->folders().contains(keeper.node); });
 }
@@ -373,6 +466,10 @@ std::string RegisterActor::awaited() const {
     const std::vector<NodeId> silent = round_->silent();
     nodes.insert(nodes.end(), silent.begin(), silent.end());
   }
+  return names_of(nodes);
+}
+
+std::string RegisterActor::names_of(const std::vector<NodeId>& nodes) const {
   std::string names;
   for (const NodeId id : nodes) {
     const NodeInfo* node = seats_->find_node(id);
@@ -398,6 +495,7 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   known_ = chosen;
   seats_ = chosen.topology;
   if (!is_newer) return;
+  may_rebuild_until_.reset();
   settle(changes_.learn(known_.topology), out);
   out.send(keeper_at(self_.node), TopologyChosen{known_.ballot, known_.topology});
   if (ready_ || !options_.rules.read_at_start) return announce(out);
@@ -550,6 +648,10 @@ bool RegisterActor::take_in(const peer::RegisterState& message, const Address& f
 
 /// Of the last poll, when its time is over.
 void RegisterActor::judge_poll(TimePoint now, Effects& out) {
+  const std::string waits_for = problem(now);
+  if (std::exchange(logged_problem_, waits_for) != waits_for && !waits_for.empty())
+    out.log(LogLevel::error, "register: " + waits_for);
+  if (const auto chosen = poll_.chosen(options_.rules)) overrules(*chosen->topology, now);
   if (!ready_ || poll_.answers() < majority()) return;
   const std::size_t strangers = poll_.strangers(*known_.topology).size();
   if (const auto chosen = poll_.chosen(options_.rules)) {
@@ -558,17 +660,12 @@ void RegisterActor::judge_poll(TimePoint now, Effects& out) {
     // from a copy. The next round tells them.
     const bool went_back = poll_.is_old(*chosen) && options_.rules.never_older;
     if (strangers > 0 || went_back) want_repair(now);
+    // They are not empty, and act on their older state. Waiting would let two histories serve.
+    if (went_back && !lost_majority(now).empty()) allow_rebuild(now);
     return;
   }
   ++unclear_polls_;
   if (unclear_polls_ >= kMostUnclearPolls) want_repair(now);
-  const bool has_majority = seats_->keepers.size() - strangers >= majority();
-  if (unclear_polls_ >= kHopelessPolls && !has_majority && !std::exchange(said_no_majority_, true)) {
-    out.log(LogLevel::error,
-            "register: a majority of the keepers have lost their folders; failover and topology changes are "
-            "blocked until these nodes respond: " +
-                awaited());
-  }
 }
 
 void RegisterActor::want_repair(TimePoint now) {
@@ -583,7 +680,8 @@ void RegisterActor::heard(NodeId keeper, const peer::KeeperIdentity& identity, T
 bool RegisterActor::reaches(NodeId keeper, TimePoint now) const {
   const auto heard = heard_.find(keeper);
   if (heard == heard_.end() || now - heard->second.at >= kIsolatedAfter) return false;
-  return !known_.topology || counts(*known_.topology, keeper, heard->second.identity, options_.rules);
+  if (!known_.topology) return !contains(lost_majority(now), keeper);
+  return counts(*known_.topology, keeper, heard->second.identity, options_.rules);
 }
 
 void RegisterActor::watch_reach(TimePoint now, Effects& out) {
@@ -599,6 +697,7 @@ void RegisterActor::watch_reach(TimePoint now, Effects& out) {
 
 void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= gives_up_at_) give_up_silent(out);
+  if (now >= may_rebuild_until_.value_or(kNever)) may_rebuild_until_.reset();
   settle(changes_.expire(now), out);
   tend_round(now, out);
   if (now >= next_poll_at_) {

@@ -9,7 +9,7 @@
 //   missed it knows a second later;
 // - admits a keeper whose folder is new, and finishes what a proposer left half done;
 // - asks every node what it remembers when too few keepers have their folders: then the register begins
-//   anew from the newest state that anybody knows (R21).
+//   anew from the newest state that anybody knows (R21), once an operator agrees (R28).
 //
 // It waits for nothing and lives on "main". Why this is safe: README.md.
 #pragma once
@@ -34,6 +34,7 @@ struct RegisterOptions {
   std::vector<Address> listeners;  // local: get TopologyChanged and RegisterReach; others ask by Listen
   /// A cluster that this node bootstraps has the newest topology format that all its nodes read.
   bool starts_with_transactions = false;
+  bool expects_cluster = false;  // this node never bootstraps one
 };
 
 class RegisterActor final : public Actor {
@@ -58,6 +59,7 @@ class RegisterActor final : public Actor {
   void handle(Listen& message, const Address& from, TimePoint now, Effects& out);
   void handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out);
   void handle(BeginRegisterAnew& message, const Address& from, TimePoint now, Effects& out);
+  void handle(ChangeLayout& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::RegisterPromise& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::RegisterAccepted& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::RegisterNack& message, const Address& from, TimePoint now, Effects& out);
@@ -102,6 +104,15 @@ class RegisterActor final : public Actor {
   bool reaches(NodeId keeper, TimePoint now) const;
   void watch_reach(TimePoint now, Effects& out);
 
+  // Lost folders (R28).
+  const Topology& remembered() const;
+  bool needs_operator() const;
+  std::vector<NodeId> lost_majority(TimePoint now) const;
+  std::string problem(TimePoint now) const;
+  bool overrules(const Topology& older, TimePoint now);
+  void allow_rebuild(TimePoint now);
+  std::string names_of(const std::vector<NodeId>& nodes) const;
+
   void give_up_silent(Effects& out);
   void recall(bool asks_all, Effects& out);
   std::string awaited() const;
@@ -124,6 +135,9 @@ class RegisterActor final : public Actor {
   std::set<NodeId> answered_;  // what an operator wants to know who is there
   std::set<NodeId> given_up_;  // by an operator: they are not waited for
   TimePoint gives_up_at_ = kNever;
+  TopologyPtr promised_;                        // the newest that the last round found, if it failed
+  std::optional<TimePoint> may_rebuild_until_;  // R28 is waived
+  bool refuses_bootstrap_ = false;              // the last round found all nodes empty
   bool ready_ = false;
   bool isolated_ = true;
   struct Heard {
@@ -155,7 +169,7 @@ class RegisterActor final : public Actor {
   TimePoint recalls_all_at_{};
   unsigned unclear_polls_ = 0;  // in a row
   bool said_waiting_ = false;
-  bool said_no_majority_ = false;
+  std::string logged_problem_;
 };
 
 }  // namespace dkv

@@ -15,6 +15,8 @@ struct RegisterRules {
   SafetyRule exact_change{};    // R12: a change is made from the state that it was made for, or not at all
   SafetyRule ask_all_nodes{};   // R21: a register that was lost begins from what all nodes remember
   SafetyRule never_older{};     // R21: what a node remembers counts, though the keepers have something older
+  SafetyRule await_folders{};   // R28: only an operator replaces the folders of most keepers
+  SafetyRule no_bootstrap{};    // R28: a node that expects an existing cluster forms none
   SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
   SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing

@@ -134,6 +134,8 @@ class Log {
   /// The size of its files. Spare files count as full segments.
   std::uint64_t file_bytes() const;
   const LogOptions& options() const { return options_; }
+  /// The folder. The log ignores files that are not its own.
+  Disk& disk() { return *disk_; }
 
   /// Where a position may be that is in the log: behind a frame; or within one too, which then is the first
   /// of those read.

@@ -79,6 +79,17 @@ void LogActor::handle(CutLog message, Effects&) {
   batches_.emplace_back().cut_at = message.at;
 }
 
+void LogActor::handle(SetAsideWrites message, Effects& out) {
+  if (failed_) return;
+  if (is_changing()) return out.send(member_, WritesSetAside{being_changed()});
+  if (message.is_first) set_aside_.discard();
+  const auto done = message.records ? set_aside_.add(*message.records) : set_aside_.finish(message.after);
+  if (done) return out.send(member_, WritesSetAside{});
+  set_aside_.discard();
+  if (done.error().code == Errc::corrupt) return fail(done.error(), out);
+  out.send(member_, WritesSetAside{done.error()});
+}
+
 void LogActor::handle(AppendFrame message, Effects&) {
   if (failed_) return;
   DKV_ASSERT(opened_);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "actors/log/log.hpp"
+#include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/actor.hpp"
 
 namespace dkv {
@@ -31,6 +32,7 @@ class LogActor : public Actor {
   void handle(ContinueRecovery message, Effects& out);
   void handle(ResetLog message, Effects&);
   void handle(CutLog message, Effects&);
+  void handle(SetAsideWrites message, Effects& out);
   void handle(AppendFrame message, Effects& out);
   void handle(TrimLog message, Effects& out);
   void handle(ReadLog message, Effects& out);
@@ -63,6 +65,7 @@ class LogActor : public Actor {
 
   Address member_;
   Log log_;
+  SetAsideWriter set_aside_{log_};
   std::shared_ptr<ShardMeasures> measures_;
   bool opened_ = false;
   bool is_stopping_ = false;                          // the log is to be sealed at the end of this turn

@@ -5,6 +5,7 @@
 
 #include "actors/replica/replica_actor.hpp"
 #include "messages/compat.hpp"
+#include "topology/era.hpp"
 
 namespace dkv {
 
@@ -110,6 +111,8 @@ void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head,
   const bool is_forgotten = newest != Epoch{} && view_.shard->epoch == Epoch{};
   TopologyChange change;
   change.least_version = newest.value + (is_forgotten ? kForgottenEpochs : 1);
+  if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
+    change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
   proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change));
 }
 

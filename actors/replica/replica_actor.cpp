@@ -23,7 +23,8 @@ constexpr std::uint64_t kCaughtUpLag = 100'000;
 ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptions copy_options,
                            ReplicaOptions options)
     : state_{self, options, ShardCopy(self, store, std::move(copy_options)),
-             SnapshotDestination(self, options.process, options.snapshot_chunk_bytes, store->importing())} {}
+             SnapshotDestination(self, options.process, options.snapshot_chunk_bytes, store->importing())},
+      abandoned_(state_, store) {}
 
 void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   const Address& from = envelope.from;
@@ -199,6 +200,7 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   heard_ = now;
   if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
   if (message.outcome == peer::PullOutcome::too_old) {
+    if (!may_discard(std::nullopt, now, out)) return;
     return take_snapshot("the primary's log no longer holds the events after " + to_string(log_.head()), now,
                          out);
   }
@@ -254,6 +256,7 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
   // R23: with no event in common the shorter history cannot have what the longer one knows to be committed.
   const bool lacks_committed = !common && (theirs.empty() || theirs.back().last < log_.commit());
   if (!common && (!lacks_committed || !state_.options.rules.keep_committed)) {
+    if (!may_discard(std::nullopt, now, out)) return;
     return take_snapshot(
         "the local log, which ends at " + to_string(log_.head()) + ", shares no event with the primary's",
         now, out);
@@ -264,6 +267,7 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
     if (state_.shard().epoch < highest_epoch_) return ask_again_later(now);
     if (counts()) return diverge(now, out);
     state_.is_foreign = true;
+    if (!may_discard(common, now, out)) return;
     state_.log(LogLevel::warning,
                "discarding its history up to " + to_string(log_.head()) +
                    ": it was not in sync when another replica became primary, by force or "
@@ -271,7 +275,32 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
                out);
     return take_snapshot("the primary has a different history", now, out);
   }
-  out.send(state_.log_address(), CutLog{*common});
+  if (may_discard(common, now, out)) out.send(state_.log_address(), CutLog{*common});
+}
+
+/// R29, for the events after `after`, or for the whole copy. If not, the logs are compared again later.
+bool ReplicaActor::may_discard(std::optional<Position> after, TimePoint now, Effects& out) {
+  const AbandonedWrites::Range range{after, log_.head()};
+  const auto verdict = abandoned_.judge(range, highest_epoch_);
+  if (verdict == AbandonedWrites::Verdict::discard) return true;
+  if (verdict == AbandonedWrites::Verdict::set_aside && abandoned_.begin(range, now, out)) {
+    state_.phase = ReplicaPhase::cutting;
+    aligned_epoch_ = Epoch{};
+  } else {
+    ask_again_later(now);
+  }
+  return false;
+}
+
+void ReplicaActor::handle(WritesSetAside message, TimePoint now, Effects& out) {
+  abandoned_.handle(message, now, out);
+  resume_after_set_aside(now);
+}
+
+void ReplicaActor::resume_after_set_aside(TimePoint now) {
+  if (abandoned_.is_active() || state_.phase != ReplicaPhase::cutting) return;
+  ask_again_later(now);
+  puller_.schedule(now);
 }
 
 /// Whether what this copy knows to be committed still is. Not when the change that began its primary's epoch
@@ -344,6 +373,10 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   space_.tick(state_.is_following() && is_aligned(), now, out);
   log_.end_turn(now);
   state_.copy.disk().set_unapplied(log_.unapplied_bytes());
+  if (abandoned_.is_active()) {
+    abandoned_.end_turn(now, out);
+    resume_after_set_aside(now);
+  }
   if (may_ask_primary()) {
     if (now >= puller_.due_at() && may_pull()) puller_.send(log_.head(), now, out);
     acknowledger_.tick(is_aligned() ? aligned_epoch_ : Epoch{}, now, out);
@@ -492,6 +525,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
       break;
     case ReplicaPhase::diverged:
       status.state = "diverged";
+      if (!abandoned_.problem().empty()) status.problem = abandoned_.problem();
       break;
     case ReplicaPhase::failed:
       compat::set_state(status, compat::State::failed);

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/replica/abandoned_writes.hpp"
 #include "actors/replica/acknowledger.hpp"
 #include "actors/replica/frame_stash.hpp"
 #include "actors/replica/puller.hpp"
@@ -88,6 +89,7 @@ class ReplicaActor : public Actor {
   void handle(LogOpened message, TimePoint now, Effects& out);
   void handle(Durable message, TimePoint now, Effects& out);
   void handle(LogEpochs message, TimePoint now, Effects& out);
+  void handle(WritesSetAside message, TimePoint now, Effects& out);
   void handle(LogReadFailed message, TimePoint now, Effects& out);
   void handle(CheckpointWritten message, TimePoint now, Effects& out);
   void handle(CheckpointFailed message, TimePoint now, Effects& out);
@@ -113,6 +115,8 @@ class ReplicaActor : public Actor {
   void read_ahead(const peer::PullReply& reply, TimePoint now, Effects& out);
 
   void find_common(std::vector<EpochRange> theirs, Effects& out);
+  bool may_discard(std::optional<Position> after, TimePoint now, Effects& out);
+  void resume_after_set_aside(TimePoint now);
   bool counts() const;
   bool copy_counts() const;
   void diverge(TimePoint now, Effects& out);
@@ -130,6 +134,7 @@ class ReplicaActor : public Actor {
 
   ReplicaState state_;
   ReplicaLog log_{state_};
+  AbandonedWrites abandoned_;
   RecoveryProgress recovery_;
   FrameStash stash_;
   Puller puller_{state_};

@@ -333,6 +333,7 @@ void RouterActor::handle(PartReply message, Effects& out) {
 void RouterActor::query_status(ClientRequest message, Effects& out) {
   const std::size_t parts = local_shards_.size() + 1;  // and the registrar's
   StatusGathering gathering{std::move(message.origin), message.request.request_id, {}, parts};
+  gathering.with_problems = message.request.with_problems;
   gathering.status.node = name_;
   gathering.status.version = DKV_VERSION;
   gathering.status.topology_version = topology_->version;
@@ -369,6 +370,8 @@ void RouterActor::handle(RegisterReport message, Effects& out) {
   if (gathering == status_gatherings_.end()) return;
   gathering->second.status.isolated = message.isolated;
   gathering->second.status.keepers = std::move(message.keepers);
+  if (gathering->second.with_problems && !message.problem.empty())
+    gathering->second.status.problems.push_back(std::move(message.problem));
   finish_part(gathering, out);
 }
 
@@ -389,6 +392,8 @@ void RouterActor::control(ClientRequest message, Effects& out) {
   if (auto refusal = why_not(asked)) return reply(std::move(message.origin), {id, std::move(*refusal)}, out);
   const std::uint64_t token = next_token_++;
   controls_.emplace(token, Control{std::move(message.origin), id});
+  if (asked.action == rpc::ControlAction::rebuild_keepers)
+    return out.send({self_.node, Role::registrar, {}}, ChangeLayout{token, asked});
   if (rpc::concerns_layout(asked.action))
     return out.send({self_.node, Role::steward, {}}, ChangeLayout{token, asked});
   const Address to = member(topology_->find_shard(asked.shard)->id);

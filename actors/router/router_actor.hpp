@@ -56,6 +56,7 @@ class RouterActor : public Actor {
     std::uint64_t request_id = 0;
     NodeStatus status;
     std::size_t open_parts = 0;
+    bool with_problems = false;
   };
   /// An operator's request, with the member that it concerns.
   struct Control {

@@ -110,7 +110,7 @@ struct ForcePromotion {
   bool gives_up_silent = false;  // also when the register is lost with nodes that never come back
 };
 
-/// router -> steward: an operator wants the cluster's layout changed.
+/// router -> steward: an operator wants the cluster's layout changed. The registrar gets rebuild_keepers.
 struct ChangeLayout {
   std::uint64_t token = 0;
   rpc::Control control;
@@ -168,6 +168,19 @@ struct ResetLog {
 /// the log as it was, or cut. Meanwhile the log is not read for others.
 struct CutLog {
   Position at;
+};
+
+/// replica -> log, after LogOpened: one step of copying writes to a file before they are discarded (R29).
+/// Answered by WritesSetAside.
+struct SetAsideWrites {
+  bool is_first = true;  // starts a new file
+  FrameBytes records{};  // a frame of the store's records; null in the last step
+  Position after{};      // the last step adds the log's events after this, and completes the file
+};
+
+/// log -> replica.
+struct WritesSetAside {
+  std::optional<Error> error{};  // the unfinished file has then been deleted
 };
 
 /// member -> log: append this frame. Made durable together with whatever else this turn brings.
@@ -377,6 +390,7 @@ struct RegisterReport {
   std::uint64_t token = 0;
   bool isolated = true;
   std::vector<KeeperStatus> keepers;
+  std::string problem{};  // why the register waits for an operator; may be empty
 };
 
 /// registrar -> the keeper beside it: this was chosen at that ballot.
@@ -390,17 +404,18 @@ using AnyMessage = std::variant<
     EventFrame, peer::ReplicaAck, peer::PullRequest, peer::PullReply, peer::SnapshotRequest,
     peer::SnapshotReply, OpenLog, LogRecovered, ContinueRecovery, LogOpened, ResetLog, AppendFrame, Durable,
     TrimLog, ReadLog, LogRead, LogReadFailed, LogBlocked, LogFailed, CutLog, ReadEpochs, LogEpochs,
-    WriteCheckpoint, CheckpointWritten, DiscardMemtable, CheckpointFailed, BeginImport, ImportBegun,
-    ImportRecords, RecordsImported, ImportFailed, peer::RegisterPrepare, peer::RegisterPromise,
-    peer::RegisterAccept, peer::RegisterAccepted, peer::RegisterNack, peer::RegisterPoll, peer::RegisterState,
-    peer::RegisterChosen, peer::Heartbeat, peer::LeaseGrant, ProposeChange, ChangeSettled, ReadRegister,
-    RegisterRead, RegisterReach, TopologyChosen, HandOver, ForcePromotion, ControlReport, RegisterReport,
-    peer::ChangesRequest, peer::ChangesReply, OpenWatch, CloseWatch, WatchTaken, WatchSubscription, WatchNews,
-    WatchBroadcast, peer::RegisterRecall, peer::CopyQuery, peer::CopyState, BeginRegisterAnew,
-    peer::TimeRequest, peer::TimeReply, Stopping, peer::NodeQuery, peer::NodeState, ChangeLayout, Listen,
-    MemberStarted, peer::SlotsRequest, peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote,
-    LoadPages, PagesLoaded, CompactStore, CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged,
-    peer::DamageReport, peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition>;
+    SetAsideWrites, WritesSetAside, WriteCheckpoint, CheckpointWritten, DiscardMemtable, CheckpointFailed,
+    BeginImport, ImportBegun, ImportRecords, RecordsImported, ImportFailed, peer::RegisterPrepare,
+    peer::RegisterPromise, peer::RegisterAccept, peer::RegisterAccepted, peer::RegisterNack,
+    peer::RegisterPoll, peer::RegisterState, peer::RegisterChosen, peer::Heartbeat, peer::LeaseGrant,
+    ProposeChange, ChangeSettled, ReadRegister, RegisterRead, RegisterReach, TopologyChosen, HandOver,
+    ForcePromotion, ControlReport, RegisterReport, peer::ChangesRequest, peer::ChangesReply, OpenWatch,
+    CloseWatch, WatchTaken, WatchSubscription, WatchNews, WatchBroadcast, peer::RegisterRecall,
+    peer::CopyQuery, peer::CopyState, BeginRegisterAnew, peer::TimeRequest, peer::TimeReply, Stopping,
+    peer::NodeQuery, peer::NodeState, ChangeLayout, Listen, MemberStarted, peer::SlotsRequest,
+    peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote, LoadPages, PagesLoaded, CompactStore,
+    CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged, peer::DamageReport,
+    peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -5,7 +5,7 @@ set(libraries dkv_client dkv_diagnosis dkv_http dkv_node dkv_salvage dkv_actors 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT console.cpp global_options.cpp main.cpp parser.cpp seed_check.cpp usage.cpp
   cluster/layout_change.cpp cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp cluster/spread_primaries.cpp
-  cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
+  cluster/rebuild_keepers_command.cpp cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
   cluster/comparison.cpp cluster/remaining_copy.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp
   cluster/check_command.cpp cluster/offline_report.cpp cluster/slow_command.cpp cluster/salvage_command.cpp
   access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
@@ -20,7 +20,7 @@ dkv_program(distrikv
     data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
     data/key_commands.cpp data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp
-    data/table_records.cpp data/text_input.cpp data/watch_command.cpp
+    data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
     restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
     restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp

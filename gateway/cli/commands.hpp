@@ -9,6 +9,7 @@ namespace dkv::cli {
 void add_key_commands(Commands& commands);
 void add_range_commands(Commands& commands);
 void add_import_command(Commands& commands);
+void add_set_aside_command(Commands& commands);
 void add_watch_command(Commands& commands);
 void add_batch_command(Commands& commands);
 
@@ -22,6 +23,7 @@ void add_backup_commands(Commands& commands);
 // cluster/
 void add_status_command(Commands& commands);
 void add_primary_commands(Commands& commands);
+void add_rebuild_keepers_command(Commands& commands);
 void add_layout_commands(Commands& commands);
 void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);

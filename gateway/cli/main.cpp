@@ -19,6 +19,8 @@ int main(int argc, char** argv) {
   add_slow_command(commands);
   add_top_command(commands);
   add_primary_commands(commands);
+  add_rebuild_keepers_command(commands);
+  add_set_aside_command(commands);
   add_layout_commands(commands);
   add_topology_commands(commands);
   add_user_commands(commands);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/resilience_findings.hpp"
@@ -333,9 +334,7 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
       (alive > keepers.size() / 2 ? "no node reaches a majority" : count + " is not a majority") +
       ", so the topology cannot change. Shards keep their primaries, and no replica can take over. ";
   if (silent.empty()) {
-    way +=
-        "All nodes are running. If data folders were lost, the keepers recover within seconds; otherwise "
-        "check the network between the peer ports.";
+    way += "All nodes are running. If this persists, check the network between the peer ports.";
   } else {
     way += "Start " + list(silent) + " with " +
            (silent.size() == 1 ? "its data folder" : "their data folders") + ".";
@@ -406,6 +405,8 @@ void add_removal_problems(const ClusterView& view, Findings& problems) {
 }
 
 Findings problems_of(const ClusterView& view) {
+  // The other findings follow from this one, and their advice would mislead.
+  if (const auto lost = find_lost_keepers(view); lost && view.silent_nodes().empty()) return {lost->problem};
   Findings problems = damage_problems(view);
   for (const Answer& answer : view.answers) {
     add_node_problems(view, answer, problems);

@@ -3,6 +3,7 @@ dkv_library(dkv_node
           folder_files.cpp history_files.cpp initial_hosts.cpp own_host.cpp waiting_ports.cpp known_identity.cpp protected_file.cpp repair_history.cpp repairs.cpp
           ballast.cpp
           disk_recovery.cpp
+          registered_host.cpp set_aside_folder.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)
 

@@ -4,6 +4,7 @@
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/initial_hosts.hpp"
 #include "gateway/node/one_node_store.hpp"
+#include "gateway/node/registered_host.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
@@ -109,6 +110,17 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
   return told.topology && told.topology->version >= known->version ? told : ReportedTopology{known};
 }
 
+/// R30 applies before the node calls a saved address, and again to what it has learned.
+Result<ReportedTopology> find_cluster(const TopologySources& sources, const SavedState& saved) {
+  if (sources.discovered.topology) return sources.discovered;
+  const TopologyPtr known = restart_point(sources, saved);
+  auto found = known ? await_registered_host(sources, {known}, saved.identity(known->id))
+                     : from_options(sources, saved);
+  if (found && known && found->topology == known) found = brought_up_to_date(known, sources, saved);
+  if (!found || !saved.accepted || saved.accepted->id != found->topology->id) return found;
+  return await_registered_host(sources, *found, saved.identity(found->topology->id));
+}
+
 Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
   for (const auto& [node, host] : sources.options.new_hosts) {
     if (topology->find_node(node) == nullptr)
@@ -117,7 +129,7 @@ Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologyS
   auto moved = with_new_hosts(topology, sources.options.new_hosts);
   if (moved && !sources.options.new_hosts.empty()) {
     sources.listen.warn(std::string("--new-hosts overrides the registered addresses. ") +
-                        (topology->is_changed()
+                        (topology->is_changed() || sources.options.initial || !sources.options.join.empty()
                              ? "Remove the option once the cluster is healthy"
                              : "Write them into the topology file, and remove the option"));
   }
@@ -153,11 +165,7 @@ void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, con
 Result<FirstTopology> first_topology(const TopologySources& sources) {
   const auto saved = read_saved_state(sources.options.data);
   if (!saved) return saved.error();
-  Result<ReportedTopology> found = sources.discovered;
-  if (!sources.discovered.topology) {
-    const TopologyPtr known = restart_point(sources, *saved);
-    found = known ? brought_up_to_date(known, sources, *saved) : from_options(sources, *saved);
-  }
+  const auto found = find_cluster(sources, *saved);
   if (!found) return found.error();
   const auto moved = apply_new_hosts(found->topology, sources);
   if (!moved) return moved.error();
@@ -185,6 +193,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   warn_of_ignored_options(topology, *self, sources);
   const auto address = listen_address(topology, *self, sources.listen);
   if (!address) return address.error();
+  if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
   first.address = *address;
   return first;
 }

@@ -111,6 +111,17 @@ class ClusterSearch {
 
   bool is_listed() const { return others_.size() < wanted_.hosts.size(); }
 
+  /// Why this node forms no cluster. Empty if it may.
+  std::string obstacle() const {
+    const std::string node = "node " + options_.node;
+    if (has_seen_cluster_) return node + " is waiting for a cluster that it saw earlier; see its log";
+    if (!options_.limits.expects_cluster) return {};
+    return node +
+           " has an empty data folder and finds no cluster, and --existing-cluster forbids forming one. "
+           "Check "
+           "that the volumes are mounted. To form a new cluster, restart the nodes without that option";
+  }
+
   /// The answers of `others_` come first, in their order.
   std::vector<TopologyAnswer> survey() const {
     std::vector<std::string> endpoints = further_endpoints(options_);
@@ -181,6 +192,7 @@ class ClusterSearch {
               options_.data + " and restart the node",
           true);
     }
+    if (options_.limits.expects_cluster) return wait(obstacle(), true);
     bool are_all_empty = true;
     for (std::size_t i = 0; i < others_.size(); ++i) {
       if (answers[i].reported) continue;
@@ -240,16 +252,16 @@ class ClusterSearch {
     if (!is_listed()) return {};
     const auto topology = offer();
     if (!topology) return topology.error();
-    if (ports_ && offered_id_ == (*topology)->id && offers_to_form_ != has_seen_cluster_) return {};
+    if (ports_ && offered_id_ == (*topology)->id && offers_to_form_ == obstacle().empty()) return {};
     ports_.reset();
     const NodeInfo& self = *(*topology)->find_node(options_.node);
     const auto address = listen_address(**topology, self, sources_.listen);
     if (!address) return address.error();
     if (auto free = check_addresses(self, *address); !free) return free;
     offered_id_ = (*topology)->id;
-    offers_to_form_ = !has_seen_cluster_;
+    offers_to_form_ = obstacle().empty();
     opened_at_ = FormingClock::now();
-    ports_ = std::make_unique<WaitingPorts>(sources_.security, *topology, self.id, *address, offers_to_form_);
+    ports_ = std::make_unique<WaitingPorts>(sources_.security, *topology, self.id, *address, obstacle());
     return ports_->open();
   }
 

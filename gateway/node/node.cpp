@@ -30,6 +30,7 @@
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/repairs.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "gateway/node/set_aside_folder.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
@@ -151,6 +152,8 @@ class RunningNode final : public Node {
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
     save_identity();
     layout_.save(*setup_.first.topology);
+    save_addresses();
+    set_aside_.collect();
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
     // In a secure cluster, another cluster's node fails the client's certificate check.
@@ -213,6 +216,7 @@ class RunningNode final : public Node {
     clocks_.keep();
     memory_.tend();
     for (const ShardId id : recovery_.tend(runtime::boot_now())) layout_.suspend(id);
+    set_aside_.collect();
     repairs_.tend(std::chrono::system_clock::now());
     if (!layout_.follow(runtime::boot_now())) return State::removed;
     const auto status = this->status();
@@ -318,6 +322,16 @@ class RunningNode final : public Node {
     if (!saved && !has_unsaved_identity_)
       setup_.log(LogLevel::warning, "cannot save the cluster's identity: " + saved.error().message);
     has_unsaved_identity_ = !saved;
+  }
+
+  /// Until a command changes the cluster, the register keeps its first addresses. So a node without a
+  /// topology file must remember those of --new-hosts.
+  void save_addresses() {
+    const Topology& first = *setup_.first.topology;
+    const bool has_file = !setup_.options.initial && setup_.options.join.empty();
+    if (first.change == 0 || first.is_changed() || has_file) return;
+    if (const auto saved = save_topology(data_.path(), first); !saved)
+      setup_.log(LogLevel::warning, "cannot save the topology: " + saved.error().message);
   }
 
   void take_introduction(const ReportedTopology& introduction) {
@@ -435,6 +449,7 @@ class RunningNode final : public Node {
     for (const Role role : {Role::member, Role::log, Role::checkpoint, Role::clock})
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
+    set_aside_.collect();
     repairs_.forget(id);
     recovery_.on_ended(id, runtime::boot_now());
     memory_.remove_copy(id);
@@ -500,6 +515,7 @@ class RunningNode final : public Node {
       return health;
     };
     options.disk_health = [this] { return disk_health(); };
+    options.problems = [this] { return set_aside_.problems(); };
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
       setup_.log(LogLevel::warning, std::to_string(data_.crashes()) +
@@ -536,6 +552,7 @@ class RunningNode final : public Node {
   MemoryBudget memory_{setup_.options.memory, options_};
   NodeInfo self_;
   DataFolder data_;
+  SetAsideFolder set_aside_{data_, [this](const std::string& text) { setup_.log(LogLevel::warning, text); }};
   KnownIdentity identity_;
   ClockFiles clocks_;
   HistoryFiles histories_;

@@ -267,6 +267,8 @@ void add_options(CLI::App& app, DaemonOptions& options) {
       ->option_text("ADDRESS");
   app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
       ->option_text("HOST");
+  app.add_flag("--existing-cluster", options.limits.expects_cluster,
+               "Never form a new cluster, even if all data folders are empty. Set it once the cluster runs");
   add_address_options(app, options);
   app.add_option("--zone", options.zone,
                  "This node's rack or availability zone. Replicas and keepers are placed in different ones")

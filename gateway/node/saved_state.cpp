@@ -48,11 +48,12 @@ Result<SavedState> read_saved_state(const std::string& data) {
     saved.keeper_incarnation = keeper->state.incarnation;
     if (auto topology = decode_topology(keeper->state.topology)) {
       // Within one layout, the saved topology has the current addresses: see new_hosts.hpp.
-      if (saved.chosen && topology->layout != 0 && saved.chosen->layout == topology->layout)
-        topology->nodes = saved.chosen->nodes;
+      if (saved.chosen && saved.chosen->layout == topology->layout) topology->nodes = saved.chosen->nodes;
       saved.accepted = std::make_shared<const Topology>(std::move(*topology));
     }
   }
+  // An unchanged topology is saved only for its addresses.
+  if (saved.chosen && !saved.chosen->is_changed()) saved.chosen.reset();
   // What the only keeper accepts is chosen.
   if (is_only_keeper(saved) && saved.accepted->layout != 0 &&
       (!saved.chosen || saved.chosen->version < saved.accepted->version))

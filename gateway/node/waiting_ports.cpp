@@ -13,42 +13,42 @@ namespace {
 /// Stands in for the router. Only nodes ask for a topology with founders, so clients never get the offer.
 class OfferActor final : public Actor {
  public:
-  OfferActor(TopologyPtr offer, NodeId self, bool may_form)
-      : offer_(std::move(offer)), self_(self), may_form_(may_form) {}
+  OfferActor(TopologyPtr offer, NodeId self, std::string obstacle)
+      : offer_(std::move(offer)), self_(self), obstacle_(std::move(obstacle)) {}
 
   void on_message(Envelope&& envelope, TimePoint /*now*/, Effects& out) override {
     auto* const asked = std::get_if<ClientRequest>(&envelope.message);
     if (asked == nullptr) return;
     const rpc::Request& request = asked->request;
     rpc::Reply reply{request.request_id, Error{Errc::unavailable, refusal()}};
-    if (may_form_ && request.type == rpc::Type::topology && request.with_founders)
+    if (obstacle_.empty() && request.type == rpc::Type::topology && request.with_founders)
       reply.body = rpc::TopologyReply{offer_->version, encode(*offer_), Founders{}};
     send_reply(self_, std::move(asked->origin), std::move(reply), out);
   }
 
  private:
   std::string refusal() const {
-    return "node " + offer_->find_node(self_)->name +
-           (may_form_ ? " is waiting to form its cluster" : " is waiting for a cluster that it saw earlier") +
-           "; see its log";
+    if (!obstacle_.empty()) return obstacle_;
+    return "node " + offer_->find_node(self_)->name + " is waiting to form its cluster; see its log";
   }
 
   TopologyPtr offer_;
   NodeId self_;
-  bool may_form_;
+  std::string obstacle_;
 };
 
 }  // namespace
 
 WaitingPorts::WaitingPorts(const NodeSecurity& security, const TopologyPtr& offer, NodeId self,
-                           const std::string& address, bool may_form)
+                           const std::string& address, std::string obstacle)
     : world_({.self = self,
               .topology = offer,
               .log = [](LogLevel, std::string_view) {},  // the waiting node reports on each host itself
               .on_introduction = [this](const ReportedTopology& reported) { take_introduction(reported); },
               .access = security.access(),
               .listen = address}) {
-  world_.spawn(kMainThread, {self, Role::router, {}}, std::make_unique<OfferActor>(offer, self, may_form));
+  world_.spawn(kMainThread, {self, Role::router, {}},
+               std::make_unique<OfferActor>(offer, self, std::move(obstacle)));
 }
 
 ReportedTopology WaitingPorts::caller() const {

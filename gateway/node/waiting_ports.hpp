@@ -1,5 +1,6 @@
 // The ZeroMQ ports of a listed node while it waits to form its cluster. The rpc port tells the other forming
 // nodes which topology this one would start with. The peer port hears a grown cluster that calls there.
+// A node that is not at its registered host uses them too, only to say so.
 #pragma once
 
 #include <mutex>
@@ -13,9 +14,10 @@ namespace dkv {
 
 class WaitingPorts {
  public:
-  /// `offer` must have the node `self`. Unless `may_form`, the node does not report itself as empty.
+  /// `offer` must have the node `self`. With an `obstacle`, the node offers nothing, and answers every
+  /// request with that text.
   WaitingPorts(const NodeSecurity& security, const TopologyPtr& offer, NodeId self,
-               const std::string& address, bool may_form);
+               const std::string& address, std::string obstacle);
 
   /// Errors: those of ZmqWorld::start().
   Result<void> open() { return world_.start(); }

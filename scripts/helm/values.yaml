@@ -13,6 +13,9 @@ image:
 replicas: 3
 # How many of them form the cluster at its first start. Never change it afterwards.
 initialNodes: 3
+# If true, nodes with empty volumes never form a new cluster. `auto` becomes true with the first `helm upgrade` that
+# finds a ready pod. With tools that only render the chart, such as Argo CD, set true once the cluster runs.
+existingCluster: auto
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
 
@@ -25,7 +28,7 @@ security:
 # More options of distrikvd, without the dashes, such as `log-format: json` or `initial-shards: 6`.
 options: {}
 
-# Each node's volume. Kubernetes does not allow changing these values later.
+# Each node's volume. A plain upgrade cannot change these values: see "Grow the volumes" in the manual.
 storage:
   size: 10Gi
   # Default: the default storage class. Do not use a network file system.
@@ -39,7 +42,7 @@ resources:
 # DoNotSchedule leaves a pod pending if it would make the spread uneven. ScheduleAnyway only prefers an even spread.
 spread:
   zones: ScheduleAnyway
-  machines: ScheduleAnyway
+  machines: DoNotSchedule
 
 # How long a pod must be ready before a rolling update stops the next one.
 minReadySeconds: 10
@@ -65,6 +68,8 @@ backup:
   folder: ""
   schedule: "17 * * * *"
   keep: 7d
+  # A backup that takes longer is stopped, so that the next one can run.
+  timeoutSeconds: 21600
   # Also those of the restore Job.
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -1,5 +1,5 @@
 // Data folders are lost, emptied in part, or put back from older copies, and what was acknowledged is still
-// there: as long as one whole copy is left, its shard goes on with that one, by itself.
+// there: as long as one whole copy is left, its shard goes on with that one.
 #include "messages/limits.hpp"
 #include "tests/e2e/shard_test.hpp"
 
@@ -10,6 +10,13 @@ namespace {
 void lose_folder(Cluster& cluster, const std::string& node) {
   cluster.kill(node);
   cluster.wipe(node);
+}
+
+/// The command is refused until the nodes have noticed the loss.
+bool rebuilds_keepers(Cluster& cluster, const std::string& node) {
+  return eventually(kReadyTimeout, [&] {
+    return run({program("distrikv"), "rebuild-keepers", "--yes", "--node", cluster.rpc(node)}, {}).code == 0;
+  });
 }
 
 /// A shard whose keepers are elsewhere.
@@ -31,6 +38,7 @@ TEST_F(Folders, WritesOfANewPrimaryOutliveALostKeeper) {
   write_all("new ");
   lose_folder(cluster_, "witness");
   cluster_.start({"witness", before});
+  ASSERT_TRUE(rebuilds_keepers(cluster_, "witness"));
   expect_on_both("new ");
   for (const std::string& node : kCity) cluster_.kill(node);
   cluster_.start(kCity);
@@ -97,6 +105,7 @@ TEST_F(TwoNodes, TheWholeCopyLeadsOnWhenThePrimaryAndOnlyKeeperLosesItsFolder) {
   write_all("kept ");
   lose_folder(cluster_, "delhi");
   cluster_.start({"delhi"});
+  ASSERT_TRUE(rebuilds_keepers(cluster_, "delhi-replica"));
   expect_on_both("kept ");
   write_all("new ");
   expect_on_both("new ");
@@ -108,6 +117,7 @@ TEST_F(TwoNodes, APrimaryServesOnWhenItsReplicaAndOnlyKeeperLosesItsFolder) {
   write_all("kept ");
   lose_folder(cluster_, "delhi");
   cluster_.start({"delhi"});
+  ASSERT_TRUE(rebuilds_keepers(cluster_, "delhi-replica"));
   expect_on_both("kept ");
   write_all("new ");
   expect_on_both("new ");
@@ -151,6 +161,7 @@ TEST_F(ThreeKeepers, OneWholeCopyIsEnoughWhenTheOtherDisksAreLost) {
   lose_folder(cluster_, "delhi");
   lose_folder(cluster_, "agra");
   cluster_.start({"delhi", "agra"});
+  ASSERT_TRUE(rebuilds_keepers(cluster_, "pune"));
   expect_all("kept ");
   write_all("new ");
   EXPECT_TRUE(all_is_well()) << distrikv({"status"}).out;

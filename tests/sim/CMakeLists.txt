@@ -8,7 +8,7 @@ add_library(dkv_sim STATIC failover_cluster.cpp failover_run.cpp failover_scenar
   sick_run.cpp sick_scenarios.cpp steady_writer.cpp full_disk_scenarios.cpp
   damage_run.cpp damage_scenarios.cpp repair_check.cpp sim_repairs.cpp transaction_client.cpp transaction_scenarios.cpp transactors.cpp
   read_error_scenarios.cpp sim_disk_faults.cpp
-  lease_client.cpp lease_history.cpp lease_scenarios.cpp lease_users.cpp)
+  lease_client.cpp lease_history.cpp lease_scenarios.cpp lease_users.cpp volumes.cpp volume_scenarios.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)
 dkv_cold(dkv_sim -O1)
 

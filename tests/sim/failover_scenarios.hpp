@@ -30,6 +30,8 @@ struct Scenario {
 const std::vector<Scenario>& scenarios();
 /// Of data folders that are lost or set back: each is named by what must hold.
 const std::vector<Scenario>& folder_scenarios();
+/// Of volumes that vanish and return.
+const std::vector<Scenario>& volume_scenarios();
 /// Of slots that move.
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "tests/sim/volumes.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::sim {
@@ -47,6 +48,7 @@ class FolderRun : public Life {
  public:
   explicit FolderRun(const FailoverOptions& options) : Life(options, any_topology, kCopiedWithin) {
     cluster_.supervise();
+    give_up_lost_folders();
   }
 
  private:
@@ -77,6 +79,8 @@ class FolderRun : public Life {
       case 12:
       case 13:
         return set_back(node);
+      case 14:
+        return unmount_keepers();
       default:
         return partition(node, any_node());
     }
@@ -119,6 +123,37 @@ class FolderRun : public Life {
     if (what == 0) return world_.put_back(node, shard, {});
     if (what != 1) world_.lose_log(node, shard);
     if (what != 2) world_.lose_store(node, shard);
+  }
+
+  /// An operator, who knows whether the volumes will return.
+  void give_up_lost_folders() {
+    for (const NodeInfo& node : world_.topology().nodes) {
+      if (!are_volumes_away_ && world_.is_up(node.id) && !world_.is_frozen(node.id))
+        rebuild_keepers(world_, node.id);
+    }
+    world_.at(world_.now() + 500ms, [this] { give_up_lost_folders(); });
+  }
+
+  // ---- not mounted
+
+  /// All nodes restart, and most keepers without their volumes, whatever only those hold.
+  void unmount_keepers() {
+    const std::vector<Keeper> keepers = cluster_.newest()->keepers;
+    const bool all_count = std::ranges::all_of(keepers, [&](const Keeper& keeper) {
+      const KeeperState* state = keeper_of(keeper.node);
+      return state != nullptr && state->incarnation == keeper.incarnation;
+    });
+    if (!all_count) return;
+    set_back_ = are_volumes_away_ = world_.start_options().expects_cluster = true;
+    end_all();
+    for (std::size_t i = 0; i <= keepers.size() / 2; ++i) volumes_.unmount(keepers[i].node);
+    world_.at(world_.now() + random().between(kAway, kMostAway), [this] {
+      world_.start_options().expects_cluster = false;
+      for (const NodeInfo& node : world_.topology().nodes) cluster_.crash(node.id);
+      volumes_.mount_all();
+      world_.start_all();
+      set_back_ = are_volumes_away_ = false;
+    });
   }
 
   // ---- put back
@@ -175,6 +210,8 @@ class FolderRun : public Life {
     });
   }
 
+  Volumes volumes_{cluster_};
+  bool are_volumes_away_ = false;
   std::map<NodeId, Folders> copies_;  // of before
   bool set_back_ = false;             // a node is, or will be
 };

@@ -2,8 +2,11 @@
 // Each is named by what must hold.
 #include <algorithm>
 
+#include "actors/keeper/keeper_actor.hpp"
 #include "tests/sim/failover_scenarios.hpp"
+#include "tests/sim/life.hpp"
 #include "tests/sim/scenario_steps.hpp"
+#include "tests/sim/volumes.hpp"
 
 namespace dkv::sim {
 
@@ -15,6 +18,12 @@ void restart(FailoverCluster& cluster, NodeId node, Duration away, const std::fu
   cluster.run_for(away);
   change();
   cluster.world().start(node);
+}
+
+/// Once the node has noticed the loss.
+void give_up_lost_folders(FailoverCluster& cluster, NodeId node) {
+  cluster.run_for(2s);
+  rebuild_keepers(cluster.world(), node);
 }
 
 /// So many that logs are trimmed.
@@ -38,6 +47,7 @@ void restart_in_turn(FailoverCluster& cluster) {
 void whole_copy_outlives_an_empty_disk(FailoverCluster& cluster) {
   settle(cluster);
   restart(cluster, kA, 500ms, [&] { cluster.world().wipe(kA); });
+  give_up_lost_folders(cluster, kB);
   ask_both(cluster, 3s);
   cluster.run_until("B leads, and A is in sync again", 20s,
                     [&] { return cluster.leader(kShard) == kB && in_sync(cluster, kA); });
@@ -52,7 +62,7 @@ void new_writes_outlive_a_lost_keeper(FailoverCluster& cluster) {
   cluster.put(kB, "key-0", "second");
   cluster.run_for(300ms);
   restart(cluster, kC, 500ms, [&] { cluster.world().wipe(kC); });
-  cluster.run_for(2s);
+  give_up_lost_folders(cluster, kB);
   cluster.world().start(kA);
   ask_both(cluster, 6s);
   restart_in_turn(cluster);
@@ -66,7 +76,16 @@ void new_writes_outlive_an_older_keeper(FailoverCluster& cluster) {
   wait_for_leader(cluster, kB);
   cluster.put(kB, "key-0", "second");
   restart(cluster, kC, 3s, [&] { cluster.world().put_back(kC, ShardId{}, old); });
-  cluster.run_for(2s);
+  cluster.cut_off(kC, true);
+  for (int i = 0; i < 20; ++i) {  // each start gives the old topology a higher ballot
+    cluster.run_for(300ms);
+    restart(cluster, kC, 10ms, [] {});
+  }
+  cluster.cut_off(kC, false);
+  cluster.run_until("the keeper has the newest topology again", 10s, [&] {
+    const auto& keeper = dynamic_cast<KeeperActor&>(*cluster.world().actor({kC, Role::keeper, {}}));
+    return accepted_version(keeper.state()) >= cluster.newest()->version;
+  });
   cluster.world().start(kA);
   ask_both(cluster, 6s);
   restart_in_turn(cluster);
@@ -161,6 +180,7 @@ void primary_serves_without_its_keepers_memory(FailoverCluster& cluster) {
   settle(cluster);
   cluster.supervise();
   restart(cluster, kB, 500ms, [&] { cluster.world().wipe(kB); });
+  give_up_lost_folders(cluster, kA);
   cluster.run_until("A leads, and B is in sync again", 15s,
                     [&] { return cluster.leader(kShard) == kA && in_sync(cluster, kB); });
 }
@@ -201,6 +221,7 @@ void one_whole_copy_is_enough(FailoverCluster& cluster) {
   for (const NodeId node : {kA, kB}) cluster.world().wipe(node);
   cluster.run_for(1s);
   for (const NodeId node : {kA, kB}) cluster.world().start(node);
+  give_up_lost_folders(cluster, kC);
   cluster.run_until("C leads, and the others are in sync again", 25s, [&] {
     return cluster.leader(kShard) == kC && in_sync(cluster, kA) && in_sync(cluster, kB);
   });
@@ -253,6 +274,8 @@ void lost_register_waits_for_all_nodes(FailoverCluster& cluster) {
     if (node.id != kB) cluster.world().start(node.id);
   }
   cluster.run_for(8s);
+  cluster.world().start(kB);
+  give_up_lost_folders(cluster, kB);
 }
 
 /// The register has begun anew and names nobody. B lacks what A has acknowledged alone, and A is down.
@@ -270,6 +293,7 @@ void shorter_copy_waits_for_the_others(FailoverCluster& cluster) {
   }
   cluster.set_cut(kA, kB, true, true, true);
   cluster.world().start_all();
+  give_up_lost_folders(cluster, kC);
   cluster.run_until("the register has begun anew", 10s,
                     [&] { return cluster.newest_of(kShard).epoch > before; });
   cluster.world().crash(kA);

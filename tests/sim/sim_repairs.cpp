@@ -1,6 +1,7 @@
 // Damage in a SimWorld, and what gateway/node/repairs.cpp does about it.
 #include <algorithm>
 
+#include "actors/log/set_aside_file.hpp"
 #include "tests/sim/sim_world.hpp"
 
 namespace dkv::sim {
@@ -67,6 +68,9 @@ void SimWorld::tend_repairs(NodeId id) {
 void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state) {
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
+  for (const auto& file : node.folders[shard].platter.files) {
+    if (file.first.ends_with(kSetAsideSuffix)) node.old_folders[shard].set_aside.insert(file);
+  }
   retire_copy(id, shard);
   OldFolders& old = node.old_folders[shard];
   ++(state.discards_old_files ? old.deleted : state.keeps_files ? old.kept : old.waiting);

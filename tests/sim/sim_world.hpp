@@ -50,6 +50,7 @@ struct OldFolders {
   std::uint64_t waiting = 0;  // for the new copy
   std::uint64_t deleted = 0;
   std::uint64_t kept = 0;  // for an operator
+  std::map<std::string, FileState> set_aside{};  // the files of abandoned writes that they held
 };
 /// By shard; the keeper's is that of shard 0.
 using Folders = std::map<ShardId, Folder>;
@@ -63,6 +64,8 @@ class SimWorld {
 
   SimWorld(std::uint64_t seed, TopologyPtr topology, NodeOptions options, Assemble assemble = assemble_node);
 
+  /// Those of every node that starts from now on.
+  NodeOptions& start_options() { return options_; }
   /// Starts every node that is down.
   void start_all();
   void start(NodeId node);

@@ -17,15 +17,33 @@ constexpr std::chrono::seconds kAuditPeriod{10};
 constexpr std::size_t kAuditedRuns = 256;
 
 constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastControlAction)> kCommandNames{
-    "failover",           "promote",           "promote --give-up-missing",
-    "node add",           "node move",         "node remove",
-    "shard add-copy",     "shard remove-copy", "node keepers",
-    "shard add",          "shard remove",      "shard weigh",
-    "rebalance",          "rebalance (wait)",  "rebalance --limit",
-    "rebalance --stop",   "user add",          "user grant",
-    "user revoke",        "user rotate",       "user remove",
-    "raise epochs",       "node zone",         "min-in-sync",
-    "enable transactions", "enable resilience"};
+    "failover",
+    "promote",
+    "promote --give-up-missing",
+    "node add",
+    "node move",
+    "node remove",
+    "shard add-copy",
+    "shard remove-copy",
+    "node keepers",
+    "shard add",
+    "shard remove",
+    "shard weigh",
+    "rebalance",
+    "rebalance (wait)",
+    "rebalance --limit",
+    "rebalance --stop",
+    "user add",
+    "user grant",
+    "user revoke",
+    "user rotate",
+    "user remove",
+    "raise epochs",
+    "node zone",
+    "min-in-sync",
+    "enable transactions",
+    "enable resilience",
+    "rebuild-keepers"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.

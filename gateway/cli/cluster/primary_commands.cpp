@@ -10,6 +10,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/keeper_findings.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -131,6 +132,7 @@ Result<int> report_new_primary(const GlobalOptions& options, const Attempt& atte
 /// Empty, or why no node may be given up: the register would go on twice.
 std::string why_not_anew(const ClusterView& view, const NodeInfo& node) {
   if (view.silent_nodes().empty()) {
+    if (const auto lost = find_lost_keepers(view)) return lost->problem;
     return "all nodes are reachable, so none can be given up. The keepers recover within seconds if the "
            "nodes can reach each other's peer ports";
   }

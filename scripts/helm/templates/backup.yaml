@@ -15,6 +15,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # A hung Job would block all later ones. The default is for --reuse-values from an older chart.
+      activeDeadlineSeconds: {{ .Values.backup.timeoutSeconds | default 21600 | int }}
       template:
         {{- include "distrikv.backupPod" (dict "root" . "name" "backup" "args" $args) | nindent 8 }}
 {{- end }}

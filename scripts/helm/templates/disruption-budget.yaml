@@ -8,6 +8,8 @@ metadata:
     {{- include "distrikv.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  # A pod that is not ready must not block the drain of its machine.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "distrikv.selector" . | nindent 6 }}

@@ -48,6 +48,8 @@ spec:
         - topologyKey: {{ $key }}
           maxSkew: 1
           whenUnsatisfiable: {{ $rule }}
+          # Otherwise a machine that takes no pods, such as a control plane, counts as an empty one.
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels:
               {{- include "distrikv.selector" $ | nindent 14 }}
@@ -79,6 +81,8 @@ spec:
             # The node then starts before its name resolves. options.listen takes precedence.
             - name: DISTRIKVD_LISTEN
               value: 0.0.0.0
+            - name: DISTRIKVD_EXISTING_CLUSTER
+              valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: existing-cluster}}
             # A redirect would name a host that only pods know.
             - name: DISTRIKVD_FORWARD
               value: "true"
@@ -119,7 +123,9 @@ spec:
         {{- nindent 8 . }}
       {{- end }}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -348,7 +348,7 @@ class DivergedReplica : public Replica {
   }
   /// Its primary says which epochs its events are of.
   void compare_with(std::vector<EpochRange> theirs) {
-    world_.pass(1s);
+    if (!world_.has_said<peer::PullRequest>()) world_.pass(1s);
     auto answer = answer_to(world_.said<peer::PullRequest>(), kNew, {kNew, Seq{9}}, Seq{9});
     answer.outcome = peer::PullOutcome::diverged;
     answer.epochs = std::move(theirs);
@@ -356,9 +356,18 @@ class DivergedReplica : public Replica {
     world_.tell(LogEpochs{world_.said<ReadEpochs>().token, {{{}, {}, {}}, {kOld, Seq{1}, Seq{2}}}});
   }
   void compare_with_another_history() { compare_with({{{}, {}, {}}, {kNew, Seq{1}, Seq{9}}}); }
+  void expect_set_aside_after(Position after) {
+    EXPECT_FALSE(world_.has_said<CutLog>());
+    EXPECT_FALSE(world_.has_said<peer::SnapshotRequest>());
+    EXPECT_EQ(world_.said<SetAsideWrites>().after, after);
+    world_.tell(WritesSetAside{});
+  }
 };
 
 TEST_F(DivergedReplica, CutsWhatItsNewPrimaryDoesNotHave) {  // R5
+  auto topology = std::make_shared<Topology>(*one_shard());
+  topology->shards[0].folders = {{kReplicaNode, 0}};
+  world_.tell(TopologyChanged{topology});
   compare_with({{{}, {}, {}}, {kOld, Seq{1}, Seq{1}}, {kNew, Seq{2}, Seq{9}}});
   const Position common = world_.said<CutLog>().at;
   EXPECT_EQ(common, (Position{kOld, Seq{1}}));
@@ -388,6 +397,8 @@ TEST_F(DivergedReplica, DecidesNothingBeforeItKnowsWhatBeganTheEpoch) {
   forced->shards[0].epoch = kNew;
   world_.tell(TopologyChanged{forced});
   compare_with_another_history();
+  expect_set_aside_after({});
+  compare_with_another_history();
   EXPECT_EQ(world_.said<peer::SnapshotRequest>().from_key, "");
 }
 
@@ -416,6 +427,8 @@ TEST_F(DivergedReplica, GivesItsHistoryUpWhenTheChangeThatBeganTheEpochLeftItsFo
   forced->shards[0].epoch = kNew;
   forced->shards[0].folders = {{kPrimaryNode, 1}};
   world_.tell(TopologyChanged{forced});
+  compare_with_another_history();
+  expect_set_aside_after({});
   compare_with_another_history();
   EXPECT_EQ(world_.said<peer::SnapshotRequest>().from_key, "");
   world_.tell(ClientRequest{{0, "reader"}, get("a")});

@@ -115,8 +115,12 @@ class Pod:
 
         fields = {"metadata.name": self.name, f"metadata.labels['{ZONE}']": self._metadata.get("labels", {}).get(ZONE, "")}
         for entry in self._container.get("env", []):
-            environment[entry["name"]] = (fields[entry["valueFrom"]["fieldRef"]["fieldPath"]] if "valueFrom" in entry
-                                          else expand(entry["value"]))
+            source = entry.get("valueFrom", {})
+            if reference := source.get("configMapKeyRef"):
+                found = self._api.call("GET", f"/api/v1/namespaces/{self._metadata['namespace']}/configmaps/{reference['name']}")
+                environment[entry["name"]] = found["data"][reference["key"]]
+            else:
+                environment[entry["name"]] = fields[source["fieldRef"]["fieldPath"]] if source else expand(entry["value"])
         command = [*self._container.get("command", ENTRYPOINT), *self._container.get("args", [])]
         self.sandbox.start(list(map(expand, command)), environment, mounts, self._security)
         startup, liveness, readiness = (Probe(self._container, f"{kind}Probe", self.sandbox.address)

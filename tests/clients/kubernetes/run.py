@@ -43,6 +43,14 @@ class Chart(ShellTest):
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(cause, done.stderr)
 
+    def test_the_defaults_allow_a_first_start_and_block_neither_drains_nor_backups(self):
+        objects = self.render(EVERY_POD)
+        self.assertEqual(objects["ConfigMap"]["data"], {"existing-cluster": "false"})
+        self.assertEqual(self.render("--set existingCluster=true")["ConfigMap"]["data"], {"existing-cluster": "true"})
+        self.assertEqual(objects["PodDisruptionBudget"]["spec"]["unhealthyPodEvictionPolicy"], "AlwaysAllow")
+        self.assertEqual(objects["CronJob"]["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"], 21600)
+        self.assertEqual(objects["StatefulSet"]["spec"]["volumeClaimTemplates"][0]["kind"], "PersistentVolumeClaim")
+
     def test_the_alert_rules_are_those_of_prometheus_and_match_the_job(self):
         objects = self.render("--set monitoring.scrape=true,monitoring.alerts=true")
         self.assertEqual(objects["PrometheusRule"]["spec"], yaml.safe_load((nodes.ROOT / "scripts/prometheus/alerts.yml").read_text()))
@@ -184,6 +192,16 @@ class Operations(ReleaseTest):
             nodes.eventually(lambda: "ready:" in log.read_text(), f"{pod.name} has started")
             self.assertIn("rejoining it", log.read_text())
         self.assertIn("kv-3", self.distrikv("topology show --timeout 60"))
+
+    def test_empty_volumes_form_no_cluster_even_after_the_stateful_set_was_replaced(self):
+        self.install()
+        old = self.pods()
+        self.shell(manual("Grow the volumes")[1])
+        self.assert_intact()
+        self.assertEqual(self.pods(), old)
+        self.shell(manual("Replace a volume")[0].replace("data-kv-1", "data-kv-{0,1,2}").replace("kv-1", "kv-{0,1,2}"))
+        self.wait_until_replaced(old.values())
+        nodes.eventually(lambda: "--existing-cluster forbids" in self.attempt("kubectl exec kv-0 -- distrikv status").stderr, "the nodes wait")
 
     def test_late_dns_delays_the_first_start_and_a_restart_of_everything_at_new_addresses(self):
         def start_without_dns(command):

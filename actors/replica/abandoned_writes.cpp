@@ -1,0 +1,90 @@
+#include "actors/replica/abandoned_writes.hpp"
+
+#include "actors/snapshot/chunk.hpp"
+#include "topology/era.hpp"
+
+namespace dkv {
+
+namespace {
+// Each attempt may fill the disk for a moment.
+constexpr Duration kSetAsideRetry = 10s;
+}  // namespace
+
+AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch) const {
+  const bool is_empty = range.head == range.after.value_or(Position{});
+  if (is_empty || state_.is_volatile() || (is_kept_ && range == range_) || !state_.options.rules.set_aside)
+    return Verdict::discard;
+  // A partial copy has acknowledged nothing, and a repair keeps the files of a damaged one (D5).
+  if (state_.snapshot.store_is_partial() || (!range.after && state_.copy.health().is_damaged()))
+    return Verdict::discard;
+  // The tail itself may have begun an era, which a register that has returned knows nothing of.
+  if (state_.is_foreign || (range.after && !is_same_era(range.after->epoch, range.head.epoch)))
+    return Verdict::set_aside;
+  if (is_same_era(range.head.epoch, epoch)) {
+    if (state_.topology->resilience || range.head.epoch == epoch) return Verdict::discard;
+  } else if (state_.shard().epoch < epoch) {
+    return Verdict::await_topology;
+  }
+  // A change that abandons writes also forgets this folder, until it has followed the new history.
+  return state_.is_folder_registered() ? Verdict::discard : Verdict::set_aside;
+}
+
+bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
+  if (now < retry_at_) return false;
+  if (!range.after && store_->room() < store_->bytes()) {
+    fail("the disk has no room for a second copy", now, out);
+    return false;
+  }
+  step_ = Step::due;
+  range_ = range;
+  is_kept_ = false;
+  is_first_ = true;
+  has_more_records_ = !range.after;
+  next_key_.clear();
+  log_after_ = range.after.value_or(state_.copy.last());
+  return true;
+}
+
+void AbandonedWrites::end_turn(TimePoint now, Effects& out) {
+  if (step_ == Step::due && has_more_records_ && !disk_.is_pending()) send_records(now, out);
+  if (step_ != Step::due || has_more_records_) return;
+  step_ = Step::finishing;
+  out.send(state_.log_address(), SetAsideWrites{is_first_, nullptr, log_after_});
+}
+
+void AbandonedWrites::send_records(TimePoint now, Effects& out) {
+  const auto chunk = read_record_chunk(state_.copy, next_key_, state_.options.snapshot_chunk_bytes, disk_);
+  if (disk_.is_pending()) return;
+  disk_ = {};
+  if (!chunk) return fail(chunk.error().message, now, out);
+  const auto records = decode_records(chunk->records);
+  DKV_ASSERT(records.has_value());
+  next_key_ = chunk->next_key;
+  has_more_records_ = !next_key_.empty();
+  if (records->empty()) return;
+  FramePacker packer;
+  for (const RecordView& record : *records)
+    packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
+  step_ = Step::writing_records;
+  out.send(state_.log_address(),
+           SetAsideWrites{std::exchange(is_first_, false),
+                          packer.finish(state_.self.shard, log_after_.epoch, log_after_, {})});
+}
+
+void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now, Effects& out) {
+  if (message.error) return fail(message.error->message, now, out);
+  problem_.clear();
+  is_kept_ = step_ == Step::finishing;
+  step_ = is_kept_ ? Step::idle : Step::due;
+}
+
+void AbandonedWrites::fail(const std::string& cause, TimePoint now, Effects& out) {
+  step_ = Step::idle;
+  retry_at_ = now + kSetAsideRetry;
+  const std::string problem =
+      "cannot set aside writes that the primary may lack: " + cause +
+      ". Free disk space, or stop the node and move this shard's folder to another disk";
+  if (std::exchange(problem_, problem) != problem) state_.log(LogLevel::error, problem_, out);
+}
+
+}  // namespace dkv

@@ -1,0 +1,60 @@
+// R29: before a replica discards writes that may have been acknowledged, it has the log actor copy them to a
+// file. That is the log's tail, or the whole copy if the logs no longer show where the histories part.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "actors/replica/replica_state.hpp"
+
+namespace dkv {
+
+class AbandonedWrites {
+ public:
+  /// What the replica is about to discard.
+  struct Range {
+    std::optional<Position> after;  // nothing: the whole copy
+    Position head;
+    bool operator==(const Range&) const = default;
+  };
+  enum class Verdict : std::uint8_t { discard, await_topology, set_aside };
+
+  AbandonedWrites(ReplicaState& state, std::shared_ptr<Store> store)
+      : state_(state), store_(std::move(store)) {}
+
+  /// What must happen to `range` before the replica follows the primary of `epoch`.
+  Verdict judge(const Range& range, Epoch epoch) const;
+  /// Starts to set it aside. The log must not change while is_active(). False if that is not possible now.
+  bool begin(const Range& range, TimePoint now, Effects& out);
+  void handle(const WritesSetAside& message, TimePoint now, Effects& out);
+  /// Sends the next step, if one is due.
+  void end_turn(TimePoint now, Effects& out);
+
+  bool is_active() const { return step_ != Step::idle; }
+  /// Why the last attempt failed, and what to do. Empty if it did not.
+  const std::string& problem() const { return problem_; }
+
+ private:
+  enum class Step : std::uint8_t { idle, due, writing_records, finishing };
+
+  void send_records(TimePoint now, Effects& out);
+  void fail(const std::string& cause, TimePoint now, Effects& out);
+
+  ReplicaState& state_;
+  std::shared_ptr<Store> store_;
+  Step step_ = Step::idle;
+  Range range_;
+  bool is_kept_ = false;  // `range_` is in a file
+  bool is_first_ = true;  // no step has been sent
+  bool has_more_records_ = false;
+  std::string next_key_;
+  Position log_after_;
+  DiskWait disk_;
+  std::string problem_;
+  TimePoint retry_at_{};
+};
+
+}  // namespace dkv
