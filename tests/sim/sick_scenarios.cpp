@@ -1,6 +1,7 @@
 // Scripted runs of the rules G1 to G5. A leads three shards, and B and C follow. All times are virtual.
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/scenario_steps.hpp"
@@ -16,6 +17,7 @@ constexpr Sickness kThinLink{.time_per_byte = 1ms};
 struct Trio {
   explicit Trio(FailoverCluster& staged) : cluster(staged), world(staged.world()), writer(staged) {
     world.never_cut_checkpoints();
+    for (const NodeId node : {kA, kB, kC}) volumes[node] = &world.mount(node, std::uint64_t{8} << 30);
     world.start_all();
     await_all_in_sync();
     healthy = writer.write_for(3s).writes;
@@ -62,6 +64,7 @@ struct Trio {
   FailoverCluster& cluster;
   SimWorld& world;
   SteadyWriter writer;
+  std::map<NodeId, Volume*> volumes;
   std::uint64_t healthy = 0;
 };
 
@@ -120,6 +123,36 @@ void disk_is_slow(Trio& trio) {
   const MemberStatus status = status_of(*trio.cluster.member(leader, kShard), trio.world.now_at(leader));
   trio.expect(status.problem.find("node-" + std::to_string(kNode)) != std::string::npos,
               "the status names the slow node");
+}
+
+template <std::uint32_t kNode>
+void disk_fills_up(Trio& trio) {
+  const NodeId full{kNode};
+  trio.volumes[full]->leave_free(std::uint64_t{64} << 10);
+  trio.writer.write_for(8s);
+  trio.expect_out(full);
+  trio.cluster.crash(full);
+  trio.world.start(full);
+  trio.writer.write_for(5s);
+  trio.expect_full_speed();
+  trio.expect_out(full);
+  trio.volumes[full]->foreign_bytes = 0;
+  trio.await_all_in_sync();
+  trio.writer.expect_no_loss();
+}
+
+void slow_replica_is_alone_in_its_zone(Trio& trio) {
+  for (const char* node : {"node-1", "node-2"}) {
+    rpc::Request request;
+    request.type = rpc::Type::control;
+    request.control =
+        std::make_shared<const rpc::Control>(rpc::Control{rpc::ControlAction::set_zone, "", node, {"near"}});
+    trio.world.ask(kA, std::move(request), [](const rpc::Reply&) {});
+    trio.cluster.run_for(2s);
+  }
+  trio.world.set_sickness(kC, {.sync_time = 200ms});
+  trio.writer.write_for(8s);
+  trio.expect(in_sync(trio.cluster, kC), "the copies in sync span two zones");
 }
 
 void all_disks_are_slow(Trio& trio) {
@@ -232,6 +265,9 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<disk_is_slow<2, 700>>("follower-syncs-in-700-ms"),
       on_trio<disk_is_slow<1, 200>>("primary-syncs-in-200-ms"),
       on_trio<disk_is_slow<1, 700>>("primary-syncs-in-700-ms"),
+      on_trio<disk_fills_up<1>>("primary-leaves-a-full-disk"),
+      on_trio<disk_fills_up<2>>("full-follower-is-left-out"),
+      on_trio<slow_replica_is_alone_in_its_zone>("slow-replica-is-alone-in-its-zone"),
       on_trio<all_disks_are_slow>("all-disks-are-slow"),
       on_trio<follower_hangs>("follower-hangs"),
       on_trio<follower_flaps>("follower-flaps"),
