@@ -18,7 +18,7 @@ constexpr std::uint64_t kLowRoomBytes = std::uint64_t{64} << 20;
 void OwnCondition::tick(const ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
   if (replica != nullptr && waits_for_disk(*replica, now)) busy_until_ = now + kBusyMemory;
-  full_from_ = copy.disk_is_full() ? std::min(full_from_, now + kLastingShortage) : kNever;
+  full_from_ = copy.disk_is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
   const std::uint64_t moves = backoff_.moves(now);
   condition_ = {.is_busy = replica != nullptr &&
                            (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),

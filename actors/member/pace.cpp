@@ -20,6 +20,9 @@ constexpr Duration kDelayMemory = 3s;
 }  // namespace
 
 void Pace::tick(bool is_fair, TimePoint now) {
+  // A timer that fires late shows a starved machine.
+  if (const TimePoint due = wake_at(); now > due)
+    view_.verdicts->note_usual(std::min(now - due, kDelayedSample));
   const Duration turn = now - std::exchange(ticked_at_, now);
   if (primary_.has_failed()) return copies_.clear();  // that is no fact about the whole disk
   if (is_fair && turn <= kLongestFairTurn) awake_ += turn;
