@@ -249,7 +249,8 @@ Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
           .shards = 3,
           .spreads_slots = true,
           .shares_nodes = true,
-          .resilience = true};
+          .resilience = true,
+          .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
 }
 
 }  // namespace
