@@ -134,7 +134,7 @@ enum class State : std::uint8_t {
 };
 
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(State::other)> kStateNames{
-    "starting", "recovering", "copying", "comparing", "contradicted",  "empty",
+    "starting", "recovering", "copying", "comparing", "contradicted",   "empty",
     "replaced", "read_only",  "failed",  "stopped",   "too_few_copies", "damaged"};
 
 inline State state_of(const MemberStatus& member) {

@@ -163,8 +163,8 @@ class AdmissionQueue {
   std::set<Ticket> woken_;                                          // those that are in no line
 
   std::map<LineName, std::map<std::uint64_t, Ticket>, LineOrder> lines_;  // each by arrival
-  std::set<LineName> ready_lines_;  // their first request may be awake
-  LineName last_resumed_;           // lines take turns
+  std::set<LineName> ready_lines_;                                        // their first request may be awake
+  LineName last_resumed_;                                                 // lines take turns
   bool are_lines_due_ = false;
 };
 

@@ -22,8 +22,8 @@ struct PrimaryState {
   const ShardInfo* shard = nullptr;  // points into `topology`
   Position head{};                   // the last event applied to `copy`
   Epoch epoch{};
-  Seq epoch_start{};         // the first event of `epoch`
-  SafetyRule owner_check{};  // M6
+  Seq epoch_start{};           // the first event of `epoch`
+  SafetyRule owner_check{};    // M6
   SafetyRule enough_copies{};  // R25
   KeyLeaseRules lease_rules{};
   std::size_t max_lease_bytes = SIZE_MAX;  // of copy.leases()

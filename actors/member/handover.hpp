@@ -37,8 +37,8 @@ class Handover {
   struct Attempt {
     std::optional<Requester> requester;
     NodeId to;
-    TimePoint deadline;  // for proposing
-    bool lends = false;  // see is_loan()
+    TimePoint deadline;   // for proposing
+    bool lends = false;   // see is_loan()
     bool leaves = false;  // G4: this copy also leaves the in-sync set
   };
 

@@ -160,8 +160,8 @@ void CommitQueue::publish(TimePoint now, Effects& out) {
 }
 
 void CommitQueue::release_durable(Seq upto, TimePoint now) {
-  for (auto frame = frame_after(frames_, answered_locally_); frame != frames_.end() && frame->last.seq <= upto;
-       ++frame) {
+  for (auto frame = frame_after(frames_, answered_locally_);
+       frame != frames_.end() && frame->last.seq <= upto; ++frame) {
     if (!options_.committed_only) changes_.committed(frame->bytes, frame->last);
     state_.copy.measures().on_disk.add(now - frame->sealed_at);
     frame->synced_at = now;

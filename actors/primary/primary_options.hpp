@@ -35,13 +35,13 @@ struct PrimaryOptions {
   /// Its member adds to it, also while it is a replica.
   std::shared_ptr<ShardHistory> history = std::make_shared<ShardHistory>();
 
-  SafetyRule sync_first{};       // R2: a commit waits for the local disk
-  SafetyRule whole_batches{};    // an atomic batch is in one frame
-  SafetyRule scans_wait{};       // R1: a page is sent once all earlier events are committed
-  SafetyRule committed_only{};   // R17: watches see only committed events
-  SafetyRule outcomes_of_all{};  // R19: a failed idempotent write leaves an outcome too
-  SafetyRule ack_of_process{};   // R24: an acknowledgement counts only for the process that sent it
-  SafetyRule enough_copies{};    // a write is acknowledged only if min_in_sync copies have it
+  SafetyRule sync_first{};        // R2: a commit waits for the local disk
+  SafetyRule whole_batches{};     // an atomic batch is in one frame
+  SafetyRule scans_wait{};        // R1: a page is sent once all earlier events are committed
+  SafetyRule committed_only{};    // R17: watches see only committed events
+  SafetyRule outcomes_of_all{};   // R19: a failed idempotent write leaves an outcome too
+  SafetyRule ack_of_process{};    // R24: an acknowledgement counts only for the process that sent it
+  SafetyRule enough_copies{};     // a write is acknowledged only if min_in_sync copies have it
   SafetyRule connection_order{};  // R26: no request overtakes one of its connection that waits for the disk
   SafetyRule stored_outcomes{};   // R19: after a restart, outcomes are looked up in the store
   SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot

@@ -77,9 +77,9 @@ struct ShardMeasures {
   Tally compacting;  // 1 while a compaction runs
   Tally compactions;
   Tally compactions_failed;
-  Tally disk_waits;  // reads that had to wait for the disk
-  Tally scrubbed_ms;  // Unix time at which the last complete scrub ended; 0: none
-  Tally scrub_bytes;  // read by scrubs
+  Tally disk_waits;           // reads that had to wait for the disk
+  Tally scrubbed_ms;          // Unix time at which the last complete scrub ended; 0: none
+  Tally scrub_bytes;          // read by scrubs
   Tally transaction_commits;  // see TransactionStatus
   Tally transaction_restarts;
   Tally leases;  // see KeyLeaseStatus

@@ -9,9 +9,9 @@
 namespace dkv {
 
 struct Uncached {
-  std::shared_ptr<CachedFile> file;  // set if there are any ranges
-  std::vector<ByteRange> needed;     // the read cannot go on without them; it may then find more
-  std::vector<ByteRange> ahead;      // a scan will probably need them next
+  std::shared_ptr<CachedFile> file;   // set if there are any ranges
+  std::vector<ByteRange> needed;      // the read cannot go on without them; it may then find more
+  std::vector<ByteRange> ahead;       // a scan will probably need them next
   bool has_unchecked_values = false;  // they exceed what one request can read
 
   bool empty() const { return needed.empty(); }

@@ -36,7 +36,7 @@ struct RestorePoint {
 struct ChainEnd {
   ShardId shard;
   Position base_start;
-  Position log_end;  // the last stored event; not below any chunk of that base
+  Position log_end;         // the last stored event; not below any chunk of that base
   std::uint64_t state = 0;  // a ShardInfo::change that identifies the history of these positions
   bool operator==(const ChainEnd&) const = default;
 };

@@ -69,7 +69,7 @@ class Dialer {
   CredentialsSource& credentials_;
   std::uint64_t generation_ = 0;  // of the credentials of these tries
   std::size_t tries_ = 0;
-  bool is_patient_ = false;  // a handshake has timed out
+  bool is_patient_ = false;      // a handshake has timed out
   Time started_ = Clock::now();  // the present try
   zmq::socket_t socket_;
   zmq::socket_t monitor_;

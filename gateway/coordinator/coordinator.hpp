@@ -23,11 +23,11 @@ class Coordinator final : public Backend {
     std::function<Result<std::string>(bool with_keys)> slow_requests{};
     std::function<Result<std::string>(std::size_t limit, bool with_keys)> top{};
     TrafficSampler* sampler = nullptr;
-    std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
+    std::function<void(NodeStatus&)> amend_status;            // adds what the router does not know
     std::function<void(std::vector<rpc::Reply>)> on_replies;  // to submit_to_cluster()
     /// The node's credentials folder. Empty on an open node.
     std::string credentials{};
-    bool allow_open = false;  // with credentials, also connect to nodes whose ports are open
+    bool allow_open = false;                   // with credentials, also connect to nodes whose ports are open
     std::uint64_t memory_budget = UINT64_MAX;  // of the node
   };
 

@@ -60,9 +60,9 @@ class NodeSecurity {
   std::shared_ptr<AccessControl> access_;
   NodeInfo self_;
   KeyPair listening_key_;
-  std::string file_stamps_;    // at the last reload
-  std::string pending_error_;  // in the files as they are
-  std::string file_error_;     // the same, once it has lasted
+  std::string file_stamps_;              // at the last reload
+  std::string pending_error_;            // in the files as they are
+  std::string file_error_;               // the same, once it has lasted
   std::int64_t recheck_at_ = INT64_MAX;  // Unix time at which a certificate becomes valid
   std::chrono::steady_clock::time_point expiry_warning_at_{};
 };

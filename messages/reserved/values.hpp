@@ -26,7 +26,7 @@ struct UserWrite {
   EventType type = EventType::put;
   std::string_view key;
   std::string_view value;
-  std::string_view content_type;  ///< empty if there is none
+  std::string_view content_type;   ///< empty if there is none
   std::uint64_t lease_ttl_ms = 0;  ///< of the lease to which a put attaches the key; 0 if there is none
 };
 

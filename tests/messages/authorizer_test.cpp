@@ -48,7 +48,8 @@ TEST(Authorizer, EveryRequestTypeNeedsItsRole) {
   EXPECT_EQ(least_role(rpc::Type::topology, false), "user");
   EXPECT_EQ(least_role(rpc::Type::topology, true), "monitor");
   EXPECT_EQ(least_role(rpc::Type::status, false), "monitor");
-  for (const rpc::Type type : {rpc::Type::operations, rpc::Type::scan, rpc::Type::control, rpc::Type::maintenance})
+  for (const rpc::Type type :
+       {rpc::Type::operations, rpc::Type::scan, rpc::Type::control, rpc::Type::maintenance})
     EXPECT_EQ(least_role(type, false), "admin");
   EXPECT_EQ(least_role(rpc::Type::error, false), "nobody");
 }

@@ -147,7 +147,8 @@ void primary_crashes_during_a_repair(FailoverCluster& cluster) {
     request.type = rpc::Type::maintenance;
     request.read = ReadMode::replica;
     request.maintenance = std::make_shared<const rpc::Maintenance>(rpc::Maintenance{
-        kShard, rpc::Service::verify, verify::encode(verify::Query{.step = verify::Step::rebuild, .at = {shard.epoch, {}}})});
+        kShard, rpc::Service::verify,
+        verify::encode(verify::Query{.step = verify::Step::rebuild, .at = {shard.epoch, {}}})});
     world.ask(shard.replicas.front(), std::move(request), [](const rpc::Reply&) {});
     cluster.run_for(delay / 2);
     cluster.put_new_key();

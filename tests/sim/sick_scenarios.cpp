@@ -238,19 +238,20 @@ void any_sick_node_is_destroyed(Trio& trio) {
 /// `first_keeper` 0 puts the keepers on other nodes, so that two copies can fail.
 template <auto kScript>
 Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
-  return {.name = name,
-          .script =
-              [](FailoverCluster& cluster) {
-                Trio trio(cluster);
-                kScript(trio);
-              },
-          .members = 3,
-          .first_keeper = first_keeper,
-          .shards = 3,
-          .spreads_slots = true,
-          .shares_nodes = true,
-          .resilience = true,
-          .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
+  return {
+      .name = name,
+      .script =
+          [](FailoverCluster& cluster) {
+            Trio trio(cluster);
+            kScript(trio);
+          },
+      .members = 3,
+      .first_keeper = first_keeper,
+      .shards = 3,
+      .spreads_slots = true,
+      .shares_nodes = true,
+      .resilience = true,
+      .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
 }
 
 }  // namespace

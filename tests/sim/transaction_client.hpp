@@ -91,7 +91,7 @@ class TransactionClient {
   std::deque<Call> calls_;
   std::vector<linear::Transaction> history_;  // as `calls_`
   std::vector<SessionRead> session_reads_;
-  std::string second_outcome_;                // the first that was noticed
+  std::string second_outcome_;  // the first that was noticed
 };
 
 }  // namespace dkv::sim

@@ -27,9 +27,10 @@ class StoredPoint {
   virtual const RestorePoint& point() const = 0;
   /// The number of records in its bases, for estimates of the time left.
   virtual std::uint64_t base_records() const = 0;
-  /// Reads every file that the point needs, and reports progress in bytes. Errors: corrupt and io_error, which
-  /// name the missing, truncated or damaged file.
-  virtual Result<void> verify(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) = 0;
+  /// Reads every file that the point needs, and reports progress in bytes. Errors: corrupt and io_error,
+  /// which name the missing, truncated or damaged file.
+  virtual Result<void> verify(
+      const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) = 0;
   /// Requires a shard of the point. The result must not outlive this object.
   virtual std::unique_ptr<ChainSource> chain(ShardId shard) = 0;
 };

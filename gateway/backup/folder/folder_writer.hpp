@@ -100,7 +100,7 @@ class FolderWriter final : public ChainSink {
   Descriptor folder_lock_;
   Descriptor file_lock_;
   std::vector<PointInfo> points_;  // all point files, ordered by number
-  Manifest last_;  // the newest that can be read
+  Manifest last_;                  // the newest that can be read
   TopologyPtr topology_;
   bool builds_on_last_ = false;  // its files are known to be intact
   NeededFiles needed_{folder_};

@@ -175,11 +175,11 @@ class TokenFile {
   const Path path_;
   const Path pending_;
   ClientCredentials credentials_;
-  std::string replaced_hash_;  // of the token that the file holds now
-  std::string old_hash_;       // of the user's token before the command
+  std::string replaced_hash_;    // of the token that the file holds now
+  std::string old_hash_;         // of the user's token before the command
   bool has_other_keys_ = false;  // the file's node keys are not the cluster's
-  bool is_staged_ = false;     // the pending file exists
-  bool is_resumed_ = false;    // an earlier run created it
+  bool is_staged_ = false;       // the pending file exists
+  bool is_resumed_ = false;      // an earlier run created it
 };
 
 }  // namespace

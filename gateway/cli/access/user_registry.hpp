@@ -41,7 +41,7 @@ class UserRegistry {
   std::string own_hash_;  // of the caller's token, if it has one
   Client observer_;
   Client commander_;
-  std::vector<std::string> endpoints_;  // of the nodes that answered, best first
+  std::vector<std::string> endpoints_;        // of the nodes that answered, best first
   std::map<std::string, std::string> names_;  // of all nodes, by endpoint
   std::vector<User> users_;
 };

@@ -241,7 +241,7 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
  private:
   using Value = JsonConverter::Value;
   using Container = JsonConverter::Container;
-  static constexpr std::size_t kMaxDepth = 1000;  // dump() recurses
+  static constexpr std::size_t kMaxDepth = 1000;      // dump() recurses
   static constexpr std::size_t kMaxFields = 100'000;  // each takes far more memory than text
 
   /// An object or array that is not closed yet.

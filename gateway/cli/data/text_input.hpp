@@ -67,7 +67,7 @@ class TextInput : public std::streambuf {
   std::string_view newline_;       // in that encoding
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
-  bool is_after_cr_ = false;  // of counted_
+  bool is_after_cr_ = false;                 // of counted_
   std::string false_backslash_;              // in text_
   std::string next_false_backslash_;         // of converter_, which may already be that of a joined file
   std::optional<std::string> plain_before_;  // set if false backslashes are refused

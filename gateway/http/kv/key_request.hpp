@@ -61,7 +61,7 @@ struct KeyRequest {
   OnceId once{};
   std::shared_ptr<Waiting> waiting{};  // null without `wait`
   std::shared_ptr<Session> session{};  // goes up to what the answer shows
-  std::string page{};  // the origin of a page that may read the answer
+  std::string page{};                  // the origin of a page that may read the answer
   std::shared_ptr<Owned> owned = std::make_shared<Owned>();
   std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
 

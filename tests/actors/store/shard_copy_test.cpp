@@ -320,9 +320,7 @@ struct Idling {
     options.idle_after = 10s;
     return options;
   }
-  void put(std::size_t bytes) {
-    kept.apply(EventType::put, "key", std::string(bytes, 'v'));
-  }
+  void put(std::size_t bytes) { kept.apply(EventType::put, "key", std::string(bytes, 'v')); }
   void wait(int seconds, int reads_per_second = 0) {
     for (int second = 0; second < seconds; ++second, now += 1s) {
       for (int read = 0; read < reads_per_second; ++read) kept.get("key");
