@@ -118,7 +118,7 @@ class Upgrade(TransactionTest):
             self.nodes.stop(node)
             self.nodes.start(node)
             self.nodes.wait_healthy()
-        [command] = re.findall(r"run: (distrikv enable.*)", self.succeeds(self.nodes.cli("status")))
+        [command] = re.findall(r"run: (distrikv enable trans.*)", self.succeeds(self.nodes.cli("status")))
         x, y, _ = self.keys("k")
         self.expect(200, put("{t}1", "1"), put("{t}2", "1"))
         refused = self.send(put(x, "1"), put(y, "1"))

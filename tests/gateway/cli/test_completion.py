@@ -22,7 +22,7 @@ class CompletionTest(unittest.TestCase):
         offered = complete("")
         for command in ("get", "set", "del", "scan", "export", "import", "status", "topology", "check", "salvage"):
             self.assertIn(command, offered)
-        self.assertEqual(complete("exp"), ["export"])
+        self.assertEqual(complete("exp"), ["export", "export-set-aside"])
 
     def test_offers_a_commands_own_options(self):
         self.assertEqual(complete("set", "city", "Delhi", "--if-m"), ["--if-missing"])
@@ -46,7 +46,7 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(complete("credentials", "rotate", "--days", "9", "dir", "ca", "s"), ["switch"])
 
     def test_offers_a_command_after_a_flag_but_not_as_the_value_of_an_option(self):
-        self.assertEqual(complete("--json", "exp"), ["export"])
+        self.assertEqual(complete("--json", "exp"), ["export", "export-set-aside"])
         self.assertEqual(complete("--node", "exp"), [])
 
     def test_leaves_files_to_bash(self):
