@@ -11,11 +11,17 @@ constexpr Duration kBusySync = 300ms;
 constexpr Duration kBusyMemory = 2s;
 // A shorter shortage usually ends with the next checkpoint.
 constexpr Duration kLastingShortage = 1s;
-// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
-constexpr std::uint64_t kLowRoomBytes = std::uint64_t{64} << 20;
+// A quarter of a small disk.
+constexpr std::uint64_t kLowRoomInReserves = 4;
+
+/// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
+bool has_little_room(ShardCopy& copy) {
+  const std::uint64_t room = copy.disk().room();
+  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.store().disk_level().reserve;
+}
 }  // namespace
 
-void OwnCondition::tick(const ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
+void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
   if (replica != nullptr && waits_for_disk(*replica, now)) busy_until_ = now + kBusyMemory;
   full_from_ = copy.disk_is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
@@ -23,7 +29,7 @@ void OwnCondition::tick(const ShardCopy& copy, const ReplicaActor* replica, Time
   condition_ = {.is_busy = replica != nullptr &&
                            (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),
                 .is_slow = view_.verdicts->is_sick(view_.self.node, now),
-                .is_low = full_from_ != kNever || copy.room_for_moves() < kLowRoomBytes,
+                .is_low = full_from_ != kNever || has_little_room(copy),
                 .is_full = now >= full_from_,
                 .given_up = moves == 0 ? Epoch{} : backoff_.given_up(),
                 .moves = moves};

@@ -14,7 +14,7 @@ class OwnCondition {
   OwnCondition(const ShardView& view, const MoveBackoff& backoff) : view_(view), backoff_(backoff) {}
 
   /// Call in each turn. `replica` is null on a primary.
-  void tick(const ShardCopy& copy, const ReplicaActor* replica, TimePoint now);
+  void tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now);
   const peer::CopyCondition& get() const { return condition_; }
   bool is_sick() const { return condition_.is_busy || condition_.is_slow || condition_.is_full; }
   /// Sends nothing if there is nothing to report.

@@ -253,6 +253,7 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
     return view.has_register_majority() ? "until its primary " + view.name_of(shard.primary) + " is ready."
                                         : "until a majority of the keepers is reachable.";
   if (!copies.heirs.empty() && (primary == nullptr || waits_for_operator(*primary))) {
+    if (!view.has_register_majority()) return "until a majority of the keepers is reachable.";
     return "until an in-sync replica (" + list(copies.heirs) +
            ") takes over, normally within two seconds. If this persists, check that it can reach a majority "
            "of the keepers.";
@@ -273,7 +274,7 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
            "restored" +
            then;
   return "until you promote a replica: its replicas have diverged or were replaced" +
-         (copies.best == nullptr ? "" : ". To use the newest, on " + copies.best->name) + then;
+         (copies.best == nullptr ? "" : ". To use the longest log, which may not be the latest, on " + copies.best->name) + then;
 }
 
 void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Findings& problems) {

@@ -128,6 +128,9 @@ void disk_is_slow(Trio& trio) {
 template <std::uint32_t kNode>
 void disk_fills_up(Trio& trio) {
   const NodeId full{kNode};
+  if (full != kA) {  // a small disk has room to spare too
+    for (const auto& [node, volume] : trio.volumes) volume->capacity = std::uint64_t{48} << 20;
+  }
   trio.volumes[full]->leave_free(std::uint64_t{64} << 10);
   trio.writer.write_for(8s);
   trio.expect_out(full);
