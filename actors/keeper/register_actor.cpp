@@ -495,7 +495,8 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   known_ = chosen;
   seats_ = chosen.topology;
   if (!is_newer) return;
-  may_rebuild_until_.reset();
+  // Consent ends with the loss. A restarted node may only be learning what preceded it.
+  if (lost_majority(started_).empty()) may_rebuild_until_.reset();
   settle(changes_.learn(known_.topology), out);
   out.send(keeper_at(self_.node), TopologyChosen{known_.ballot, known_.topology});
   if (ready_ || !options_.rules.read_at_start) return announce(out);

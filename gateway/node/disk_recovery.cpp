@@ -65,7 +65,7 @@ std::vector<ShardId> DiskRecovery::tend(TimePoint now) {
   for (auto& [id, copy] : copies_) {
     const std::string& name = copy.name;
     const auto warn = [&](const std::string& text) {
-      log_(LogLevel::warning, "shard " + name + ": " + text);
+      log_(LogLevel::warning, ("shard " + name).append(": ").append(text));
     };
     const std::string problem = copy.faults->problem();
     if (!std::exchange(copy.is_logged, !problem.empty()) && copy.is_logged) warn(problem);

@@ -20,6 +20,8 @@ class FolderFiles : public ::testing::Test {
   static constexpr const char* kIncarnation = "shard-s/incarnation";
 
   FolderFiles() {
+    topology_.layout = topology_.change = 1;  // an unchanged topology is saved only for its addresses
+    topology_.keepers.front().incarnation = 1;
     DKV_ASSERT(data_ && data_->shard_folder("s") && save_topology(path_, topology_));
     ClockFiles clocks;
     clocks.open(path_ + "/" + kClock)->learn(5h, then_);
