@@ -65,7 +65,7 @@ Result<void> write_unconfirmed(const UnconfirmedSearch& search, UnconfirmedRecor
   if (!opened) return opened.error();
   Store& store = **opened;
   if (auto collected = collect_unconfirmed(search, result.source, store); !collected) return collected;
-  const std::uint64_t now_ms = in_ms(std::chrono::system_clock::now().time_since_epoch());
+  const std::uint64_t now_ms = dkv::in_ms(std::chrono::system_clock::now().time_since_epoch());
   std::ofstream file(result.file);
   std::error_code code;
   using std::filesystem::perms;
