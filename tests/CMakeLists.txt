@@ -33,6 +33,11 @@ if(CMAKE_UNITY_BUILD AND NOT DKV_SANITIZE STREQUAL "thread")
     <nlohmann/json.hpp> <optional> <string> <thread> <vector> ${PROJECT_SOURCE_DIR}/actors/runtime/message.hpp)
 endif()
 
+# Do not give any other target a definition with an absolute path: it would miss ccache in every other checkout.
+add_library(dkv_test_paths STATIC paths.cpp)
+target_compile_definitions(dkv_test_paths PRIVATE
+  DKV_SOURCE="${PROJECT_SOURCE_DIR}" DKV_BUILD="${PROJECT_BINARY_DIR}" DKV_PROGRAMS="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+
 # dkv_plain(NAME): has a target compiled so.
 function(dkv_plain NAME)
   target_compile_options(${NAME} PRIVATE ${plain_options})

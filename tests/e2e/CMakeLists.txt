@@ -2,12 +2,8 @@
 find_package(nlohmann_json REQUIRED)
 
 add_library(dkv_e2e STATIC cluster.cpp http_client.cpp namespaces.cpp process.cpp shard_test.cpp)
-target_link_libraries(dkv_e2e PUBLIC nlohmann_json::nlohmann_json GTest::gtest)
+target_link_libraries(dkv_e2e PUBLIC dkv_test_paths nlohmann_json::nlohmann_json GTest::gtest)
 dkv_plain(dkv_e2e)
-target_compile_definitions(dkv_e2e PUBLIC
-  DKV_SOURCE="${PROJECT_SOURCE_DIR}"
-  DKV_BUILD="${PROJECT_BINARY_DIR}"
-  DKV_PROGRAMS="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 add_library(dkv_recording_client STATIC load.cpp recording_client.cpp)
 target_link_libraries(dkv_recording_client PUBLIC dkv_client dkv_e2e dkv_linearizability)

@@ -3,13 +3,14 @@
 #include <regex>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
 
 /// Names that nobody can look up: whoever used them would notice.
 Layout known_by_name() {
-  Layout layout = layout_of(DKV_SOURCE "/topology/three-nodes.toml");
+  Layout layout = layout_of(test::source_folder() + "/topology/three-nodes.toml");
   layout.topology = std::regex_replace(layout.topology, std::regex("name = \"(node-.)\"\n"),
                                        "name = \"$1\"\nclients = \"$1.invalid\"\n");
   return layout;

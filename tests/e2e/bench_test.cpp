@@ -7,6 +7,7 @@
 #include <signal.h>
 
 #include "tests/e2e/process.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -33,10 +34,10 @@ class Bench : public testing::Test {
 
   /// Runs a program of scripts/ on the programs of this build.
   static Finished script(std::vector<std::string> command) {
-    command.front() = std::string(DKV_SOURCE) + "/scripts/" + command.front();
+    command.front() = test::source_folder() + "/scripts/" + command.front();
     command.emplace_back("--no-build");
     return run(command,
-               {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 250s});
+               {.input = "", .environment = {"DISTRIKV_BIN=" + test::programs_folder()}, .timeout = 250s});
   }
 
   /// The same in its quick form, which must leave nothing but the JSON file.
@@ -50,7 +51,7 @@ class Bench : public testing::Test {
   /// Runs the quick form of a program of tests/bench with --write, on a copy of the manual's page whose
   /// generated parts are stale. Returns those that it replaced, after checking that the rest is unchanged.
   std::string written_by(const std::string& program, std::vector<std::string> options) const {
-    const std::filesystem::path source = DKV_SOURCE;
+    const std::filesystem::path source = test::source_folder();
     const std::filesystem::path page = "gateway/docs/benchmarks.md";
     for (const char* name : {"gateway/docs", "tests/bench"})
       std::filesystem::create_directories(folder_.path() / name);
@@ -58,8 +59,8 @@ class Bench : public testing::Test {
         with_parts(read_file(source / page), [](const std::string&) { return "stale\n"; });
     std::ofstream(folder_.path() / page) << stale;
     options.insert(options.begin(), {"/usr/bin/python3", "-B", (source / "tests/bench" / program).string(),
-                                     "--programs", DKV_PROGRAMS, "--run-dir", run_dir(), "--quick", "--json",
-                                     json_file(), "--write", folder_.path().string()});
+                                     "--programs", test::programs_folder(), "--run-dir", run_dir(), "--quick",
+                                     "--json", json_file(), "--write", folder_.path().string()});
     const Finished done = run(options, {.input = "", .environment = {}, .timeout = 250s});
     EXPECT_EQ(done.code, 0) << done.out << done.err;
     EXPECT_FALSE(std::filesystem::exists(run_dir()));
@@ -151,10 +152,10 @@ TEST_F(Bench, MeasuresEveryRowAndKeepsNothing) {
 TEST_F(Bench, WithoutRedisTheOtherFiguresAreThere) {
   // The launcher's last step, with only setpriv on PATH.
   std::filesystem::create_symlink("/usr/bin/setpriv", folder_.path() / "setpriv");
-  const Finished done =
-      run({"/usr/bin/python3", "-B", std::string(DKV_SOURCE) + "/tests/bench/engine.py", "--programs",
-           DKV_PROGRAMS, "--run-dir", run_dir(), "--quick", "--only", "get-32", "--json", json_file()},
-          {.input = "", .environment = {"PATH=" + folder_.path().string()}, .timeout = 60s});
+  const Finished done = run(
+      {"/usr/bin/python3", "-B", test::source_folder() + "/tests/bench/engine.py", "--programs",
+       test::programs_folder(), "--run-dir", run_dir(), "--quick", "--only", "get-32", "--json", json_file()},
+      {.input = "", .environment = {"PATH=" + folder_.path().string()}, .timeout = 60s});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   EXPECT_EQ(checked_rows(found()).at("get-32")["systems"]["redis"], "not installed");
   EXPECT_NE(done.out.find("not installed"), std::string::npos) << done.out;
@@ -162,14 +163,14 @@ TEST_F(Bench, WithoutRedisTheOtherFiguresAreThere) {
 
 TEST_F(Bench, OperationsThatAreCountedAreDone) {
   for (const char* operation : {"get", "put", "replicate", "http-get"}) {
-    const Finished done = run({std::string(DKV_PROGRAMS) + "/distrikv-operations", operation, "100"});
+    const Finished done = run({test::programs_folder() + "/distrikv-operations", operation, "100"});
     EXPECT_EQ(done.code, 0) << operation << done.err;
   }
 }
 
 TEST_F(Bench, InterruptedItEndsItsServerAndDeletesItsData) {
-  Process bench({"/usr/bin/python3", "-B", std::string(DKV_SOURCE) + "/tests/bench/engine.py", "--programs",
-                 DKV_PROGRAMS, "--run-dir", run_dir(), "--only", "get-32"},
+  Process bench({"/usr/bin/python3", "-B", test::source_folder() + "/tests/bench/engine.py", "--programs",
+                 test::programs_folder(), "--run-dir", run_dir(), "--only", "get-32"},
                 folder_.path() / "log");
   const std::filesystem::path lock = folder_.path() / "run/ours/data/lock";  // holds the node's pid
   ASSERT_TRUE(eventually(30s, [&] { return !read_file(lock).empty(); })) << read_file(folder_.path() / "log");
@@ -211,7 +212,8 @@ TEST_F(Bench, CitiesComparesWithTheNodesOfAnotherBuild) {
   // A baseline that counts its starts.
   const auto node = folder_.path() / "distrikvd";
   const auto starts = folder_.path() / "starts";
-  std::ofstream(node) << "#!/bin/sh\necho >>" << starts << "\nexec '" DKV_PROGRAMS "/distrikvd' \"$@\"\n";
+  std::ofstream(node) << "#!/bin/sh\necho >>" << starts << "\nexec '" << test::programs_folder()
+                      << "/distrikvd' \"$@\"\n";
   std::filesystem::permissions(node, std::filesystem::perms::owner_all);
   const Finished done = quick({"bench", "cities", "--baseline", folder_.path().string()});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
@@ -254,7 +256,7 @@ TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
 }
 
 TEST_F(Bench, TransactionsCompareWithEtcdAndABaseline) {
-  const Finished done = quick({"bench", "transactions", "--baseline", DKV_PROGRAMS});
+  const Finished done = quick({"bench", "transactions", "--baseline", test::programs_folder()});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json report = found();
   ASSERT_EQ(report["rows"].size(), 6U);
@@ -354,7 +356,7 @@ TEST_F(Bench, BackupComparesWithExportAndRestoreWithFill) {
 }
 
 TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
-  const Finished done = quick({"bench", "large", "--baseline", DKV_PROGRAMS});
+  const Finished done = quick({"bench", "large", "--baseline", test::programs_folder()});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(keys_of(rows), (Names{"get", "latency", "scan", "export", "cached", "memory", "delete"}));
@@ -370,7 +372,7 @@ TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
 }
 
 TEST_F(Bench, ChecksComparesHitsMissesAndWritesWithABaseline) {
-  const Finished done = quick({"bench", "checks", "--baseline", DKV_PROGRAMS});
+  const Finished done = quick({"bench", "checks", "--baseline", test::programs_folder()});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 7U);
@@ -395,7 +397,7 @@ TEST_F(Bench, RebalanceCountsAStallInItsThroughput) {
        "import sys; sys.path.insert(0, sys.argv[1]); import rebalance\n"
        "course = [{'ops': ops, 'longest_ms': 1} for ops in (900, 40, 40, 0, 40, 900)]\n"
        "print(round(rebalance.phase_of({'began_ns': 0, 'course': course}, 0.15, 0.45)['ops_per_second']))",
-       std::string(DKV_SOURCE) + "/tests/bench"});
+       test::source_folder() + "/tests/bench"});
   EXPECT_EQ(done.out, "300\n") << done.err;
 }
 
@@ -440,7 +442,7 @@ TEST_F(Bench, ManyShardsComparesBothApisWithOneShard) {
 }
 
 TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
-  const std::string written = written_by("gateway.py", {"--baseline", DKV_PROGRAMS});
+  const std::string written = written_by("gateway.py", {"--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 3U);
   for (const Json& row : rows) {
@@ -465,7 +467,7 @@ TEST_F(Bench, TheHttpLoadDoesNotCountMissingKeys) {
            "  for keys, batch in (100, 1), (100, 64), (200, 1), (200, 64):\n"
            "    load = node.bench('http', '--gets', '--keys', keys, '--batch', batch, '--seconds', 0.01)\n"
            "    print(subprocess.run(load, stdout=subprocess.DEVNULL).returncode, end='')",
-           std::string(DKV_SOURCE) + "/tests/bench", run_dir(), DKV_PROGRAMS});
+           test::source_folder() + "/tests/bench", run_dir(), test::programs_folder()});
   EXPECT_EQ(done.out, "0011") << done.err;
   EXPECT_NE(done.err.find("unexpected reply: HTTP 404"), std::string::npos) << done.err;
 }
@@ -476,13 +478,13 @@ TEST_F(Bench, TheCeilingIsThatOfTheBusiestThread) {
        "import sys; sys.path.insert(0, sys.argv[1]); import threads\n"
        "one = {'thread_us': {'main': 4, 'log': 6, 'zap': 0.1}, 'busiest_thread_us': 4, 'server_cpu_us': 10}\n"
        "for line in threads.thread_lines([('', one, True), ('', one, False)]): print(*line[1:], sep='|')",
-       std::string(DKV_SOURCE) + "/tests/bench"});
+       test::source_folder() + "/tests/bench"});
   EXPECT_EQ(done.out, "log|main|other|Ceiling, keys/s\n6.0|4.0|0.10|250,000\n6.0|4.0|0.10|\n") << done.err;
 }
 
 TEST_F(Bench, RaceWithoutWriteChangesNoFile) {
   const auto published = [] {
-    const std::filesystem::path source = DKV_SOURCE;
+    const std::filesystem::path source = test::source_folder();
     return read_file(source / "gateway/docs/benchmarks.md") + read_file(source / "tests/bench/race.svg");
   };
   const std::string before = published();

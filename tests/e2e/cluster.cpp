@@ -10,6 +10,8 @@
 #include <stdexcept>
 #include <unistd.h>
 
+#include "tests/paths.hpp"
+
 namespace dkv::e2e {
 namespace {
 
@@ -45,10 +47,10 @@ bool reserve_network(const std::string& network) {
 
 }  // namespace
 
-std::string program(const std::string& name) { return std::string(DKV_PROGRAMS) + "/" + name; }
+std::string program(const std::string& name) { return test::programs_folder() + "/" + name; }
 
 std::filesystem::path released_programs(const std::string& commit) {
-  const std::filesystem::path source = DKV_SOURCE;
+  const std::filesystem::path source = test::source_folder();
   const std::filesystem::path built = source / "build/released" / commit;
   return std::filesystem::is_directory(built) ? built : source / "../shared/released" / commit;
 }
@@ -71,7 +73,7 @@ Layout layout_of(const std::filesystem::path& topology) {
   return layout;
 }
 
-Layout india() { return layout_of(DKV_SOURCE "/topology/india.toml"); }
+Layout india() { return layout_of(test::source_folder() + "/topology/india.toml"); }
 
 Layout city(const std::vector<std::string>& nodes, const std::vector<std::string>& keepers,
             const std::vector<std::string>& replicas) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -9,12 +10,13 @@ namespace {
 TEST(Conformance, EveryDoorAnswersAlike) {
   Cluster cluster;
   ASSERT_TRUE(cluster.start_and_wait(all_nodes()));
+  const std::string root = test::source_folder();
   const Finished done =
-      run({"/usr/bin/python3", DKV_SOURCE "/tests/conformance/run.py", "--http",
-           cluster.http("mumbai-replica"), "--rpc", cluster.rpc("chennai"), "--programs", DKV_PROGRAMS},
+      run({"/usr/bin/python3", root + "/tests/conformance/run.py", "--http", cluster.http("mumbai-replica"),
+           "--rpc", cluster.rpc("chennai"), "--programs", test::programs_folder()},
           {.input = "",
            .environment = {"PYTHONDONTWRITEBYTECODE=1",
-                           "PYTHONPATH=" DKV_SOURCE "/gateway/python:" DKV_SOURCE "/tests/system"},
+                           "PYTHONPATH=" + root + "/gateway/python:" + root + "/tests/system"},
            .timeout = 200s});
   std::printf("%s", done.out.c_str());
   EXPECT_EQ(done.code, 0) << done.err;

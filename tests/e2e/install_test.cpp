@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -13,8 +14,9 @@ namespace {
 void build_consumer(const std::string& build, const std::string& where) {
   // Joined sources: a third of the time to compile.
   const Finished configured =
-      run({"cmake", "-G", "Ninja", "-S", DKV_SOURCE "/tests/gateway/client/consumer", "-B", build,
-           "-DCMAKE_UNITY_BUILD=ON", "-DEXAMPLE=" DKV_SOURCE "/gateway/client/example.cpp", where});
+      run({"cmake", "-G", "Ninja", "-S", test::source_folder() + "/tests/gateway/client/consumer", "-B",
+           build, "-DCMAKE_UNITY_BUILD=ON",
+           "-DEXAMPLE=" + test::source_folder() + "/gateway/client/example.cpp", where});
   ASSERT_EQ(configured.code, 0) << configured.out << configured.err;
   const Finished built = run({"cmake", "--build", build}, {.input = "", .environment = {}, .timeout = 300s});
   ASSERT_EQ(built.code, 0) << built.out << built.err;
@@ -23,12 +25,13 @@ void build_consumer(const std::string& build, const std::string& where) {
 /// A repository of the sources as they are, in `folder`: its URL. There may be none around them.
 std::string published(const std::string& folder) {
   const std::string repository = folder + "/distrikv.git";
-  const Finished made = run(
-      {"sh", "-ec",
-       "git init --quiet --initial-branch=main; git add --all; "
-       "git -c user.name=test -c user.email=test@localhost commit --quiet --message=sources"},
-      {.input = "",
-       .environment = {"GIT_DIR=" + repository, "GIT_WORK_TREE=" DKV_SOURCE, "GIT_CONFIG_GLOBAL=/dev/null"}});
+  const Finished made =
+      run({"sh", "-ec",
+           "git init --quiet --initial-branch=main; git add --all; "
+           "git -c user.name=test -c user.email=test@localhost commit --quiet --message=sources"},
+          {.input = "",
+           .environment = {"GIT_DIR=" + repository, "GIT_WORK_TREE=" + test::source_folder(),
+                           "GIT_CONFIG_GLOBAL=/dev/null"}});
   EXPECT_EQ(made.code, 0) << made.err;
   return "file://" + repository;
 }
@@ -37,7 +40,7 @@ TEST(Install, AProgramFindsTheClientAndStoresAValue) {
   const TemporaryFolder folder;
   const std::string prefix = folder.path() / "prefix";
   const std::string build = folder.path() / "build";
-  const Finished installed = run({"cmake", "--install", DKV_BUILD, "--prefix", prefix});
+  const Finished installed = run({"cmake", "--install", test::build_folder(), "--prefix", prefix});
   ASSERT_EQ(installed.code, 0) << installed.err;
   ASSERT_NO_FATAL_FAILURE(build_consumer(build, "-DCMAKE_PREFIX_PATH=" + prefix));
 

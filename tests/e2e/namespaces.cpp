@@ -9,6 +9,8 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "tests/paths.hpp"
+
 namespace dkv::e2e {
 namespace {
 
@@ -40,10 +42,10 @@ NamespaceFile::~NamespaceFile() { ::close(fd_); }
 bool NamespaceFile::enter() const { return ::setns(fd_, CLONE_NEWNET) == 0; }
 
 Finished namespaces_script(const std::vector<std::string>& arguments) {
-  std::vector<std::string> command = {DKV_SOURCE "/scripts/namespaces"};
+  std::vector<std::string> command = {test::source_folder() + "/scripts/namespaces"};
   command.insert(command.end(), arguments.begin(), arguments.end());
   return run(command,
-             {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 120s});
+             {.input = "", .environment = {"DISTRIKV_BIN=" + test::programs_folder()}, .timeout = 120s});
 }
 
 std::string next_prefix() {

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 
@@ -74,7 +75,7 @@ class InsideNamespace {
   NamespaceFile home_;
 };
 
-inline constexpr std::string_view kFiveNodes = DKV_SOURCE "/topology/namespaces.toml";
+inline const std::string kFiveNodes = test::source_folder() + "/topology/namespaces.toml";
 
 class NamespaceCluster final : public Cluster {
  public:

@@ -6,6 +6,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/paths.hpp"
+
 namespace dkv::e2e {
 namespace {
 
@@ -103,7 +105,8 @@ TEST_F(NamespacesScript, RefusesWhatItCannotDoAndChangesNothing) {
   const Finished unknown = script("cut", {"node-1", "node-6"});
   EXPECT_EQ(unknown.code, 1);
   EXPECT_NE(unknown.err.find("node-5"), std::string::npos) << "it says which there are: " << unknown.err;
-  const Finished other = script("up", {"--no-build", "--topology", DKV_SOURCE "/topology/india.toml"});
+  const Finished other =
+      script("up", {"--no-build", "--topology", test::source_folder() + "/topology/india.toml"});
   EXPECT_EQ(other.code, 1);
   EXPECT_NE(other.err.find("/24"), std::string::npos) << other.err;
   EXPECT_NE(script("status").out.find("No links are cut"), std::string::npos);
@@ -150,13 +153,13 @@ connection.close()
 child.wait()
 )";
   const Finished done =
-      in_client({"/usr/bin/python3", "-c", talk, prefix_, std::string(DKV_SOURCE) + "/scripts/namespaces"});
+      in_client({"/usr/bin/python3", "-c", talk, prefix_, test::source_folder() + "/scripts/namespaces"});
   EXPECT_EQ(done.code, 0) << done.err;
   EXPECT_EQ(done.out, "b'WHOLE\\n'\nb'nothing'\nb'CUT\\n'\n") << done.err;
 }
 
 TEST_F(NamespacesScript, WhoMayNotMakeNamespacesIsToldSo) {
-  const std::string path = DKV_SOURCE "/scripts/namespaces";
+  const std::string path = test::source_folder() + "/scripts/namespaces";
   const Finished user =
       run({"setpriv", "--reuid", "65534", "--clear-groups", path, "up", "--no-build", "--prefix", "nobody"});
   constexpr int kNotExecutable = 126;

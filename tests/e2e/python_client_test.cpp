@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -15,10 +16,10 @@ TEST(PythonClient, PassesItsTestsAgainstALiveCluster) {
   // The test python_client runs the modules that need no cluster.
   const Finished tests =
       run({"sh", "-ec", "cd \"$0\"; exec /usr/bin/python3 -m unittest -v $(grep -l DISTRIKV_NODES test_*.py)",
-           DKV_SOURCE "/tests/gateway/python"},
+           test::source_folder() + "/tests/gateway/python"},
           {.input = "",
            .environment = {"DISTRIKV_NODES=" + nodes, "PYTHONDONTWRITEBYTECODE=1",
-                           "PYTHONPATH=" DKV_SOURCE "/gateway/python"},
+                           "PYTHONPATH=" + test::source_folder() + "/gateway/python"},
            .timeout = 300s});
   EXPECT_EQ(tests.code, 0) << tests.out << tests.err;
   EXPECT_EQ(tests.err.find("skipped"), std::string::npos)

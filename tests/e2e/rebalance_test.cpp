@@ -9,6 +9,7 @@
 #include "tests/e2e/cluster.hpp"
 #include "tests/e2e/load.hpp"
 #include "tests/linearizability/check.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -184,7 +185,8 @@ TEST_F(FifthShard, FailsNoRequest) {
 
 // The steps of gateway/docs/operations.md.
 TEST(ChangingCluster, ReplacesDeadMachines) {
-  ChangingCluster cluster(layout_of(DKV_SOURCE "/topology/three-nodes.toml"), {"node-2", "node-3"});
+  ChangingCluster cluster(layout_of(test::source_folder() + "/topology/three-nodes.toml"),
+                          {"node-2", "node-3"});
   ASSERT_TRUE(cluster.start_and_wait({"node-1", "node-2", "node-3"}));
   ASSERT_NO_FATAL_FAILURE(cluster.write_records(100));
   cluster.expect_all_well();

@@ -8,6 +8,7 @@
 #include "tests/e2e/cluster.hpp"
 #include "tests/e2e/load.hpp"
 #include "tests/linearizability/check.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -18,7 +19,7 @@ const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
 const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
-const fs::path kReleasedData = DKV_SOURCE "/tests/e2e/released";
+const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
 
 /// A release's three nodes, on copies of its data folders. At first node-1 leads shard-1, and so on.
 class ReleasedCluster : public Cluster {
@@ -53,7 +54,7 @@ class ReleasedCluster : public Cluster {
       use_python(released("python"), "the released Python client");
       use_command_line(released("distrikv"), "the released distrikv");
     }
-    use_python(DKV_SOURCE "/gateway/python", "today's Python client");
+    use_python(test::source_folder() + "/gateway/python", "today's Python client");
     use_command_line(program("distrikv"), "today's distrikv");
     EXPECT_EQ(distrikv(program("distrikv"), {"scan", "new/by", "--delimiter", "-"}).out, "new/by-\n")
         << "though a node may know of no delimiters";
@@ -99,7 +100,7 @@ class ReleasedCluster : public Cluster {
     std::string nodes;
     for (const std::string& endpoint : endpoints_) nodes += (nodes.empty() ? "" : ",") + endpoint;
     const Finished used =
-        run({"/usr/bin/python3", DKV_SOURCE "/tests/e2e/released_client.py", expected_},
+        run({"/usr/bin/python3", test::source_folder() + "/tests/e2e/released_client.py", expected_},
             {.input = "",
              .environment = {"DISTRIKV_NODES=" + nodes, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=" + path}});
     EXPECT_EQ(used.code, 0) << who << ": " << used.out << used.err;

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "tests/e2e/cluster.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 
@@ -37,11 +38,11 @@ class Scripts : public testing::Test {
   }
   Finished script_on(const std::filesystem::path& run_dir, const std::string& name,
                      std::vector<std::string> options = {}) {
-    std::vector<std::string> command = {std::string(DKV_SOURCE) + "/scripts/" + name, "--run-dir",
+    std::vector<std::string> command = {test::source_folder() + "/scripts/" + name, "--run-dir",
                                         run_dir.string()};
     command.insert(command.end(), options.begin(), options.end());
     return run(command,
-               {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 120s});
+               {.input = "", .environment = {"DISTRIKV_BIN=" + test::programs_folder()}, .timeout = 120s});
   }
 
   Finished run_multi() { return script("run-multi", {"--topology", topology_}); }

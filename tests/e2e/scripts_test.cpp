@@ -4,6 +4,8 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "tests/paths.hpp"
+
 namespace dkv::e2e {
 namespace {
 
@@ -155,11 +157,11 @@ TEST_F(Scripts, RunMultiTakesNoOtherClustersAnswersForItsOwn) {
 }
 
 TEST_F(Scripts, WhatTheyPrintWorksWithSpacesAndFromWhereTheUserStands) {
-  const std::string scripts = std::string(DKV_SOURCE) + "/scripts/";
+  const std::string scripts = test::source_folder() + "/scripts/";
   run_dir_ = folder_.path() / "a run";
   const auto type = [&](const std::string& line) {
     return run({"/bin/bash", "-c", "cd '" + folder_.path().string() + "' && " + line},
-               {.input = "", .environment = {std::string("DISTRIKV_BIN=") + DKV_PROGRAMS}, .timeout = 120s});
+               {.input = "", .environment = {"DISTRIKV_BIN=" + test::programs_folder()}, .timeout = 120s});
   };
   const Finished started = type(scripts + "run-multi --no-build --topology small.toml --run-dir 'a run'");
   ASSERT_EQ(started.code, 0) << started.err;
@@ -181,7 +183,7 @@ TEST_F(Scripts, WhatTheyPrintWorksWithSpacesAndFromWhereTheUserStands) {
 TEST_F(Scripts, ProgramsThatDistrikvBinNamesAreNotBuilt) {
   const std::string empty = folder_.path();
   for (const std::string name : {"run-multi", "soak"}) {
-    const Finished refused = run({std::string(DKV_SOURCE) + "/scripts/" + name},
+    const Finished refused = run({test::source_folder() + "/scripts/" + name},
                                  {.input = "", .environment = {"DISTRIKV_BIN=" + empty}, .timeout = 10s});
     EXPECT_EQ(refused.code, 1) << name;
     EXPECT_EQ(refused.out, "") << name;
@@ -193,7 +195,7 @@ TEST_F(Scripts, EveryScriptExplainsItselfAndRefusesUnknownOptions) {
   for (const std::string name :
        {"add-shard", "build", "build-releases", "install-dependencies", "load-test", "namespaces", "package",
         "remove-all", "remove-shard", "run-multi", "soak", "stop", "test"}) {
-    const std::string path = std::string(DKV_SOURCE) + "/scripts/" + name;
+    const std::string path = test::source_folder() + "/scripts/" + name;
     const Finished help = run({path, "--help"});
     EXPECT_EQ(help.code, 0) << name;
     EXPECT_NE(help.out.find("Exit codes"), std::string::npos) << name;

@@ -2,6 +2,7 @@
 #include <signal.h>
 
 #include "tests/e2e/scripts.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::e2e {
 namespace {
@@ -34,8 +35,8 @@ class ShardScripts : public Scripts {
   void interrupt(const std::string& name, const std::string& shard, const std::string& at) {
     const fs::path log = folder_.path() / "interrupted";
     fs::remove(log);
-    Process process({"env", std::string("DISTRIKV_BIN=") + DKV_PROGRAMS,
-                     std::string(DKV_SOURCE) + "/scripts/" + name, shard, "--run-dir", run_dir_.string()},
+    Process process({"env", "DISTRIKV_BIN=" + test::programs_folder(),
+                     test::source_folder() + "/scripts/" + name, shard, "--run-dir", run_dir_.string()},
                     log);
     EXPECT_TRUE(eventually(
         60s, [&] { return read_file(log).find(at) != std::string::npos || !process.is_running(); }));

@@ -4,13 +4,15 @@
 #include <map>
 #include <stdexcept>
 
+#include "tests/paths.hpp"
+
 namespace dkv::test {
 
 using nlohmann::json;
 
 const json& vectors() {
   static const json loaded = [] {
-    std::ifstream file(DKV_VECTORS);
+    std::ifstream file(source_folder() + "/messages/vectors.json");
     return json::parse(file);
   }();
   return loaded;

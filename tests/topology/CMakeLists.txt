@@ -5,6 +5,4 @@ endif()
 dkv_test(topology_test LABEL unit
   SOURCES atomic_batch_test.cpp slot_test.cpp slot_table_test.cpp placement_test.cpp codec_test.cpp toml_test.cpp generate_test.cpp endpoint_test.cpp change_test.cpp plan_test.cpp shard_plan_test.cpp
           users_test.cpp zones_test.cpp
-  USES dkv_topology rapidcheck nlohmann_json::nlohmann_json)
-# The sample clusters and test vectors are read where they are.
-target_compile_definitions(topology_test PRIVATE TOPOLOGY_FOLDER="${PROJECT_SOURCE_DIR}/topology")
+  USES dkv_topology dkv_test_paths rapidcheck nlohmann_json::nlohmann_json)

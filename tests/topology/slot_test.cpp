@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "tests/paths.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv {
@@ -19,7 +20,7 @@ std::string from_hex(const std::string& hex) {
 }
 
 TEST(Slot, AgreesWithTheVectorsThatOtherLanguagesUse) {
-  std::ifstream file(TOPOLOGY_FOLDER "/slot_vectors.json");
+  std::ifstream file(test::source_folder() + "/topology/slot_vectors.json");
   const nlohmann::json vectors = nlohmann::json::parse(file).at("vectors");
   ASSERT_GE(vectors.size(), 12u);
   for (const nlohmann::json& vector : vectors) {
@@ -29,7 +30,7 @@ TEST(Slot, AgreesWithTheVectorsThatOtherLanguagesUse) {
 }
 
 TEST(Slot, OfABatchsHomeAgreesWithTheVectors) {
-  std::ifstream file(TOPOLOGY_FOLDER "/slot_vectors.json");
+  std::ifstream file(test::source_folder() + "/topology/slot_vectors.json");
   const nlohmann::json homes = nlohmann::json::parse(file).at("homes");
   ASSERT_FALSE(homes.empty());
   Topology topology;

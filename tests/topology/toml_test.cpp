@@ -7,6 +7,7 @@
 #include <set>
 #include <sstream>
 
+#include "tests/paths.hpp"
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 
@@ -20,7 +21,7 @@ std::string read(const std::string& path) {
   return text.str();
 }
 
-const std::string kIndia = TOPOLOGY_FOLDER "/india.toml";
+const std::string kIndia = test::source_folder() + "/topology/india.toml";
 
 TEST(TopologyFile, IndiaHasItsCitiesAndTheirAddresses) {
   const Result<Topology> india = load_topology(kIndia);
@@ -59,7 +60,7 @@ TEST(TopologyFile, IndiaHasItsCitiesAndTheirAddresses) {
 
 TEST(TopologyFile, EverySampleClusterLoadsAndKeepsTheRules) {
   for (const std::string name : {"india", "one-node", "three-nodes", "namespaces"}) {
-    const Result<Topology> topology = load_topology(TOPOLOGY_FOLDER "/" + name + ".toml");
+    const Result<Topology> topology = load_topology(test::source_folder() + "/topology/" + name + ".toml");
     ASSERT_TRUE(topology) << topology.error().message;
     EXPECT_EQ(topology->name, name);
     EXPECT_NE(topology->id, 0u);
@@ -438,7 +439,7 @@ TEST(TopologyFile, SaysWhyAFileCannotBeRead) {
   ASSERT_FALSE(missing);
   EXPECT_EQ(missing.error().code, Errc::io_error);
   EXPECT_EQ(missing.error().message, "/nonexistent/topology.toml: cannot be read: No such file or directory");
-  const Result<Topology> folder = load_topology(TOPOLOGY_FOLDER);
+  const Result<Topology> folder = load_topology(test::source_folder() + "/topology");
   ASSERT_FALSE(folder);
   EXPECT_EQ(folder.error().code, Errc::io_error);
   EXPECT_NE(folder.error().message.find("Is a directory"), std::string::npos) << folder.error().message;

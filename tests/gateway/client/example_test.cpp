@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "tests/gateway/client/fake_node.hpp"
+#include "tests/paths.hpp"
 
 namespace dkv::test {
 namespace {
@@ -17,7 +18,7 @@ std::string read(const std::string& path) {
 TEST(ClientExample, StoresAValueAndReadsItBack) {
   FakeNode node;
   node.set_topology(topology_of({&node}));
-  std::FILE* const program = ::popen((CLIENT_EXAMPLE " " + node.endpoint()).c_str(), "r");
+  std::FILE* const program = ::popen((programs_folder() + "/client_example " + node.endpoint()).c_str(), "r");
   ASSERT_NE(program, nullptr);
   std::string said(64, '\0');
   said.resize(std::fread(said.data(), 1, said.size(), program));
@@ -27,9 +28,9 @@ TEST(ClientExample, StoresAValueAndReadsItBack) {
 }
 
 TEST(ClientExample, StandsInTheManualAsItIs) {
-  const std::string example = read(CLIENT_FOLDER "/example.cpp");
+  const std::string example = read(source_folder() + "/gateway/client/example.cpp");
   ASSERT_FALSE(example.empty());
-  EXPECT_NE(read(CLIENT_FOLDER "/../docs/clients.md").find("```cpp\n" + example + "```\n"),
+  EXPECT_NE(read(source_folder() + "/gateway/docs/clients.md").find("```cpp\n" + example + "```\n"),
             std::string::npos);
 }
 
