@@ -1,5 +1,5 @@
-// The folders that tests read. Only paths.cpp is compiled with absolute paths, so ccache can share every other
-// object between checkouts.
+// The folders that tests read. Only paths.cpp is compiled with absolute paths, so ccache can share every
+// other object between checkouts.
 #pragma once
 
 #include <string>
