@@ -78,12 +78,12 @@ void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
 
 void Handover::start_for_sickness(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (now < sickness_retry_at_ || view_.isolated || proposer_.pending()) return;
-  const auto to = in_sync.policy().refuge(now);
-  if (!to || !in_sync.is_serving(now)) return;
-  const std::string reason = in_sync.policy().reason_to_leave(view_.self.node, now);
+  const auto refuge = in_sync.policy().refuge(now);
+  if (!refuge || !in_sync.is_serving(now)) return;
+  const std::string reason = refuge->reason;
   view_.log(LogLevel::warning, "this node" + reason + ": handing over and leaving the in-sync set", out);
   sickness_retry_at_ = now + 2 * kDrainTimeout;
-  attempt_ = Attempt{.requester = {}, .to = *to, .deadline = now + kDrainTimeout, .leaves = true};
+  attempt_ = Attempt{.requester = {}, .to = refuge->node, .deadline = now + kDrainTimeout, .leaves = true};
 }
 
 void Handover::start_for_return(const InSyncSet& in_sync, TimePoint now) {
@@ -117,17 +117,17 @@ void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
     std::erase(*nodes, attempt_->to);
     nodes->push_back(view_.self.node);
   }
-  if (attempt_->leaves) {
-    backoff_.note_move(next.epoch, now);
-    // Another copy may have failed during the drain.
-    if (in_sync.policy().reason_to_leave(view_.self.node, now) != nullptr) next.in_sync.pop_back();
-  }
+  attempt_->epoch = next.epoch;
+  // Another copy may have failed during the drain.
+  if (attempt_->leaves && in_sync.policy().reason_to_leave(view_.self.node, now) != nullptr)
+    next.in_sync.pop_back();
   stop_.on_handover_proposed();
   proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends);
 }
 
 /// The topology decides, not the proposal's outcome: the successor may already have begun another epoch.
-void Handover::on_settled(Effects& out) {
+void Handover::on_settled(TimePoint now, Effects& out) {
+  if (attempt_->leaves && !view_.is_registered_primary()) backoff_.note_move(attempt_->epoch, now);
   const std::string& name = view_.node_name(view_.shard->primary);
   if (view_.shard->primary == attempt_->to) return finish(Errc::ok, "handed over to " + name, out);
   finish(Errc::unavailable,

@@ -27,7 +27,7 @@ class Handover {
   /// Call at the end of each turn of a primary. Starts, proposes or abandons a handover.
   void tick(const InSyncSet& in_sync, TimePoint now, Effects& out);
   /// The proposal has settled, and the view shows the result. The term may have ended before.
-  void on_settled(Effects& out);
+  void on_settled(TimePoint now, Effects& out);
   /// Call in every role, after each change of the view. `before` is null for the first topology.
   void on_topology(const ShardInfo* before);
   /// Abandons a handover that has not been proposed yet.
@@ -40,6 +40,7 @@ class Handover {
     TimePoint deadline;   // for proposing
     bool lends = false;   // see is_loan()
     bool leaves = false;  // G4: this copy also leaves the in-sync set
+    Epoch epoch{};        // that the proposal gives up
   };
 
   bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }

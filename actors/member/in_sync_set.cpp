@@ -116,6 +116,7 @@ void InSyncSet::review_candidate(TimePoint now, Effects& out) {
   for (const NodeId node : view_.shard->replicas) {
     if (candidate_ || !is_admissible(node, now)) continue;
     candidate_ = node;
+    candidate_since_ = now;
     admit_from_ = primary_.published().seq;
     update_counted();
   }

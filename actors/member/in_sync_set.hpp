@@ -45,6 +45,10 @@ class InSyncSet {
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
   /// Commits have waited for `node` for so long that it must be dropped.
   bool blocks_commits(NodeId node, TimePoint now) const;
+  /// How long commits have counted `node` as the candidate for admission. 0 if it is not.
+  Duration counted_for(NodeId node, TimePoint now) const {
+    return candidate_ == node ? now - candidate_since_ : Duration{};
+  }
   bool is_stopping(NodeId node) const;
   /// D1: `node` reports damage.
   bool is_damaged(NodeId node, TimePoint now) const;
@@ -83,7 +87,8 @@ class InSyncSet {
   std::map<NodeId, Replica> replicas_;
   std::vector<NodeId> counted_;
   std::optional<NodeId> candidate_;  // counted, but not yet in sync
-  Seq admit_from_;                   // what the candidate must have on disk first
+  TimePoint candidate_since_{};
+  Seq admit_from_;  // what the candidate must have on disk first
 };
 
 }  // namespace dkv

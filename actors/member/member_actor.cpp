@@ -185,7 +185,7 @@ bool MemberActor::handle(ChangeSettled& message, const Address&, TimePoint now, 
   if (message.topology) learn(message.topology, now, out);
   if (kind == Kind::hand_over) {
     term_.note_progress(now);  // the pause was deliberate
-    handover_.on_settled(out);
+    handover_.on_settled(now, out);
   }
   if (kind == Kind::force) election_.report_forced(message.outcome, *replica_, out);
   return true;

@@ -22,7 +22,8 @@ void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition,
 
 void SickPolicy::on_ack(NodeId node, std::uint64_t process) {
   Replica& replica = replicas_[node];
-  if (std::exchange(replica.process, process) != process) replica.probation = {};
+  const std::uint64_t before = std::exchange(replica.process, process);
+  if (before != 0 && before != process) replica.probation = {};
 }
 
 void SickPolicy::tick(TimePoint now, Effects& out) {
@@ -35,7 +36,10 @@ void SickPolicy::tick(TimePoint now, Effects& out) {
     if (view_.is_in_sync(node)) continue;
     Probation& probation = replicas_[node].probation;
     const peer::CopyCondition condition = condition_of(node, now);
-    if (condition.is_slow || condition.is_full) probation.begin(now);
+    // A lag from before it was counted may be its downtime.
+    const bool delays_writes =
+        in_sync_.counted_for(node, now) >= view_.verdicts->stall_limit() && pace_.lags(node);
+    if (condition.is_slow || condition.is_full || delays_writes) probation.begin(now);
     if (condition.is_full || pace_.lags(node) || !has_fresh_grant(node, now)) probation.restart(now);
   }
   if (suspected_at_) review_suspicion(now, out);
@@ -78,14 +82,20 @@ bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
 /// Enough other copies are in sync and sound, and `node` is not the only one outside their zone.
 bool SickPolicy::may_spare(NodeId node, TimePoint now) const {
   if (!view_.rules.keep_two) return true;
-  std::vector<NodeId> others = view_.shard->in_sync;
-  others.push_back(view_.self.node);
   const bool needs_room = condition_of(node, now).is_full;
-  std::erase_if(others, [&](NodeId other) { return other == node || !is_sound(other, needs_room, now); });
-  if (others.size() < std::max(view_.topology->min_in_sync, 2U)) return false;
-  const std::string& zone = view_.topology->find_node(others.front())->zone;
-  const auto is_there = [&](NodeId other) { return view_.topology->find_node(other)->zone == zone; };
-  return zone.empty() || is_there(node) || !std::ranges::all_of(others, is_there);
+  unsigned others = 0;
+  const std::string* zone = nullptr;  // of the first other copy
+  bool is_one_zone = true;
+  const auto count = [&](NodeId other) {
+    if (other == node || !is_sound(other, needs_room, now)) return;
+    const std::string& its_zone = view_.topology->find_node(other)->zone;
+    if (others++ == 0) zone = &its_zone;
+    is_one_zone = is_one_zone && its_zone == *zone;
+  };
+  std::ranges::for_each(view_.shard->in_sync, count);
+  count(view_.self.node);
+  if (zone == nullptr || others < std::max(view_.topology->min_in_sync, 2U)) return false;
+  return zone->empty() || !is_one_zone || view_.topology->find_node(node)->zone == *zone;
 }
 
 const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
@@ -117,15 +127,16 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
 
 // ---- the primary
 
-std::optional<NodeId> SickPolicy::refuge(TimePoint now) const {
+std::optional<SickPolicy::Refuge> SickPolicy::refuge(TimePoint now) const {
   const NodeId self = view_.self.node;
   // One stall is no reason to move.
   const bool lasts = own_.get().is_full || view_.verdicts->is_slow(self, now);
-  if (!lasts || !view_.rules.leave_sick_disk || !backoff_.allows_move(now) ||
-      reason_to_leave(self, now) == nullptr)
-    return std::nullopt;
+  if (!lasts || !view_.rules.leave_sick_disk || !backoff_.allows_move(now)) return std::nullopt;
+  const char* reason = reason_to_leave(self, now);
+  if (reason == nullptr) return std::nullopt;
   for (const NodeId node : view_.shard->in_sync) {
-    if (in_sync_.can_succeed(node, now) && is_sound(node, own_.get().is_full, now)) return node;
+    if (in_sync_.can_succeed(node, now) && is_sound(node, own_.get().is_full, now))
+      return Refuge{node, reason};
   }
   return std::nullopt;
 }

@@ -18,6 +18,11 @@ class InSyncSet;
 
 class SickPolicy {
  public:
+  struct Refuge {
+    NodeId node;
+    const char* reason;  // as of reason_to_leave()
+  };
+
   /// Lives for one term. Without ShardView::avoids_sick_nodes() it advises nothing.
   SickPolicy(const ShardView& view, const Term& term, const InSyncSet& in_sync, const PrimaryActor& primary,
              const OwnCondition& own, const MoveBackoff& backoff)
@@ -43,7 +48,7 @@ class SickPolicy {
   /// G3: the replica must not be admitted yet.
   bool holds_back(NodeId node, TimePoint now) const;
   /// G4: the replica to which a sick primary should hand over.
-  std::optional<NodeId> refuge(TimePoint now) const;
+  std::optional<Refuge> refuge(TimePoint now) const;
   /// G4: a lent shard may return to `node`.
   bool allows_return(NodeId node, TimePoint now) const;
   /// Adds the running replicas that are held back to the primary's `problem`.

@@ -125,6 +125,27 @@ void disk_is_slow(Trio& trio) {
               "the status names the slow node");
 }
 
+/// Its first acknowledgement as a replica comes after it has forgotten that it was slow.
+void slow_primary_returns_late(Trio& trio) {
+  trio.world.set_sickness(kA, {.sync_time = 700ms});
+  for (int step = 0; step < 100 && trio.cluster.newest_of(kShard).primary == kA; ++step)
+    trio.writer.write_for(100ms);
+  trio.world.set_sickness(kA, {.sync_time = 700ms, .hangs_until = trio.world.now() + 6s});
+  trio.writer.write_for(4s);
+  trio.expect_at_most(trio.writer.write_for(15s).stalled, {});
+  trio.expect_out(kA);
+}
+
+/// A restart ends its probation, so the primary must find the fault again before it admits the replica.
+void slow_replica_restarts(Trio& trio) {
+  trio.world.set_sickness(kB, {.sync_time = 1500ms});
+  trio.writer.write_for(5s);
+  trio.cluster.crash(kB);
+  trio.world.start(kB);
+  trio.expect_at_most(trio.writer.write_for(15s).longest_stall, 1s);
+  trio.expect_out(kB);
+}
+
 template <std::uint32_t kNode>
 void disk_fills_up(Trio& trio) {
   const NodeId full{kNode};
@@ -270,6 +291,8 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<disk_is_slow<2, 700>>("follower-syncs-in-700-ms"),
       on_trio<disk_is_slow<1, 200>>("primary-syncs-in-200-ms"),
       on_trio<disk_is_slow<1, 700>>("primary-syncs-in-700-ms"),
+      on_trio<slow_primary_returns_late>("slow-primary-returns-late"),
+      on_trio<slow_replica_restarts>("slow-replica-restarts"),
       on_trio<disk_fills_up<1>>("primary-leaves-a-full-disk"),
       on_trio<disk_fills_up<2>>("full-follower-is-left-out"),
       on_trio<slow_replica_is_alone_in_its_zone>("slow-replica-is-alone-in-its-zone"),
