@@ -25,8 +25,7 @@ std::uint64_t usual_log_bytes(const CopyOptions& copy) { return copy.share->unwr
 Result<MemberStorage> volatile_storage(const NodeOptions& options) {
   const auto& quota = options.copy.share->volatile_data;
   return MemberStorage{std::make_unique<MemoryDisk>(quota, usual_log_bytes(options.copy)),
-                       std::make_shared<MemoryStore>(quota), options.process | 1,
-                       std::make_shared<ShardClock>(std::nullopt, options.machine)};
+                       std::make_shared<MemoryStore>(quota), options.process | 1};
 }
 
 /// Its log and memtables are memory beside its store, and a checkpoint costs it little: so they are smaller.
@@ -45,8 +44,8 @@ NodeOptions volatile_limits(NodeOptions limits) {
   return limits;
 }
 
-std::vector<PlacedActor> assemble_unopened_copy(const ShardInfo& shard, NodeId node,
-                                                const NodeOptions& options, const Error& damage) {
+PlacedActor unopened_member(const ShardInfo& shard, NodeId node, const NodeOptions& options,
+                            const Error& damage) {
   // No marker: the next start finds the damage again, unless the files have been put right.
   options.copy.health->note_damage(damage.message, false);
   MemberOptions member_options;
@@ -55,9 +54,7 @@ std::vector<PlacedActor> assemble_unopened_copy(const ShardInfo& shard, NodeId n
   member_options.process = options.process;
   member_options.rules = options.member_rules;
   const Address member{node, Role::member, shard.id};
-  std::vector<PlacedActor> actors;
-  actors.push_back({"main", member, std::make_unique<MemberActor>(member, nullptr, member_options)});
-  return actors;
+  return {"main", member, std::make_unique<MemberActor>(member, nullptr, member_options)};
 }
 
 }  // namespace
@@ -74,9 +71,20 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   auto storage = is_volatile ? volatile_storage(options) : open_storage(shard);
   if (!storage && storage.error().code != Errc::corrupt) return storage.error();
   options.copy.health = options.track_health(shard);
-  if (!storage) return assemble_unopened_copy(shard, node, options, storage.error());
+  // A damaged copy keeps the time too. It may open after a reboot, and then needs a recent reading.
+  options.copy.clock =
+      is_volatile ? std::make_shared<ShardClock>(std::nullopt, options.machine) : options.open_clock(shard);
+  std::vector<PlacedActor> actors;
+  const Address clock{node, Role::clock, shard.id};
+  if (options.shares_time) {
+    actors.push_back(
+        {"main", clock, std::make_unique<ClockActor>(clock, options.copy.clock, shard, options.process)});
+  }
+  if (!storage) {
+    actors.push_back(unopened_member(shard, node, options, storage.error()));
+    return actors;
+  }
   NodeOptions limits = options;
-  limits.copy.clock = storage->clock;
   limits.primary.history = storage->history;
   limits.copy.measures = options.measures->of(shard.name);
   // Here, because the search may read from the disk, and the main thread must not.
@@ -92,12 +100,6 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
                                      options.process,      storage->incarnation,
                                      options.member_rules, options.crash_loop ? kSteadyTime : Duration{},
                                      options.verdicts};
-  std::vector<PlacedActor> actors;
-  const Address clock{node, Role::clock, shard.id};
-  if (options.shares_time) {
-    actors.push_back(
-        {"main", clock, std::make_unique<ClockActor>(clock, storage->clock, shard, options.process)});
-  }
   // Thread names show in tools and hold 15 characters.
   const std::string number = std::to_string(shard.id.value);
   const LogOptions log_options{shard.id,

@@ -57,6 +57,10 @@ struct NodeOptions {
   std::function<std::shared_ptr<CopyHealth>(const ShardInfo&)> track_health = [](const ShardInfo&) {
     return std::make_shared<CopyHealth>();
   };
+  /// Called for each durable copy, after its storage has been opened or found damaged.
+  std::function<std::shared_ptr<ShardClock>(const ShardInfo&)> open_clock = [](const ShardInfo&) {
+    return std::make_shared<ShardClock>();
+  };
   std::function<DiskHealth()> disk_health{};
   /// NodeStatus::problems. Called on the main thread, so it must not wait.
   std::function<std::vector<std::string>()> problems{};
@@ -69,7 +73,6 @@ struct MemberStorage {
   std::unique_ptr<Disk> log;
   std::shared_ptr<Store> store;
   std::uint64_t incarnation = 0;  // of the folder that both are in
-  std::shared_ptr<ShardClock> clock;
   std::shared_ptr<ShardHistory> history = std::make_shared<ShardHistory>();
 };
 using OpenStorage = std::function<Result<MemberStorage>(const ShardInfo& shard)>;
@@ -78,7 +81,7 @@ using OpenStorage = std::function<Result<MemberStorage>(const ShardInfo& shard)>
 using OpenKeeper = std::function<Result<std::unique_ptr<Disk>>()>;
 
 /// Those of one copy of a shard: what a node gets when it is given one while it runs. If `open_storage`
-/// reports corrupt, there is only a member, which waits for repair.
+/// reports corrupt, there is only a clock and a member, which waits for repair.
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
                                                const NodeOptions& options, const OpenStorage& open_storage);
 

@@ -491,7 +491,6 @@ class RunningNode final : public Node {
     recovery_.watch(shard);
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
-    if (storage) storage->clock = clocks_.open(clock_file(shard));
     if (storage) storage->history = histories_.open(data_.shard_paths(shard.name).log);
     if (storage) {
       const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
@@ -514,6 +513,7 @@ class RunningNode final : public Node {
       health->set_faults(recovery_.on_opened(shard));
       return health;
     };
+    options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
     options.disk_health = [this] { return disk_health(); };
     options.problems = [this] { return set_aside_.problems(); };
     options.crash_loop = data_.crashes() >= kCrashLoop;

@@ -72,7 +72,7 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
   if (!folder) return folder.error();
   auto store = LmdbStore::open(folder->store, shard.id, options);
   if (!store) return store.error();
-  return MemberStorage{std::make_unique<PosixDisk>(folder->log), std::move(*store), folder->incarnation, {}};
+  return MemberStorage{std::make_unique<PosixDisk>(folder->log), std::move(*store), folder->incarnation};
 }
 
 }  // namespace

@@ -75,6 +75,9 @@ void SimWorld::start(NodeId id) {
   options.crash_loop = node.crashes >= kCrashLoop;
   options.scrub.next_step_at = std::make_shared<std::atomic<TimePoint>>();
   options.track_health = [this, id](const ShardInfo& shard) { return track_health(id, shard.id); };
+  options.open_clock = [this, &node](const ShardInfo& shard) {
+    return node.clocks[shard.id] = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
+  };
   node.started_at = now_;
   node.options = options;
   const auto open_keeper = [&]() -> Result<std::unique_ptr<Disk>> {
@@ -218,15 +221,10 @@ OpenStorage SimWorld::storage_of(NodeId id) {
   return [this, id](const ShardInfo& shard) -> Result<MemberStorage> {
     Node& node = nodes_.at(id);
     if (is_damaged(id, shard.id) && store_of(id, shard.id)->damage()->is_unopenable) {
-      node.clocks.erase(shard.id);
       watch_reads(id, shard.id);
       return store_of(id, shard.id)->meet_damage();
     }
-    auto& clock = node.clocks[shard.id];
-    clock = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
-    MemberStorage storage = open_folder(node.folders[shard.id]);
-    storage.clock = clock;
-    return storage;
+    return open_folder(node.folders[shard.id]);
   };
 }
 
@@ -237,7 +235,7 @@ MemberStorage SimWorld::open_folder(Folder& folder) {
     folder = {
         {}, std::make_shared<SimStore>(random_, watch_, checkpoint_faults_, read_costs_), random_.next() | 1};
   }
-  return {std::make_unique<SimDisk>(folder.platter, watch_, random_), folder.store, folder.incarnation, {}};
+  return {std::make_unique<SimDisk>(folder.platter, watch_, random_), folder.store, folder.incarnation};
 }
 
 void SimWorld::wipe(NodeId id) {
@@ -378,10 +376,7 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
   if (node.frozen_until <= now_) {
     const bool all_known = std::all_of(node.clocks.begin(), node.clocks.end(),
                                        [](const auto& one) { return one.second->is_known(); });
-    // A copy that cannot be opened saves no time, so after a boot it would follow a changed system clock.
-    const bool all_open = std::ranges::all_of(
-        node.kept_times, [&](const auto& one) { return node.clocks.contains(one.first); });
-    if (all_known && all_open) node.time_kept = now_;
+    if (all_known) node.time_kept = now_;
     for (const auto& [shard, clock] : node.clocks) {
       auto& kept = node.kept_times[shard];
       if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;

@@ -133,3 +133,15 @@ class SmallFiles(DamageTest):
         self.assertIn("All is well", self.succeeds(cluster.cli("check", str(cluster.data("a")))))
         for name in names:
             self.assertEqual(cluster.log("a").count(f"{name} was damaged"), 2, name)
+
+    def test_a_copy_that_cannot_be_opened_still_saves_its_clock(self) -> None:
+        cluster = self.started(ONE_NODE, "a", [])
+        self.store(cluster, {"key": "value"})
+        cluster.stop("a")
+        store, clock = cluster.data("a") / "shard-s1/store/data.mdb", cluster.data("a") / "shard-s1/clock"
+        store.write_bytes(b"x" * store.stat().st_size)
+        saved = clock.read_bytes()
+        cluster.start("a")
+        eventually(lambda: "damaged" in cluster.cli("status").stdout, "status reports the damage")
+        cluster.stop("a")
+        self.assertNotEqual(clock.read_bytes(), saved)
