@@ -149,8 +149,14 @@ class ChainReplay {
     const Position type_version{version.epoch, Seq{version.seq.value - 1}};
     if (auto typed = load({type, type_version, write.content_type}, write.content_type.empty()); !typed)
       return typed;
-    const std::uint64_t ttl_ms = write.lease ? write.lease.ttl_ms : write.ttl_ms;
-    const std::uint64_t expires_ms = ttl_ms != 0 ? cut_.clock_ms + ttl_ms : write.expires_ms;
+    const std::string marker = write.lease ? encode(Marker{write.lease, write.key}) : std::string();
+    const Position marker_version{version.epoch, Seq{version.seq.value + 1}};
+    if (auto marked =
+            load({marker_key(slot_of(write.key).value, write.key), marker_version, marker}, !write.lease);
+        !marked)
+      return marked;
+    const std::uint64_t ttl_end_ms = write.ttl_ms != 0 ? cut_.clock_ms + write.ttl_ms : write.expires_ms;
+    const std::uint64_t expires_ms = write.lease ? 0 : ttl_end_ms;
     return load({write.key, version, write.value, expires_ms}, write.removes);
   }
 
@@ -185,7 +191,7 @@ class ChainReplay {
     const auto ttl_ms =
         expires ? Result<std::uint64_t>(record.expires_ms - cut_.clock_ms) : lease_ttl_of(record);
     if (!ttl_ms) return ttl_ms.error();
-    return visit_({record.key, record.version, record.value, *type, *ttl_ms});
+    return visit_({record.key, record.version, record.value, *type, *ttl_ms, !expires && *ttl_ms != 0});
   }
 
   /// A reserved record in the scratch map. A missing one has version zero.

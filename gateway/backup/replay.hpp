@@ -35,6 +35,7 @@ struct RestoredRecord {
   std::string_view value;
   std::string_view content_type;  // empty: none
   std::uint64_t ttl_ms = 0;       // what was left at the cut, or its lease's full TTL; 0: no expiry
+  bool is_leased = false;
 };
 
 /// The version of each intent that a decision of a restore point names, by the intent's key.

@@ -48,6 +48,10 @@ class SystemTest(unittest.TestCase):
         self.assertEqual(result.returncode, 0, f"{result.args}\n{result.stdout}{result.stderr}")
         return result.stdout
 
+    def fencing_token(self, cluster: Cluster) -> tuple[int, ...]:
+        printed = self.succeeds(cluster.cli("lock", "fence", "--timeout", "1m", "--", "printenv", "DISTRIKV_LOCK_TOKEN"))
+        return tuple(map(int, printed.split("-")))
+
     def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
         """Yields the fields of each event. Ends after several heartbeats in a row."""
         connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)

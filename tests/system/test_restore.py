@@ -257,15 +257,6 @@ class Restore(RebuildTest):
         self.assertEqual(target.http("a", "POST", f"/v1/leases/{lease}").status, 410)
         self.assertNotIn("X-Lease", target.http("a", "GET", "/v1/kv/base/1").headers)
 
-        self.succeeds(target.cli("del-all", "--everything"))
-        self.succeeds(target.cli("import", text=self.succeeds(source.cli("export"))))
-        self.assertEqual(temporary_keys(target), expected)
-
-        self.client(source).delete("base/1")
-        self.restored(source, folder, "--prefix", "base/", "--overwrite", "--yes")
-        self.assertEqual(temporary_keys(source), expected)
-        self.assertEqual([source.http("a", "GET", f"/v1/kv/base/{number}").headers["X-Lease"] for number in (1, 2)], [None, lease])
-
     def test_fills_another_shape_and_repeats_no_version(self) -> None:
         source = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
         records = {f"k{i}": str(i) * (i % 50) for i in range(1500)} | {"large": "x" * 300_000}

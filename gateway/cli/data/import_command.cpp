@@ -12,11 +12,11 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
-#include "topology/raise.hpp"
 
 namespace dkv::cli {
 
@@ -25,9 +25,10 @@ namespace {
 /// Puts under way: at most so many, so that memory is bounded and answers are taken in.
 class Importer {
  public:
-  /// `prepare` is called before the first write.
-  Importer(Client& client, ProgressMeter& progress, std::function<Result<void>()> prepare)
-      : client_(client), progress_(progress), prepare_(std::move(prepare)) {}
+  /// `prepare` is called before the first write, or at the end if there is none.
+  Importer(Client& client, std::chrono::milliseconds patience, ProgressMeter& progress,
+           std::function<Result<void>()> prepare)
+      : client_(client), patience_(patience), progress_(progress), prepare_(std::move(prepare)) {}
 
   Result<void> add(Record record) {
     bytes_ += record.key.size() + record.value.size();
@@ -37,7 +38,7 @@ class Importer {
   }
 
   Result<void> flush() {
-    if (prepare_ && !records_.empty()) {
+    if (prepare_) {
       if (auto prepared = std::exchange(prepare_, nullptr)(); !prepared) return prepared;
     }
     // One put for each key: puts that are sent again may run in another order.
@@ -48,10 +49,15 @@ class Importer {
       if (is_new) puts.emplace_back();
       puts[entry->second] = record.put();
     }
-    const auto results = client_.execute(puts);
+    const auto results = put_unless_leased(client_, puts, patience_);
     std::optional<Error> failure;
     for (const Record& record : records_) {
-      const OperationResult& result = results[put_of[record.key]];
+      const auto& outcome = results[put_of[record.key]];
+      if (!outcome) {
+        if (!record.is_repeat) leased_.add(record.key);
+        continue;
+      }
+      const OperationResult& result = *outcome;
       if (result.code == Errc::ok) {
         ++(record.is_repeat ? repeated_ : done_);
       } else if (!failure || result.code == Errc::unknown_outcome) {
@@ -70,18 +76,22 @@ class Importer {
   std::uint64_t done() const { return done_; }
   /// The records that a later one with the same key replaced.
   std::uint64_t repeated() const { return repeated_; }
+  /// The keys that were skipped.
+  const KeyGroup& leased() const { return leased_; }
 
  private:
   static constexpr std::size_t kTogether = 1000;
   static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
 
   Client& client_;
+  std::chrono::milliseconds patience_;
   ProgressMeter& progress_;
   std::function<Result<void>()> prepare_;
   std::vector<Record> records_;
   std::size_t bytes_ = 0;
   std::uint64_t done_ = 0;
   std::uint64_t repeated_ = 0;
+  KeyGroup leased_;
 };
 
 /// B9: an empty cluster may replace one that was lost, and must not repeat its versions. Only `is_required`
@@ -89,9 +99,7 @@ class Importer {
 Result<void> start_new_versions(Client& client, const GlobalOptions& options, bool is_required) {
   constexpr std::chrono::seconds kRaisePatience{15};
   if (!is_required) {
-    const auto topology = client.topology();
-    if (!topology) return topology.error();
-    if (is_raised((*topology)->version)) return {};
+    if (const auto topology = client.topology(); !topology) return topology.error();
     if (const auto is_empty = has_no_keys(client); !is_empty || !*is_empty) return {};
   }
   const auto made = client_options(options);
@@ -116,13 +124,15 @@ int report_stopped(Error error, std::uint64_t stored, bool json) {
 }
 
 int report_imported(const Importer& importer, bool json) {
-  if (importer.done() == 0) warn("the input has no records; check the program that wrote it");
+  if (importer.done() + importer.leased().count == 0)
+    warn("the input has no records; check the program that wrote it");
   Json result = {{"imported", importer.done()}};
   std::string text = "imported " + std::to_string(importer.done()) + " records";
   if (importer.repeated() > 0) {
     result["repeated"] = importer.repeated();
     text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
   }
+  if (importer.leased().count > 0) result["leased"] = importer.leased().count;
   return print_answer(json, result, text);
 }
 
@@ -135,8 +145,9 @@ class ImportCommand final : public Command {
                 "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
                 "binary data). CSV input needs a header with key and value. Both accept content_type, and "
                 "ttl or ttl_ms. The input may be compressed with gzip. If a key is repeated, its last record "
-                "is stored.\n\nAfter an error, fix the input and "
-                "import all of it again.\n\nAn empty cluster first raises its epochs, so that it repeats "
+                "is stored. Keys that have a lease in the cluster are skipped.\n\nAfter an error, fix the "
+                "input and import all of it again.\n\nAn empty cluster first raises its epochs, so that it "
+                "repeats "
                 "no ETag of a cluster that it replaces.",
             .examples =
                 "distrikv import all.jsonl\n"
@@ -176,10 +187,12 @@ class ImportCommand final : public Command {
     settings_.make_writes_idempotent();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
-      Importer importer(client, progress, [&] { return start_new_versions(client, options, new_versions_); });
+      Importer importer(client, options.timeout.value_or(kDefaultTimeout), progress,
+                        [&] { return start_new_versions(client, options, new_versions_); });
       const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
       const Result<void> done = read ? importer.flush() : read.error();
       progress.clear();
+      warn_of_skipped_leases(importer.leased());
       if (!done) return report_stopped(done.error(), importer.done(), options.json);
       return report_imported(importer, options.json);
     });

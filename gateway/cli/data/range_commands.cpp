@@ -8,6 +8,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
@@ -42,17 +43,23 @@ RangeOptions declare_range(Usage& usage, Range& range) {
 
 /// Calls `take` with each page until that returns false or there is no more. With std::launch::async,
 /// another thread fetches the next page meanwhile, so `take` must not use the client.
-Result<void> for_each_page(Client& client, ScanOptions what,
-                           const std::function<bool(const ScanResult&)>& take,
-                           std::launch fetching = std::launch::deferred) {
-  for (auto page = client.scan(what);;) {
+Result<void> for_each_page(const std::function<Result<ScanResult>(const ScanOptions&)>& scan,
+                           ScanOptions what, const std::function<bool(const ScanResult&)>& take,
+                           std::launch fetching) {
+  for (auto page = scan(what);;) {
     if (!page) return page.error();
     what.cursor = page->cursor;
     std::future<Result<ScanResult>> next;
-    if (!what.cursor.empty()) next = std::async(fetching, [&] { return client.scan(what); });
+    if (!what.cursor.empty()) next = std::async(fetching, [&] { return scan(what); });
     if (!take(*page) || !next.valid()) return {};
     page = next.get();
   }
+}
+
+Result<void> for_each_page(Client& client, const ScanOptions& what,
+                           const std::function<bool(const ScanResult&)>& take) {
+  const auto scan = [&](const ScanOptions& next) { return client.scan(next); };
+  return for_each_page(scan, what, take, std::launch::deferred);
 }
 
 void append_text_line(std::string& out, const rpc::ScanItem& item, bool keys_only) {
@@ -216,6 +223,7 @@ class ExportCommand final : public Command {
   Help help() const override {
     return {.name = "export",
             .summary = "Write records to stdout in a format that import reads",
+            .details = "Keys that have a lease are skipped, because a copy would outlive their owner.",
             .examples =
                 "distrikv export user/ >users.jsonl\n"
                 "distrikv export --format msgpack >all.msgpack\n",
@@ -248,7 +256,18 @@ class ExportCommand final : public Command {
         if (is_terminal) buffer = escape_json_controls(buffer);
         return write_page(buffer);
       };
-      const auto done = for_each_page(client, range_, write, std::launch::async);
+      KeyGroup leased;
+      const auto scan = [&](const ScanOptions& next) -> Result<ScanResult> {
+        auto page = client.scan(next);
+        if (!page) return page;
+        const auto patience = options.timeout.value_or(kDefaultTimeout);
+        const auto dropped = drop_leased_items(client, page->items, patience, leased);
+        if (!dropped) return dropped.error();
+        return page;
+      };
+      const auto done = for_each_page(scan, range_, write, std::launch::async);
+      progress.clear();
+      warn_of_skipped_leases(leased);
       return done ? Result<int>(kOk) : done.error();
     });
   }

@@ -10,8 +10,10 @@
 #include "actors/runtime/time.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/escaping.hpp"
+#include "messages/reserved/leases.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/topology.hpp"
 
@@ -28,8 +30,8 @@ class ExportSetAsideCommand final : public Command {
         .summary = "Print the writes that a node has set aside",
         .details =
             "Reads a file that status names, and prints the last value of each key in the format of export. "
-            "Expired keys are left out. Review the records before you import them: the cluster may have "
-            "newer values. The node can keep running.",
+            "Expired and leased keys are left out. Review the records before you import them: the cluster "
+            "may have newer values. The node can keep running.",
         .examples = "distrikv export-set-aside data/set-aside/main-tail-2-1-to-2-101.writes\n",
         .exit_codes = "0 success, 1 the file is damaged and the output is incomplete, 2 usage error",
         .globals = Globals::none};
@@ -51,6 +53,7 @@ class ExportSetAsideCommand final : public Command {
     const auto indexed = read_set_aside(**file, [&](const Event& event, Position at) { index(event, at); });
     const auto printed =
         read_set_aside(**file, [&](const Event& event, Position at) { print_last(event, at); });
+    warn_of_skipped_leases(leased_);
     if (deleted_ > 0 && !lists_deleted_)
       warn("deleted keys are not exported: " + std::to_string(deleted_) + ". To list them, add --deleted");
     if (indexed && printed) return kOk;
@@ -67,7 +70,7 @@ class ExportSetAsideCommand final : public Command {
   void index(const Event& event, Position version) {
     const bool is_type = event.type == EventType::put && is_type_key(event.key);
     const bool has_expired = event.type == EventType::remove && event.expires_ms == kExpired;
-    if (is_type || has_expired || is_client_write(event))
+    if (is_type || marker_in(event) || has_expired || is_client_write(event))
       last_[std::string(event.key)] = {version, std::string(is_type ? event.value : "")};
   }
 
@@ -78,6 +81,9 @@ class ExportSetAsideCommand final : public Command {
     const bool is_deleted = event.type == EventType::remove;
     if (is_deleted) ++deleted_;
     if (is_deleted != lists_deleted_ || (event.expires_ms != 0 && event.expires_ms <= now_ms_)) return;
+    const auto marker = last_.find(marker_key(slot_of(event.key).value, event.key));
+    if (!is_deleted && marker != last_.end() && is_marker_of(marker->second.version, version))
+      return leased_.add(event.key);
     rpc::ScanItem item{std::string(event.key), version, std::string(event.value)};
     if (event.expires_ms != 0) item.ttl_ms = event.expires_ms - now_ms_;
     const auto type = last_.find(type_key(slot_of(event.key).value, event.key));
@@ -91,6 +97,7 @@ class ExportSetAsideCommand final : public Command {
   std::string path_;
   bool lists_deleted_ = false;
   std::map<std::string, LastWrite, std::less<>> last_;
+  KeyGroup leased_;
   std::uint64_t deleted_ = 0;
   std::uint64_t now_ms_ = in_ms(std::chrono::system_clock::now().time_since_epoch());
 };

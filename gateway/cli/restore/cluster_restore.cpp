@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gateway/cli/access/user_registry.hpp"
+#include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
@@ -105,7 +106,8 @@ class ClusterRestore {
     if (!target) return target.error();
     if (makes_keys_volatile(*point_->point().topology, **target))
       warn("some keys of durable shards go to volatile shards of this cluster");
-    choose_users(**target);
+    is_source_ = is_backup_source(**target, *point_);
+    choose_users();
     return verify_for_restore(job_.settings, *point_);
   }
 
@@ -131,9 +133,9 @@ class ClusterRestore {
   }
 
   /// The backup's own cluster still has its users, and one that was removed since must not come back.
-  void choose_users(const Topology& target) {
+  void choose_users() {
     const std::vector<User>& users = point_->point().topology->users;
-    if (users.empty() || job_.settings.skips_users || is_backup_source(target, *point_)) return;
+    if (users.empty() || job_.settings.skips_users || is_source_) return;
     if (credentials_path(job_.options).empty()) {
       return warn(
           "the backup's " + std::to_string(users.size()) +
@@ -163,8 +165,10 @@ class ClusterRestore {
     meter.set_total(point_->base_records());
     auto save_at = Steady::now() + kMarkerInterval;
     WriteHooks hooks;
-    // Keys may have been deleted since an earlier run wrote them.
     hooks.before = [&](RecordBatch& batch) {
+      // The holders of another cluster's locks may still trust them, so those keys return for one TTL.
+      for (const Operation& put : batch.leased) is_source_ ? leased_.add(put.key) : batch.puts.push_back(put);
+      // Keys may have been deleted since an earlier run wrote them.
       if (batch.was_written) drop_existing_keys(client_, batch);
       return Result<void>();
     };
@@ -239,12 +243,14 @@ class ClusterRestore {
   int print_result() const {
     // After an interruption, the keys that exist already are the restore's own.
     const std::uint64_t kept = is_resumed_ ? 0 : counts_.kept;
-    const std::uint64_t restored = records_ - kept;
+    const std::uint64_t restored = records_ - kept - leased_.count;
+    warn_of_skipped_leases(leased_);
     if (kept != 0)
       warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
     const Json result{{"point", restore_point_json(point_->info())},
                       {"restored", restored},
                       {"kept", kept},
+                      {"leased", leased_.count},
                       {"resumed_after", earlier_},
                       {"users_restored", users_added_},
                       {"users_kept", users_kept_}};
@@ -263,6 +269,8 @@ class ClusterRestore {
   std::unique_ptr<backup::StoredPoint> point_;
   std::optional<RestoreMarker> marker_;
   std::vector<User> users_;  // to be added
+  KeyGroup leased_;          // skipped
+  bool is_source_ = false;   // the backup is of this cluster
   bool is_resumed_ = false;
   bool has_begun_ = false;
   bool has_lost_marker_ = false;

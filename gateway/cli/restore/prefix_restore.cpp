@@ -1,15 +1,16 @@
 // `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
+#include <algorithm>
 #include <cstdio>
 #include <memory>
-#include <thread>
 #include <utility>
 
+#include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
-#include "messages/limits.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {
@@ -20,21 +21,10 @@ constexpr const char* kSalvageFirst =
     ". A restore cannot overwrite a damaged record. If the shard has no sound replica, stop its node and run "
     "distrikv salvage first";
 
-/// Keys of the backup that are in the same state in the cluster.
-struct KeyGroup {
-  static constexpr std::size_t kMostExamples = 3;
-  std::uint64_t count = 0;
-  std::string examples{};
-
-  void add(std::string_view key) {
-    if (++count <= kMostExamples) examples += (count == 1 ? ": " : ", ") + printable(key);
-    if (count == kMostExamples + 1) examples += ", ...";
-  }
-};
-
 struct KeyComparison {
   KeyGroup missing;
   KeyGroup differing;
+  KeyGroup leased;  // in the backup or in the cluster
   std::uint64_t equal = 0;
 };
 
@@ -46,48 +36,39 @@ bool holds_record(const OperationResult& found, const Operation& put) {
 }
 
 /// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
-/// key has not changed since.
+/// key has not changed since. So a key that gets a lease meanwhile is kept too.
 Result<void> compare_batch(const RestoreJob& job, const Topology& target, RecordBatch& batch,
                            KeyComparison& comparison) {
   const RestoreSettings& settings = job.settings;
   const ShardInfo* shard = target.find_shard(settings.shard);
-  std::erase_if(batch.puts, [&](const Operation& put) {
+  const auto is_left_out = [&](const Operation& put) {
     return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before) ||
            (shard != nullptr && target.owner_of(put.key) != shard->id);
-  });
-  CallOptions call;
-  call.most_value_bytes = kMaxValueBytes;  // the other keys are read in the next round
-  auto until = std::chrono::steady_clock::now() + job.patience;
-  for (std::vector<Operation> unread = std::exchange(batch.puts, {}); !unread.empty();) {
-    std::vector<Operation> gets(unread.size());
-    for (std::size_t i = 0; i < unread.size(); ++i) {
-      gets[i].key = unread[i].key;
-      gets[i].tells_type = true;
-    }
-    const auto results = job.client.execute(gets, call);
-    const auto now = std::chrono::steady_clock::now();
-    std::vector<Operation> again;
-    for (std::size_t i = 0; i < unread.size(); ++i) {
-      const OperationResult& found = results[i];
-      Operation& put = unread[i];
-      if (found.code == Errc::ok && holds_record(found, put)) {
-        ++comparison.equal;
-      } else if (is_answer(found.code)) {
-        (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
-        if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
-        batch.puts.push_back(put);
-      } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && now < until) {
-        again.push_back(put);
-      } else {
-        return Error{found.code, "cannot read " + printable(put.key) + ": " + found.message +
-                                     (found.code == Errc::corrupt ? kSalvageFirst : "")};
-      }
-    }
-    if (again.size() < unread.size()) until = now + job.patience;
-    if (again.size() == unread.size()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    unread = std::move(again);
-  }
-  return {};
+  };
+  std::erase_if(batch.puts, is_left_out);
+  std::erase_if(batch.leased, is_left_out);
+  for (const Operation& put : batch.leased) comparison.leased.add(put.key);
+  std::vector<Operation> puts = std::exchange(batch.puts, {});
+  std::vector<std::string_view> keys(puts.size());
+  std::ranges::transform(puts, keys.begin(), &Operation::key);
+  return read_keys(job.client, keys, job.patience,
+                   [&](std::size_t i, OperationResult& found) -> Result<void> {
+                     Operation& put = puts[i];
+                     if (!is_answer(found.code)) {
+                       if (found.code == Errc::corrupt) found.message += kSalvageFirst;
+                       return key_read_error(put.key, found);
+                     }
+                     if (!found.lease().empty()) {
+                       comparison.leased.add(put.key);
+                     } else if (found.code == Errc::ok && holds_record(found, put)) {
+                       ++comparison.equal;
+                     } else {
+                       (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
+                       if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
+                       batch.puts.push_back(put);
+                     }
+                     return {};
+                   });
 }
 
 class PrefixRestore {
@@ -98,9 +79,11 @@ class PrefixRestore {
   Result<int> run() {
     if (auto compared = preview(); !compared) return compared.error();
     const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0);
-    print_preview(planned != 0);
+    // A cluster that replaces one with nothing but locks must not repeat their fencing tokens either.
+    const bool has_work = planned != 0 || (covers_all_keys() && needs_new_epochs());
+    print_preview(has_work);
     if (settings_.is_dry_run) return print_result();
-    if (planned == 0) return finish();
+    if (!has_work) return finish();
     if (!settings_.is_confirmed && !is_confirmed("cluster", target_->name))
       return Error{Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"};
     if (auto written = write_keys(); !written) {
@@ -136,7 +119,9 @@ class PrefixRestore {
     return print_result();
   }
 
-  std::uint64_t total() const { return found_.missing.count + found_.differing.count + found_.equal; }
+  std::uint64_t total() const {
+    return found_.missing.count + found_.differing.count + found_.leased.count + found_.equal;
+  }
 
   /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.
   bool needs_new_epochs() const {
@@ -182,6 +167,8 @@ class PrefixRestore {
     text += "\n  differing: " + std::to_string(found_.differing.count) +
             (settings_.overwrites ? ", to be OVERWRITTEN" : ", kept without --overwrite") +
             found_.differing.examples;
+    if (found_.leased.count != 0)
+      text += "\n  leased: " + std::to_string(found_.leased.count) + ", skipped" + found_.leased.examples;
     text += "\n  equal: " + std::to_string(found_.equal) + "\nKeys that the backup does not have are kept.\n";
     if (has_work && needs_new_epochs())
       text +=
@@ -211,16 +198,19 @@ class PrefixRestore {
     const auto counts = write_records(job_, stream, hooks);
     if (!counts) return counts.error();
     counts_ = *counts;
+    found_.leased = std::move(current.leased);
     return {};
   }
 
   int print_result() const {
+    warn_of_skipped_leases(found_.leased);
     if (counts_.kept != 0)
       warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept");
     const Json result{{"point", restore_point_json(point_->info())},
                       {"missing", found_.missing.count},
                       {"differing", found_.differing.count},
                       {"equal", found_.equal},
+                      {"leased", found_.leased.count},
                       {"restored", counts_.written},
                       {"kept", counts_.kept}};
     return print_answer(job_.options.json, result,

@@ -24,7 +24,7 @@ void add_to_batch(RecordBatch& batch, const backup::RestoredRecord& record) {
     const std::size_t at = batch.bytes.size();
     return std::string_view(batch.bytes.append(bytes)).substr(at);
   };
-  Operation& put = batch.puts.emplace_back();
+  Operation& put = (record.is_leased ? batch.leased : batch.puts).emplace_back();
   put.code = OpCode::put;
   put.key = keep(record.key);
   put.value = keep(record.value);

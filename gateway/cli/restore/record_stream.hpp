@@ -26,12 +26,13 @@ namespace dkv::cli {
 
 /// Consecutive records of one chain.
 struct RecordBatch {
-  std::size_t chain = 0;          // index into RestorePoint::shards
-  std::uint64_t first = 0;        // the number of the chain's records before this batch
-  std::uint64_t count = 0;        // stays as it is when puts are removed
-  bool was_written = false;       // by an earlier run
-  std::vector<Operation> puts{};  // each requires that its key is missing
-  std::string bytes{};            // what they point into
+  std::size_t chain = 0;            // index into RestorePoint::shards
+  std::uint64_t first = 0;          // the number of the chain's records before this batch
+  std::uint64_t count = 0;          // stays as it is when puts are removed
+  bool was_written = false;         // by an earlier run
+  std::vector<Operation> puts{};    // each requires that its key is missing
+  std::vector<Operation> leased{};  // the puts of the keys that had a lease, with its TTL
+  std::string bytes{};              // what they point into
 };
 
 class RecordStream {

@@ -23,8 +23,9 @@ class RestoreCommand final : public Command {
             "Verifies the backup's files, then writes its keys with their TTLs and content types, and adds "
             "its users. The cluster may have any shape. Run the command again to resume an interrupted "
             "restore.\n\nWith --prefix the cluster may be serving. The command compares the keys, shows a "
-            "preview and asks for confirmation.\n\n--timeout limits how long a shard may be unavailable "
-            "(default: 60).",
+            "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
+            "cluster.\n\n--timeout limits how long a shard may be unavailable "
+            "(default: 60s).",
         .examples =
             "distrikv restore /backups/kv\n"
             "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
