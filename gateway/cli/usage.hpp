@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/duration_text.hpp"
 #include "messages/result.hpp"
 
 namespace CLI {
@@ -68,6 +69,13 @@ class Usage {
       target = *std::move(value);
       return {};
     });
+  }
+
+  /// `Value` is a duration, or an optional one.
+  template <class Value>
+  Option duration(const char* name, Value& target, const DurationRange& range, const char* help) {
+    const auto read = [range](const std::string& text) { return read_duration(text, range); };
+    return parsed(name, name[0] == '-' ? "DURATION" : "", target, read, help);
   }
 
   /// An option that takes one of several words, which the help text and shell completion list.

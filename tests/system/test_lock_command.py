@@ -98,6 +98,12 @@ class LockCommand(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout), (TIMED_OUT, ""))
         self.assertEqual(self.record()["value"], "another")
 
+    def test_a_conflict_can_be_quiet_and_have_any_exit_code(self) -> None:
+        self.nodes.cli("set", self.key, "another")
+        for code in 0, 75:
+            done = self.lock("echo ran", "--wait", "0", "--quiet", "--conflict-exit-code", str(code))
+            self.assertEqual((done.returncode, done.stdout, done.stderr), (code, "", ""))
+
     def test_a_command_that_cannot_run_frees_the_lock(self):
         for command, code in (("no-such-command", 127), ("/dev/null", 126)):
             done = self.nodes.cli("lock", self.key, "--", command)
@@ -110,6 +116,8 @@ class LockCommand(unittest.TestCase):
                              ([self.key, "echo", "ran", "--wait", "1s"], "--"),
                              *(([self.key, "--ttl", ttl, "--", "echo", "ran"], "TTL") for ttl in ("1s", "2d", "forever")),
                              ([self.key, "--value", "", "--", "echo", "ran"], "--value"),
+                             ([self.key, "--ttl", "10s", "--grace", "3s", "--", "echo", "ran"], "five times --grace"),
+                             ([self.key, "--conflict-exit-code", "256", "--", "echo", "ran"], "--conflict-exit-code"),
                              ([self.key, "--wait", "soon", "--", "echo", "ran"], "--wait")):
             done = self.nodes.cli("lock", *words)
             self.assertEqual((done.returncode, done.stdout), (2, ""), words)
@@ -144,6 +152,36 @@ class LockCommand(unittest.TestCase):
         self.assertEqual(done.returncode, 0)
         self.assertFalse(is_running(int(done.stdout)))
         self.assertIn("left running", done.stderr)
+
+    def test_the_lock_is_held_until_the_commands_children_have_ended(self) -> None:
+        holder = self.start(self.words("exec 3<&0; sort <&3 &"))
+        self.assertIn("holding the lock", holder.stderr.readline())
+        self.assertTrue(self.record()["found"])
+        self.assertEqual(holder.communicate("b\na\n", PATIENCE_S), ("a\nb\n", ""))
+        self.assertEqual((holder.returncode, self.record()["found"]), (0, False))
+
+    def test_a_signal_or_linger_ends_the_commands_children(self) -> None:
+        holder = self.start(self.words("sleep 600 & echo $!"))
+        self.assertIn("holding the lock", holder.stderr.readline())
+        holder.terminate()
+        self.assertEqual(holder.wait(PATIENCE_S), 128 + signal.SIGTERM)
+        self.assertFalse(is_running(int(holder.stdout.readline())))
+        done = self.lock("sleep 600 & echo $!", "--linger", "0", "--quiet")
+        self.assertEqual((done.returncode, done.stderr, is_running(int(done.stdout))), (0, "", False))
+
+    def test_the_grace_period_separates_sigterm_from_sigkill(self) -> None:
+        script = "trap 'echo term; read -r word; echo $word; exit' TERM; echo $$; sleep 600 & wait"
+        patient = self.start(self.nodes.command("lock", self.key, "--grace", "2m", "--", "sh", "-c", script))
+        patient.stdout.readline()
+        self.assertEqual(self.record()["ttl_ms"], 600_000)
+        self.nodes.cli("del", self.key)
+        self.assertEqual(patient.stdout.readline(), "term\n")
+        self.assertEqual((patient.communicate("clean\n", PATIENCE_S)[0], patient.returncode), ("clean\n", LOST))
+
+        hasty = self.start(self.words(script, "--grace", "50ms", ttl="24h"))  # by default it would have hours
+        pid = int(hasty.stdout.readline())
+        self.nodes.cli("del", self.key)
+        self.expect_lost(hasty, [pid], "changed or deleted")
 
     def test_a_changed_key_terminates_the_command(self):
         for change in (["del", self.key], ["set", self.key, "another"]):
@@ -214,3 +252,9 @@ class LockCommand(unittest.TestCase):
         os.write(screen, b"\x03")  # Ctrl-C
         eventually(lambda: not self.record()["found"], "the lock is released")
         answer('echo "code $?"\n', "code 130")
+
+        # `timeout` leaves the terminal's process group.
+        job = self.nodes.command("lock", self.key, "--ttl", "10m", "--", "timeout", "600", "sh", "-c", "echo $((6 * 7))nd; exec sleep 600")
+        answer(shlex.join(job) + "\n", "42nd")
+        os.write(screen, b"\x03")
+        eventually(lambda: not self.record()["found"], "Ctrl-C ends a command in another process group")

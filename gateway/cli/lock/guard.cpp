@@ -26,15 +26,19 @@ using GuardCause = GuardOutcome::Cause;
 /// Exit codes, as in the shell.
 constexpr int kCannotExecute = 126;
 constexpr int kNoSuchCommand = 127;
-/// Lets a process such as the `tee` of `exec > >(tee log)` finish after the command.
-constexpr std::chrono::milliseconds kLeftoverGrace{200};
+/// How often the processes that outlive the command are looked at. Even daemons get this long.
+constexpr std::chrono::milliseconds kLeftoverPause{200};
 
 /// A message to the guard. The end of the stream means stop.
 struct GuardOrder {
   nanoseconds renewed_at{};
   int signal = 0;
-  Position token{};  // in the first one
+  bool is_typed = false;  // the signal
+  Position token{};       // in the first one
 };
+
+/// A message from the guard. Nothing: it has begun to wait for processes that outlive the command.
+using GuardReport = std::optional<GuardOutcome>;
 
 template <class Message>
 void send_over(const Descriptor& socket, const Message& message) {
@@ -76,7 +80,7 @@ class GuardProcess {
     } else {
       outcome_.cause = GuardCause::not_renewed;
     }
-    send_over(socket_, outcome_);
+    send_over(socket_, GuardReport(outcome_));
     ::_exit(0);
   }
 
@@ -104,12 +108,13 @@ class GuardProcess {
 
   /// Returns when no descendant is left. SIGKILL comes at 60% of the TTL at the latest (rule L3).
   void supervise() {
-    for (; boot_time() < terminate_at_; wait_until(terminate_at_)) {
-      if (!reap()) return;
+    for (; boot_time() < terminate_at_; wait_until(std::min(terminate_at_, check_at_))) {
+      if (!reap()) return end_by(GuardCause::exited, terminate_at_);
+      if (boot_time() >= check_at_) check_leftovers();
     }
     end_by(GuardCause::not_renewed, terminate_at_);
     outcome_.left_processes = reap();
-    const nanoseconds kill_at = terminate_at_ + options_.ttl / 10;
+    const nanoseconds kill_at = terminate_at_ + options_.grace;
     if (boot_time() < kill_at) {  // not so after the machine was suspended
       for (const pid_t pid : descendants()) {
         ::kill(pid, SIGTERM);
@@ -128,9 +133,21 @@ class GuardProcess {
       if (pid != command_) continue;
       command_ = 0;
       outcome_.wait_status = status;
-      end_by(GuardCause::exited, boot_time() + kLeftoverGrace);
+      is_interrupted_ = is_interrupted_ || WIFSIGNALED(status);
+      check_at_ = boot_time() + kLeftoverPause;
+      if (options_.linger) linger_until_ = boot_time() + *options_.linger;
     }
     return pid == 0;
+  }
+
+  /// The lock stays held for a process such as the `sort` of `tee >(sort >out)`, as under flock(1). A daemon
+  /// has a session of its own, and would never end.
+  void check_leftovers() {
+    check_at_ = boot_time() + kLeftoverPause;
+    const auto is_of_job = [&](pid_t pid) { return ::getsid(pid) == job_session_; };
+    if (is_interrupted_ || boot_time() >= linger_until_ || std::ranges::none_of(descendants(), is_of_job))
+      return end_by(GuardCause::exited, boot_time());
+    if (!std::exchange(is_lingering_, true)) send_over(socket_, GuardReport());
   }
 
   /// The first cause counts. Renewals no longer do.
@@ -156,8 +173,17 @@ class GuardProcess {
   }
 
   void obey(const GuardOrder& order) {
-    if (order.signal != 0 && command_ > 0) ::kill(command_, order.signal);
-    if (order.signal == 0 && !is_ending_) terminate_at_ = order.renewed_at + options_.ttl / 2;
+    if (order.signal == 0) {
+      if (!is_ending_) terminate_at_ = order.renewed_at + options_.ttl * 3 / 5 - options_.grace;
+      return;
+    }
+    is_interrupted_ = is_interrupted_ || CommandGuard::asks_to_stop(order.signal, command_ == 0);
+    if (command_ == 0) return;
+    if (!order.is_typed) {
+      ::kill(command_, order.signal);
+    } else if (const pid_t group = ::getpgid(command_); group > 1 && group != job_group_) {
+      ::killpg(group, order.signal);  // `timeout`, for one, leaves the terminal's group
+    }
   }
 
   const CommandGuard::Options& options_;
@@ -165,7 +191,13 @@ class GuardProcess {
   Descriptor signals_;
   Descriptor timer_{::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
   pid_t command_ = 0;  // 0 once it is reaped
+  const pid_t job_group_ = ::getpgrp();
+  const pid_t job_session_ = ::getsid(0);
   nanoseconds terminate_at_{};
+  nanoseconds check_at_ = nanoseconds::max();  // of the processes that outlive the command
+  nanoseconds linger_until_ = nanoseconds::max();
+  bool is_interrupted_ = false;
+  bool is_lingering_ = false;
   bool is_listening_ = true;
   bool is_ending_ = false;
   GuardOutcome outcome_;
@@ -191,21 +223,27 @@ Result<CommandGuard> CommandGuard::create(const Options& options) {
 }
 
 void CommandGuard::start(Position token, nanoseconds renewed_at) {
-  send_over(socket_, GuardOrder{renewed_at, 0, token});
+  send_over(socket_, GuardOrder{renewed_at, 0, false, token});
 }
 
 void CommandGuard::extend(nanoseconds renewed_at) { send_over(socket_, GuardOrder{renewed_at}); }
 
-void CommandGuard::forward(int signal) { send_over(socket_, GuardOrder{{}, signal}); }
+void CommandGuard::forward(int signal, bool is_typed) {
+  send_over(socket_, GuardOrder{{}, signal, is_typed});
+}
 
 void CommandGuard::stop() { ::shutdown(socket_.get(), SHUT_WR); }
 
 std::optional<GuardOutcome> CommandGuard::wait(std::chrono::milliseconds timeout) {
   pollfd source{socket_.get(), POLLIN, 0};
   if (::poll(&source, 1, static_cast<int>(timeout.count())) <= 0) return std::nullopt;
-  GuardOutcome outcome;
-  if (!receive_from(socket_, outcome)) kill_descendants(inherited_);
-  return outcome;
+  GuardReport report;
+  if (!receive_from(socket_, report)) {
+    kill_descendants(inherited_);
+    return GuardOutcome{};
+  }
+  is_lingering_ = is_lingering_ || !report;
+  return report;
 }
 
 }  // namespace dkv::cli

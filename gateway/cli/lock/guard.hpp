@@ -20,7 +20,7 @@ namespace dkv::cli {
 struct GuardOutcome {
   enum class Cause {
     exited,       ///< by itself
-    not_renewed,  ///< half the TTL passed without a renewal
+    not_renewed,  ///< the lock could not have been trusted for the grace period
     stopped,      ///< by CommandGuard::stop()
     guard_died,
   };
@@ -34,6 +34,10 @@ class CommandGuard {
   struct Options {
     std::vector<std::string> command;
     std::chrono::milliseconds ttl{};
+    /// From SIGTERM to SIGKILL. At most a fifth of the TTL.
+    std::chrono::milliseconds grace{};
+    /// How long processes may outlive the command. Not set: no limit. Daemons never may.
+    std::optional<std::chrono::milliseconds> linger{};
     sigset_t signal_mask{};  // of the command
   };
 
@@ -46,13 +50,22 @@ class CommandGuard {
   void start(Position token, std::chrono::nanoseconds renewed_at);
   /// `renewed_at`: when the last confirmed renewal was sent.
   void extend(std::chrono::nanoseconds renewed_at);
-  /// To the command's first process.
-  void forward(int signal);
-  /// Sends SIGTERM to all its processes, and SIGKILL a tenth of the TTL later. So does the destructor.
+  /// To the command's first process. `is_typed`: the terminal has sent it to the job's process group, so it
+  /// goes to the command's group if that is another one. After a signal that asks_to_stop(), no process may
+  /// outlive the command.
+  void forward(int signal, bool is_typed);
+  /// Sends SIGTERM to all its processes, and SIGKILL after the grace period. So does the destructor.
   void stop();
 
   /// Nothing if the command still runs after `timeout`.
   std::optional<GuardOutcome> wait(std::chrono::milliseconds timeout);
+  /// Whether wait() has learned that the command has exited, and that the guard waits for its other
+  /// processes.
+  bool is_lingering() const { return is_lingering_; }
+  /// SIGHUP also asks a running command to reload.
+  static bool asks_to_stop(int signal, bool has_exited) {
+    return signal == SIGINT || signal == SIGQUIT || signal == SIGTERM || (signal == SIGHUP && has_exited);
+  }
 
  private:
   CommandGuard(Descriptor socket, std::vector<pid_t> inherited)
@@ -60,6 +73,7 @@ class CommandGuard {
 
   Descriptor socket_;
   std::vector<pid_t> inherited_;  // children from before the exec, as in `distrikv lock ... > >(tee log)`
+  bool is_lingering_ = false;
 };
 
 }  // namespace dkv::cli

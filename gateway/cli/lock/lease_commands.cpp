@@ -1,6 +1,7 @@
 // `distrikv lease create`, `renew` and `revoke`.
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/data/durations.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/lease_text.hpp"
 
@@ -55,8 +56,7 @@ class CreateLeaseCommand final : public LeaseCommand {
   }
 
   void declare(Usage& usage) override {
-    usage.parsed("TTL", "", ttl_, read_lease_ttl, "How long it lasts without a renewal: 2s to 24h")
-        .required();
+    usage.duration("TTL", ttl_, kLeaseTtlRange, "How long it lasts without a renewal: 2s to 24h").required();
   }
 
   Result<void> send(Client& client) override {

@@ -1,14 +1,15 @@
 // `distrikv lock`: takes a lock with the client, and reports its renewals to the command's guard.
+#include <algorithm>
 #include <array>
 #include <climits>
 #include <sys/wait.h>
+#include <utility>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/cli/data/wait_duration.hpp"
+#include "gateway/cli/data/durations.hpp"
 #include "gateway/cli/lock/guard.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/lease_text.hpp"
 
 namespace dkv::cli {
 
@@ -18,6 +19,13 @@ constexpr int kLockTimedOut = 124;
 constexpr int kLockLost = 125;
 /// How often the lock and the signals are looked at.
 constexpr std::chrono::milliseconds kLockPollInterval{25};
+/// A longer wait for the command's other processes is reported, because it looks like a hang.
+constexpr std::chrono::seconds kSilentLinger{2};
+/// SIGTERM then comes at 40% of the TTL or later, which leaves time for a late renewal.
+constexpr int kLeastGracesInTtl = 5;
+constexpr int kDefaultGracesInTtl = 10;
+constexpr DurationRange kGraceRange{std::chrono::milliseconds(1), kLeaseTtlRange.max / kLeastGracesInTtl,
+                                    "from 0 to 4h48m", true};
 constexpr const char* kKeyChanged = "its key was changed or deleted, or its lease has ended";
 
 /// The signals that belong to the command. Blocks them, except those that are ignored, as under `nohup`.
@@ -62,50 +70,68 @@ std::string host_and_pid() {
   return host.data() + (':' + std::to_string(::getpid()));
 }
 
-GuardOutcome run_under(const Lock& lock, CommandGuard& guard, const CommandSignals& signals) {
+GuardOutcome run_under(const Lock& lock, CommandGuard& guard, const CommandSignals& signals, bool is_quiet) {
   auto renewed_at = lock.lease().renewed_at();
   guard.start(lock.token(), renewed_at);
+  int interruption = 0;  // of the processes that outlive the command
+  auto report_at = std::chrono::steady_clock::now() + kSilentLinger;
   while (true) {
-    if (const auto outcome = guard.wait(kLockPollInterval)) return *outcome;
+    auto outcome = guard.wait(kLockPollInterval);
+    const siginfo_t signal = signals.take();
+    if (guard.is_lingering() && CommandGuard::asks_to_stop(signal.si_signo, true))
+      interruption = signal.si_signo;
+    if (outcome) {
+      if (outcome->wait_status == 0) outcome->wait_status = W_EXITCODE(0, interruption);
+      return *outcome;
+    }
     if (lock.has_changed() || lock.lease().has_ended()) guard.stop();
     if (const auto latest = lock.lease().renewed_at(); latest != renewed_at)
       guard.extend(renewed_at = latest);
-    // The terminal has sent its Ctrl-C or Ctrl-\ to the command too.
-    const siginfo_t signal = signals.take();
-    const bool is_typed = signal.si_code == SI_KERNEL && signal.si_signo != SIGHUP;
-    if (signal.si_signo != 0 && !is_typed) guard.forward(signal.si_signo);
+    if (signal.si_signo != 0)
+      guard.forward(signal.si_signo, signal.si_code == SI_KERNEL && signal.si_signo != SIGHUP);
+    const auto now = std::chrono::steady_clock::now();
+    if (!guard.is_lingering()) report_at = now + kSilentLinger;
+    if (now >= report_at && !std::exchange(is_quiet, true))
+      warn("holding the lock for the processes that the command left running; --linger limits this");
   }
 }
 
 class LockCommand final : public Command {
  public:
   Help help() const override {
-    return {
-        .name = "lock",
-        .summary = "Run a command while holding a lock",
-        .details =
-            "Waits for the lock, runs COMMAND with the fencing token in DISTRIKV_LOCK_TOKEN, and releases "
-            "the "
-            "lock. The command and all processes below it get SIGTERM if no renewal succeeds for half the "
-            "TTL, if the key changes, or if distrikv is killed. SIGKILL follows a tenth of the TTL later. "
-            "Processes that outlive the command are ended in the same way.",
-        .examples =
-            "distrikv lock nightly -- ./report.sh\n"
-            "distrikv lock nightly --wait 0 -- ./report.sh\n"
-            "distrikv lock leader --value 10.0.0.7 -- ./server\n",
-        .exit_codes =
-            "the command's own, or 2 usage error or access denied, 3 cluster unavailable, 124 --wait ran "
-            "out, "
-            "125 the lock was lost, 126 the command cannot be executed, 127 it does not exist"};
+    return {.name = "lock",
+            .summary = "Run a command while holding a lock",
+            .details =
+                "Waits for the lock, and runs COMMAND with the fencing token in DISTRIKV_LOCK_TOKEN. "
+                "Releases the lock when the command and the processes below it have ended. Daemons among "
+                "them are ended.\n\nAll of them get SIGTERM if renewals fail, if the key changes, or if "
+                "distrikv is killed. SIGKILL follows after the grace period.",
+            .examples =
+                "distrikv lock nightly -- ./report.sh\n"
+                "distrikv lock nightly --wait 0 --quiet --conflict-exit-code 0 -- ./report.sh\n"
+                "distrikv lock leader --value 10.0.0.7 --grace 10s -- ./server\n",
+            .exit_codes =
+                "the command's own, or 2 usage error or access denied, 3 cluster unavailable, 124 --wait ran "
+                "out, "
+                "125 the lock was lost, 126 the command cannot be executed, 127 it does not exist"};
   }
 
   void declare(Usage& usage) override {
     usage.argument("NAME", key_, "The lock's key");
     usage.argument("COMMAND", misplaced_, "After --: the command and its arguments").optional();
-    usage.parsed("--ttl", "DURATION", lock_.ttl, read_lease_ttl,
-                 "How long the lock outlives a crash: 2s to 24h (default: 15s)");
-    usage.parsed("--wait", "DURATION", lock_.timeout, parse_wait_duration,
-                 "Give up after this time; 0 tries once (default: no limit)");
+    usage.duration(
+        "--ttl", ttl_, kLeaseTtlRange,
+        "How long the lock outlives a crash: 2s to 24h (default: 15s, or five times a longer --grace)");
+    usage.duration("--wait", lock_.timeout, kWaitRange,
+                   "Give up after this time; 0 tries once (default: no limit)");
+    usage.option("--conflict-exit-code", "N", conflict_code_, "Exit code if --wait runs out (default: 124)")
+        .range(0, 255);
+    usage.duration("--grace", grace_, kGraceRange,
+                   "Time from SIGTERM to SIGKILL: at most a fifth of the TTL (default: a tenth)");
+    usage.duration("--linger", linger_, kWaitRange,
+                   "End the command's other processes this long after it has exited (default: no limit)");
+    usage.flag("--quiet", is_quiet_,
+               "Report only errors: no conflict, and no processes that outlive the command");
     usage.option("--value", "TEXT", lock_.value, "The key's value (default: HOST:PID)").not_empty();
   }
 
@@ -114,8 +140,15 @@ class LockCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     if (command_.empty() || !misplaced_.empty())
       return Error{Errc::bad_request, "put the command after --, as in: distrikv lock NAME -- COMMAND"};
+    const auto least_ttl = grace_.value_or(std::chrono::milliseconds(0)) * kLeastGracesInTtl;
+    lock_.ttl = ttl_.value_or(std::max(lock_.ttl, least_ttl));
+    if (lock_.ttl < least_ttl)
+      return Error{
+          Errc::bad_request,
+          "--ttl must be at least five times --grace, so that the command ends before the lock does"};
     const CommandSignals signals;
-    auto guard = CommandGuard::create({command_, lock_.ttl, signals.original_mask()});
+    auto guard = CommandGuard::create({command_, lock_.ttl, grace_.value_or(lock_.ttl / kDefaultGracesInTtl),
+                                       linger_, signals.original_mask()});
     if (!guard) return guard.error();
 
     const auto settings = client_options(options);  // may start threads
@@ -129,19 +162,20 @@ class LockCommand final : public Command {
       return signals.exit_by(interruption);
     }
     if (!lock && lock.error().code == Errc::condition_failed) {
-      report({Errc::condition_failed,
-              "the lock's key exists, so the command was not run; see its holder with: distrikv get NAME"},
-             options.json);
-      return kLockTimedOut;
+      const Error conflict{
+          Errc::condition_failed,
+          "the lock's key exists, so the command was not run; see its holder with: distrikv get NAME"};
+      if (!is_quiet_) report(conflict, options.json);
+      return static_cast<int>(conflict_code_);
     }
     if (!lock && lock.error().code == Errc::unknown_outcome)  // a key that it has created ends with its lease
       return Error{Errc::unavailable, "the lock's shard did not answer, so the command was not run"};
     if (!lock) return lock.error();
-    return finish(run_under(*lock, *guard, signals), *lock, signals);
+    return finish(run_under(*lock, *guard, signals, is_quiet_), *lock, signals);
   }
 
  private:
-  static int finish(const GuardOutcome& outcome, Lock& lock, const CommandSignals& signals) {
+  int finish(const GuardOutcome& outcome, Lock& lock, const CommandSignals& signals) const {
     const auto released = lock.release();
     const auto lost = [](const std::string& why) {
       print_escaped("distrikv: the lock was lost: " + why, stderr);
@@ -149,8 +183,7 @@ class LockCommand final : public Command {
     };
     switch (outcome.cause) {
       case GuardOutcome::Cause::not_renewed:
-        return lost("it was not renewed for half its TTL" +
-                    (released ? "" : "; " + released.error().message));
+        return lost("it was not renewed in time" + (released ? "" : "; " + released.error().message));
       case GuardOutcome::Cause::stopped:
         return lost(kKeyChanged);
       case GuardOutcome::Cause::guard_died:
@@ -158,7 +191,7 @@ class LockCommand final : public Command {
       case GuardOutcome::Cause::exited:
         break;
     }
-    if (outcome.left_processes) warn("ended the processes that the command left running");
+    if (outcome.left_processes && !is_quiet_) warn("ended the processes that the command left running");
     if (!released && released.error().code == Errc::condition_failed) return lost(kKeyChanged);
     if (!released) warn("the lock may stay until it expires: " + released.error().message);
     const int status = outcome.wait_status;
@@ -169,6 +202,11 @@ class LockCommand final : public Command {
   std::vector<std::string> misplaced_;  // words between NAME and --
   std::vector<std::string> command_;
   LockOptions lock_{.value = host_and_pid()};
+  std::optional<std::chrono::milliseconds> ttl_;
+  std::optional<std::chrono::milliseconds> grace_;
+  std::optional<std::chrono::milliseconds> linger_;
+  std::int64_t conflict_code_ = kLockTimedOut;
+  bool is_quiet_ = false;
 };
 
 }  // namespace

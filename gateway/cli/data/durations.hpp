@@ -1,0 +1,27 @@
+// The durations that several commands take.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "gateway/duration_text.hpp"
+#include "messages/operation.hpp"
+
+namespace dkv::cli {
+
+inline constexpr DurationRange kWaitRange{std::chrono::milliseconds(1), std::chrono::milliseconds(kMaxTtlMs),
+                                          "from 0 to 100 years", true};
+inline constexpr DurationRange kLeaseTtlRange{std::chrono::milliseconds(kMinLeaseMs),
+                                              std::chrono::milliseconds(kMaxLeaseMs),
+                                              "from 2s to 24h, as the TTL of a lease must be"};
+
+/// A duration, "forever" or "keep". Errors: bad_request.
+inline Result<Ttl> read_ttl_option(const std::string& text) {
+  if (auto ttl = parse_ttl(text)) return ttl;
+  const auto time =
+      read_duration(text, {kWaitRange.min, kWaitRange.max, "from 1ms to 100 years, forever or keep"});
+  if (!time) return time.error();
+  return Ttl{Ttl::Kind::limited, static_cast<std::uint64_t>(time->count())};
+}
+
+}  // namespace dkv::cli
