@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <arpa/inet.h>
-#include <charconv>
 #include <cstdlib>
 #include <sstream>
 #include <sys/socket.h>
@@ -18,8 +17,7 @@ namespace dkv::cli {
 
 namespace {
 
-constexpr double kMinTimeoutSeconds = 0.001;
-constexpr double kMaxTimeoutSeconds = 86400;
+constexpr DurationRange kTimeoutRange{std::chrono::milliseconds(1), std::chrono::days(1), "from 1ms to 24h"};
 
 // The primaries of topology/india.toml, which scripts/run-multi starts.
 constexpr const char* kDefaultNodes = "127.0.0.2:7001,127.0.0.3:7001,127.0.0.4:7001,127.0.0.5:7001";
@@ -75,17 +73,6 @@ Result<std::vector<std::string>> read_endpoints(const std::vector<std::string>& 
   return endpoints;
 }
 
-Result<std::chrono::milliseconds> parse_timeout(const std::string& text) {
-  double seconds = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, failure] = std::from_chars(text.data(), last, seconds);
-  const bool fits =
-      failure == std::errc{} && end == last && seconds >= kMinTimeoutSeconds && seconds <= kMaxTimeoutSeconds;
-  if (!fits)
-    return Error{Errc::bad_request, '"' + text + "\" is not a number of seconds from 0.001 to 86400"};
-  return std::chrono::milliseconds(static_cast<std::int64_t>(seconds * 1000));
-}
-
 Result<std::string> parse_path(const std::string& text) {
   if (text.empty()) return Error{Errc::bad_request, "the value is empty"};
   return text;
@@ -100,7 +87,7 @@ void GlobalOptions::declare(Usage& usage, Globals accepted) {
                  "or 127.0.0.2:7001 to 127.0.0.5:7001, or 127.0.0.1:7001 if only that listens");
     usage.option("--topology", "FILE", topology_file, "Contact the nodes in this topology file instead")
         .not_empty();
-    usage.parsed("--timeout", "SECONDS", timeout, parse_timeout, "Time limit (default: 5)");
+    usage.duration("--timeout", timeout, kTimeoutRange, "Time limit (default: 5s)");
     usage.parsed("--credentials", "PATH", credentials, parse_path,
                  "A credentials file, or a node's credentials folder. Default: $DISTRIKV_CREDENTIALS");
     usage.flag("--allow-open", allow_open, "With credentials, also use nodes that are not secured yet");

@@ -1,11 +1,13 @@
 // `distrikv`: the command-line client of a cluster.
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/parser.hpp"
+#include "gateway/first_process.hpp"
 #include "gateway/standard_streams.hpp"
 
 int main(int argc, char** argv) {
   using namespace dkv::cli;
   dkv::keep_standard_streams();
+  dkv::end_on_signals_as_first_process();
   Commands commands;  // in the order of --help
   add_key_commands(commands);
   add_range_commands(commands);

@@ -3,9 +3,11 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <set>
 
+#include "gateway/duration_text.hpp"
 #include "gateway/help_formatter.hpp"
 #include "gateway/node/addresses.hpp"
 #include "gateway/node/machine_memory.hpp"
@@ -41,6 +43,16 @@ void add_limit(CLI::App& app, const char* name, Bytes& value, std::uint64_t leas
       ->check(CLI::Range(least, most))
       ->option_text("SIZE=" + std::to_string(value / kOptionMiB) + "MiB")
       ->group("Limits per shard on this node (SIZE is in bytes, KiB, MiB or GiB)");
+}
+
+CLI::Option* add_duration(CLI::App& app, const char* name, const DurationRange& range,
+                          const std::function<void(std::chrono::milliseconds)>& take, const char* help) {
+  const auto read = [name, range, take](const std::string& text) {
+    const auto time = read_duration(text, range);
+    if (!time) throw CLI::ValidationError(name, time.error().message);
+    take(*time);
+  };
+  return app.add_option_function<std::string>(name, read, help);
 }
 
 void add_limits(CLI::App& app, NodeOptions& limits) {
@@ -83,34 +95,21 @@ void add_memory_options(CLI::App& app, DaemonOptions& options) {
       ->option_text("SIZE");
   Duration& idle_after = options.limits.copy.idle_after;
   idle_after = 10s;
-  const auto take_idle_after = [&idle_after](double seconds) {
-    if (seconds != 0 && !(seconds >= 0.1 && seconds <= 86'400))
-      throw CLI::ValidationError("--idle-after", "must be 0.1 to 86400 seconds, or 0 for never");
-    idle_after = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
-  };
-  app.add_option_function<double>("--idle-after", take_idle_after,
-                                  "Time without writes after which a shard checkpoints, trims its log and "
-                                  "releases memory; 0 for never")
-      ->check([](const std::string& text) {
-        double seconds = 0;
-        return CLI::detail::lexical_cast(text, seconds) ? "" : "must be a number of seconds, without a unit";
-      })
-      ->option_text("SECONDS=10");
+  add_duration(
+      app, "--idle-after", {100ms, 24h, "from 100ms to 24h, or 0 for never", true},
+      [&idle_after](auto time) { idle_after = time; },
+      "Time without writes after which a shard checkpoints, trims its log and releases memory; 0 for never")
+      ->option_text("DURATION=10s");
 }
 
 void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
   scrub.interval = std::chrono::days(7);
-  const auto take_interval = [&scrub](const std::string& text) {
-    const auto time = text == "0" || text == "0s" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
-    if (!time || time->kind != Ttl::Kind::limited)
-      throw CLI::ValidationError("--scrub-interval",
-                                 "must be a whole number with s, m, h or d, such as 7d, or 0 for never");
-    scrub.interval = std::chrono::milliseconds(time->ms);
-  };
-  app.add_option_function<std::string>(
-         "--scrub-interval", take_interval,
-         "Time between two background checks of each shard's store; 0 for never")
-      ->option_text("TIME=7d");
+  add_duration(
+      app, "--scrub-interval",
+      {1ms, std::chrono::milliseconds(kMaxTtlMs), "from 1ms to 100 years, or 0 for never", true},
+      [&scrub](auto time) { scrub.interval = time; },
+      "Time between two background checks of each shard's store; 0 for never")
+      ->option_text("DURATION=7d");
   app.add_option("--scrub-rate", scrub.bytes_per_second,
                  "How much those checks read per second, for the whole node")
       ->transform(size_in_bytes())
@@ -119,16 +118,11 @@ void add_scrub_options(CLI::App& app, ScrubOptions& scrub) {
 }
 
 void add_slow_options(CLI::App& app, DaemonOptions& options) {
-  const auto take_time = [&options](const std::string& text) {
-    const auto time = text == "0" ? Result<Ttl>(Ttl{Ttl::Kind::limited, 0}) : parse_ttl(text);
-    const bool has_unit = text == "0" || text.ends_with('s');
-    if (!time || !has_unit || time->kind != Ttl::Kind::limited || time->ms > 60'000)
-      throw CLI::ValidationError("--slow-request", "must be 1ms to 60s, with its unit, or 0 for none");
-    options.limits.primary.slow_request = options.slow.slow = std::chrono::milliseconds(time->ms);
-  };
-  app.add_option_function<std::string>("--slow-request", take_time,
-                                       "Record requests that take this long, for distrikv slow; 0 for none")
-      ->option_text("TIME=100ms");
+  add_duration(
+      app, "--slow-request", {1ms, 1min, "from 1ms to 1m, or 0 for none", true},
+      [&options](auto time) { options.limits.primary.slow_request = options.slow.slow = time; },
+      "Record requests that take this long, for distrikv slow; 0 for none")
+      ->option_text("DURATION=100ms");
   app.add_option("--large-request", options.slow.large_bytes,
                  "Record requests and replies of this size too; 0 for none")
       ->transform(size_in_bytes())

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "gateway/client/client.hpp"
+#include "gateway/duration_text.hpp"
+#include "gateway/first_process.hpp"
 #include "tests/bench/load_run.hpp"
 #include "topology/toml.hpp"
 
@@ -230,6 +232,7 @@ int run(const LoadOptions& options) {
 }
 
 int main_of(int argc, char** argv) {
+  end_on_signals_as_first_process();
   LoadOptions options;
   bool http = false;
   options.seed = std::random_device{}();
@@ -263,9 +266,16 @@ int main_of(int argc, char** argv) {
       ->capture_default_str();
   app.add_flag("--shared", options.shared, "ZeroMQ: one client pipelines for all callers")->needs(zmq_flag);
   app.add_option("--seed", options.seed, "repeat the pairs of an earlier run (default: random)");
-  app.add_option("--timeout-ms", options.timeout_ms, "timeout of one operation")
-      ->check(CLI::Range(1, 600000))
-      ->capture_default_str();
+  const auto take_timeout = [&options](const std::string& text) {
+    using namespace std::chrono_literals;
+    const auto time =
+        read_duration(text, {.min = 1ms, .max = 10min, .text = "from 1ms to 10m", .bare_unit = 1ms});
+    if (!time) throw CLI::ValidationError("--timeout-ms", time.error().message);
+    options.timeout_ms = static_cast<int>(time->count());
+  };
+  app.add_option_function<std::string>("--timeout-ms", take_timeout,
+                                       "timeout of one operation; without a unit, in milliseconds")
+      ->option_text("DURATION=10s");
   app.add_option("--floor", options.floor, "also measure GETs of a plain HTTP server, to compare")
       ->type_name("HOST:PORT");
   app.add_flag("--json", options.json, "print JSON");

@@ -124,7 +124,7 @@ class LeaseApi(unittest.TestCase):
                 changed_from = ["--changed-from", json.loads(self.cli(0, "set", "awaited", value, "--json"))["version"]]
                 self.assertEqual(got.result(), value)
         self.assertEqual(self.cli(0, "get", "awaited", "--wait", "50ms", *changed_from), "second")
-        for mistake in changed_from, ["--wait", "1s", "--replica"], ["--wait", "1"]:
+        for mistake in changed_from, ["--wait", "1s", "--replica"], ["--wait", "soon"]:
             self.cli(2, "get", "awaited", *mistake)
 
     def test_status_and_metrics_count_leases_and_their_expiry(self):

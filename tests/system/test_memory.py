@@ -148,8 +148,8 @@ class Memory(SystemTest):
         for options, message in ((["--memory", "256"], "at least 64MiB"),
                                  (["--memory", "0.5GiB"], "a whole number"),
                                  (["--memory", "50%"], "a whole number"),
-                                 (["--idle-after", "10s"], "a number of seconds"),
-                                 (["--scrub-interval", "7"], "such as 7d"),
+                                 (["--idle-after", "10ms"], "from 100ms to 24h"),
+                                 (["--scrub-interval", "weekly"], "is not a duration"),
                                  (["--scrub-rate", "0"], "--scrub-rate"),
                                  (["--memory", "256MiB", "--memtable", "128MiB"], "lower --memtable")):
             done = subprocess.run([str(PROGRAMS / "distrikvd"), "--data", str(data), *options],

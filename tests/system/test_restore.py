@@ -436,7 +436,7 @@ class Restore(RebuildTest):
             "2021-03-01 01:00:00 -0800": "09:00:00.000Z", "2021-03-02": "2021-03-01T23:00:00.000Z", "@1614589200": "09:00:00.000Z",
             "1h30m ago": "at or before", "2 days ago": "at or before", "2021-02-29 10:00": "does not exist",
             "2021-03-28 02:30": "does not exist", "2021-10-31 02:30": "occurs twice", "2199-01-01": "in the future",
-            "10m": "is not a time", "1 month ago": "is not a time", "01/03/2021": "is not a time",
+            "10m": "is not a time", "10 ago": "is not a time", "1 month ago": "is not a time", "01/03/2021": "is not a time",
         }.items():
             self.assertIn(expected, cluster.cli("restore", folder, "--at", text).stderr, text)
 

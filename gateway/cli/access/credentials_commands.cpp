@@ -22,10 +22,20 @@ struct CredentialsInput : NewCredentials {
   std::vector<std::string> files;
 };
 
+/// Rounds up to whole days.
+Result<std::uint32_t> parse_certificate_days(const std::string& text) {
+  using std::chrono::days;
+  const auto time = read_duration(
+      text,
+      {.min = days(1), .max = days(kMaxCertificateDays), .text = "from 1d to 820d", .bare_unit = days(1)});
+  if (!time) return time.error();
+  return static_cast<std::uint32_t>(std::chrono::ceil<days>(*time).count());
+}
+
 void declare_source(Usage& usage, CertificateSource& source) {
   Option::exclusive(
-      {usage.option("--days", "N", source.days, "Lifetime of new certificates (default: 730)")
-           .range(1, kMaxCertificateDays),
+      {usage.parsed("--days", "N", source.days, parse_certificate_days,
+                    "Lifetime of new certificates (default: 730)"),
        usage
            .option("--certificates", "FOLDER", source.own_folder,
                    "Use your own certificates: NAME/cert.pem and NAME/key.pem for each node, or one cert.pem "

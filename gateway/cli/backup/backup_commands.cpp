@@ -25,12 +25,15 @@ constexpr std::chrono::seconds kBackupPatience{60};
 constexpr std::uint64_t kListedRangeGapMs = 90'000;
 constexpr std::size_t kMinListedRangePoints = 10;
 
+/// It needs a unit, because whoever writes `--keep 7` means days, and would lose all older restore points.
 Result<std::uint64_t> parse_retention(const std::string& text) {
-  const auto ttl = parse_ttl(text);
-  if (ttl && ttl->kind == Ttl::Kind::limited) return ttl->ms;
   if (text == "forever") return std::uint64_t{0};
-  return Error{Errc::bad_request,
-               '"' + text + "\" is not a whole number with s, m, h or d, such as 12h or 7d"};
+  const auto time = read_duration(text, {.min = std::chrono::milliseconds(1),
+                                         .max = std::chrono::milliseconds(kMaxTtlMs),
+                                         .text = "with a unit, such as 12h or 7d",
+                                         .bare_unit = std::chrono::milliseconds(0)});
+  if (!time) return time.error();
+  return static_cast<std::uint64_t>(time->count());
 }
 
 class BackupCommand final : public Command {
@@ -41,7 +44,7 @@ class BackupCommand final : public Command {
             .details =
                 "Adds a restore point to DIR: one consistent moment of the whole cluster, with TTLs, content "
                 "types and users. Later runs copy only what has changed. It retries through failovers, and "
-                "fails after --timeout seconds without progress (default: 60). With --follow it never gives "
+                "fails after --timeout without progress (default: 60s). With --follow it never gives "
                 "up, and SIGINT or SIGTERM stops it after a last point.",
             .examples =
                 "distrikv backup /backups/shop\n"

@@ -5,7 +5,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
-#include "gateway/cli/data/wait_duration.hpp"
+#include "gateway/cli/data/durations.hpp"
 #include "gateway/json_bytes.hpp"
 #include "gateway/lease_text.hpp"
 #include "messages/limits.hpp"
@@ -98,7 +98,7 @@ class GetCommand final : public KeyCommand {
   }
 
   void declare_options(Usage& usage) override {
-    usage.parsed("--wait", "DURATION", wait_, parse_wait_duration, "Wait this long for a missing key");
+    usage.duration("--wait", wait_, kWaitRange, "Wait this long for a missing key");
     usage.parsed("--changed-from", "VERSION", condition_, parse_version_condition,
                  "With --wait: wait instead until the key no longer has this version");
     settings_.declare_read(usage);
@@ -144,7 +144,7 @@ class SetCommand final : public KeyCommand {
   void declare_options(Usage& usage) override {
     usage.argument("VALUE", value_, "Up to 16 MiB; - reads the value from stdin");
     Option::exclusive(
-        {usage.parsed("--ttl", "DURATION", ttl_, parse_ttl,
+        {usage.parsed("--ttl", "DURATION", ttl_, read_ttl_option,
                       "Time to live, such as 30s or 7d; keep retains the current one"),
          usage.parsed("--lease", "LEASE", lease_, read_lease_id, "Delete the key when this lease ends")});
     usage.option("--content-type", "TYPE", content_type_, "Media type of the value, such as text/css");
@@ -215,7 +215,8 @@ class TouchCommand final : public KeyCommand {
 
   void declare_options(Usage& usage) override {
     Option::exclusive(
-        {usage.parsed("TTL", "", ttl_, parse_ttl, "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
+        {usage.parsed("TTL", "", ttl_, read_ttl_option,
+                      "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
              .optional(),
          usage.parsed("--lease", "LEASE", lease_, read_lease_id,
                       "Instead of TTL: delete the key when this lease ends")});
@@ -246,7 +247,7 @@ class IncrCommand final : public KeyCommand {
     usage.argument("BY", amount_, "Amount to add (default: 1); a missing key counts as 0").optional();
     usage.option("--min", "N", bounds_.min, "Fail if the sum would be less");
     usage.option("--max", "N", bounds_.max, "Fail if the sum would be greater");
-    usage.parsed("--ttl", "DURATION", ttl_, parse_ttl, "Time to live, if the counter is new");
+    usage.parsed("--ttl", "DURATION", ttl_, read_ttl_option, "Time to live, if the counter is new");
     declare_write(usage, OpCode::increment);
   }
 

@@ -1,7 +1,6 @@
 #include "gateway/cli/restore/restore_time.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <charconv>
 #include <chrono>
@@ -9,6 +8,8 @@
 #include <optional>
 #include <set>
 #include <string_view>
+
+#include "gateway/duration_text.hpp"
 
 namespace dkv::cli {
 
@@ -49,37 +50,14 @@ class TimeScanner {
   std::string_view rest_;
 };
 
-/// 0 for an unknown unit.
-std::int64_t seconds_per_unit(std::string_view unit) {
-  struct Unit {
-    std::string_view name;
-    std::int64_t seconds;
-  };
-  constexpr std::array<Unit, 6> kTimeUnits{
-      {{"second", 1}, {"minute", 60}, {"hour", 3600}, {"hr", 3600}, {"day", 86'400}, {"week", 604'800}}};
-  if (unit.size() > 2 && unit.ends_with('s')) unit.remove_suffix(1);
-  for (const Unit& known : kTimeUnits) {
-    if (!unit.empty() && known.name.starts_with(unit)) return known.seconds;
-  }
-  return 0;
-}
-
 /// "1h30m ago", in milliseconds.
-std::optional<std::int64_t> read_age(TimeScanner in) {
-  constexpr int kMostTerms = 8;  // so that the sum cannot overflow
-  std::int64_t age = 0;
-  for (int term = 0; term < kMostTerms; ++term) {
-    std::int64_t count = 0;
-    if (!in.number(count, 1, 9)) break;
-    const std::int64_t thousandths = count * 1000 + in.thousandths();
-    in.skip_spaces();
-    const std::int64_t unit = seconds_per_unit(in.take("abcdefghijklmnopqrstuvwxyz"));
-    if (unit == 0) break;
-    age += thousandths * unit;
-    in.skip_spaces();
-    if (in.skip("ago") && in.at_end()) return age;
-  }
-  return std::nullopt;
+std::optional<std::int64_t> read_age(std::string text) {
+  constexpr std::string_view kAgo = "ago";
+  if (!text.ends_with(kAgo)) return std::nullopt;
+  text.resize(text.size() - kAgo.size());
+  std::ranges::replace(text, ',', '.');
+  const auto age = parse_duration(text, std::chrono::milliseconds(0));  // "10 ago" may mean minutes
+  return age ? std::optional<std::int64_t>(age->count()) : std::nullopt;
 }
 
 std::optional<std::int64_t> read_unix_time(TimeScanner in) {
@@ -174,7 +152,7 @@ Result<RestoreTime> parse_restore_time(const std::string& text) {
   in.skip_spaces();
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   const std::int64_t now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  const auto age = lower == "now" ? std::optional<std::int64_t>(0) : read_age(in);
+  const auto age = lower == "now" ? std::optional<std::int64_t>(0) : read_age(lower);
   std::optional<std::int64_t> time_ms = age ? now_ms - *age : read_unix_time(in);
   if (const auto civil = read_civil_time(in)) {
     const auto resolved = resolve_civil_time(*civil, now_ms);
