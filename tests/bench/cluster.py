@@ -4,10 +4,9 @@ kernel gives away could be some client's by the time its node comes back."""
 import http.client
 import json
 import time
-from contextlib import ExitStack
 from pathlib import Path
 
-from servers import Failed, Node, own_network
+from servers import Failed, Group, Node, own_network, poll
 
 IN_SYNC_SECONDS = 120
 NAMES = ("node-1", "node-2", "node-3")
@@ -33,7 +32,7 @@ class Member(Node):
         return [*super().command(), *self.cluster.options]
 
 
-class Cluster:
+class Cluster(Group):
     """A context: every node started, every replica in sync. `network`: the first three numbers of the nodes' addresses;
     `options`: of distrikvd."""
 
@@ -42,7 +41,7 @@ class Cluster:
         self.folder, self.programs, self.shards, self.failover = folder, programs, shards, failover
         self.options = options
         self.nodes = {name: Member(self, name, f"{network or own_network()}.{i + 1}") for i, name in enumerate(NAMES)}
-        self.running = ExitStack()
+        super().__init__(folder, list(self.nodes.values()))
 
     def file(self) -> str:
         keepers = ", ".join(f'"{name}"' for name in self.nodes)
@@ -51,28 +50,9 @@ class Cluster:
         return (f'[cluster]\nname = "bench"\nkeepers = [{keepers}]\nfailover = "{self.failover}"\n'
                 + "".join(node.table() for node in self.nodes.values()) + shards)
 
-    def __enter__(self):
-        with ExitStack() as running:
-            for node in self.nodes.values():
-                node.folder.mkdir(parents=True)
-                running.callback(node.__exit__)
-                node.launch()  # none is ready without the others
-            for node in self.nodes.values():
-                node.wait_until_ready()
-            self.wait_until_in_sync()
-            self.running = running.pop_all()
-        return self
-
-    def __exit__(self, *_):
-        self.running.close()
-
-    def kill(self) -> None:
-        """Saves the time of a graceful stop."""
-        for node in self.nodes.values():
-            node.kill()
-
-    def cpu_seconds(self) -> float:
-        return sum(node.cpu_seconds() for node in self.nodes.values())
+    def start(self) -> None:
+        super().start()
+        self.wait_until_in_sync()
 
     def endpoints(self) -> str:
         return ",".join(node.endpoint for node in self.nodes.values())
@@ -96,10 +76,9 @@ class Cluster:
     def wait_until_in_sync(self) -> float:
         """Until every replica is. Returns how long that took."""
         begin = time.monotonic()
-        while not all(shard["in_sync"] or not shard["replicas"] for shard in self.topology()["shards"]):
-            if time.monotonic() - begin > IN_SYNC_SECONDS:
-                raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s: {self.last_words()}")
-            time.sleep(0.02)
+        if not poll(lambda: all(shard["in_sync"] or not shard["replicas"] for shard in self.topology()["shards"]),
+                    IN_SYNC_SECONDS, interval_s=0.02):
+            raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s: {self.last_words()}")
         return time.monotonic() - begin
 
     def log_lines(self, phrase: str) -> list[str]:

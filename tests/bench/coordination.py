@@ -15,7 +15,7 @@ from pathlib import Path
 from cluster import NAMES, THREE_COPIES, Cluster
 from engine_servers import Etcd, EtcdCluster, version_of
 from rounds import RATE, Figures, in_turn, ratio, ratio_text, summarize, turns
-from servers import Failed, Load, Server, machine, measure_command, raise_file_limit, run
+from servers import Failed, Load, machine, measure_command, poll, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells, verdict
 from transactions import ETCD, OURS, started
@@ -68,14 +68,12 @@ def http_waiters(cluster: Cluster, count: int) -> Iterator[None]:
 
 def await_parked(cluster: Cluster, count: int) -> None:
     """Until the earlier waiters have gone, or nearly all new ones have arrived: some are always on their way to repeat."""
-    end = time.monotonic() + 60
-    while time.monotonic() < end:
+    def parked() -> float:
         pages = b"".join(node.ask("/metrics") for node in cluster.nodes.values())
-        parked = sum(map(float, re.findall(rb"^distrikv_waiting_requests\S* (\S+)$", pages, re.MULTILINE)))
-        if 0.9 * count <= parked <= count:
-            return
-        time.sleep(0.1)
-    raise Failed(f"{parked:.0f} requests are waiting, not {count}")
+        return sum(map(float, re.findall(rb"^distrikv_waiting_requests\S* (\S+)$", pages, re.MULTILINE)))
+
+    if not poll(lambda: 0.9 * count <= parked() <= count, 60, interval_s=0.1):
+        raise Failed(f"{parked():.0f} requests are waiting, not {count}")
 
 
 def measure_gets(system: str, servers: Servers, endpoint: str, options: argparse.Namespace, number: int) -> Iterator[tuple[str, Figures]]:
@@ -105,17 +103,14 @@ def measure_leases(system: str, folder: Path, options: argparse.Namespace) -> Fi
     count, ttl = LEASES[options.quick], TTL_SECONDS[options.quick]
     servers = Cluster(folder, options.programs, THREE_COPIES) if system == OURS else EtcdCluster(folder, options.programs)
     with servers:
-        members: list[Server] = [*servers.nodes.values()] if isinstance(servers, Cluster) else [*servers.members]
-        empty, begin = sum(member.memory_bytes() for member in members), time.monotonic()
+        empty, begin = sum(member.memory_bytes() for member in servers.members), time.monotonic()
         with held(command_of(servers, options, "leases", "--count", count, "--ttl", ttl)) as load:
             ready, cpu = time.monotonic(), servers.cpu_seconds()
             time.sleep(ttl / 2)
             share = (servers.cpu_seconds() - cpu) / (time.monotonic() - ready)
-            memory = sum(member.memory_bytes() for member in members)
+            memory = sum(member.memory_bytes() for member in servers.members)
             (servers.nodes[NAMES[0]] if isinstance(servers, Cluster) else servers.leader()).kill()
             time.sleep(ttl + FAILOVER_SECONDS)
-        for member in members:
-            member.kill()
     found = load.found
     say(f"{count:,} leases; {system}: {found['ops']:,} keys left")
     return {"keys": count * KEYS_PER_LEASE, "keys_left": found["ops"], "setup_seconds": ready - begin, "server_cpu": share,

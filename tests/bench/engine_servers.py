@@ -11,18 +11,18 @@ import shutil
 import socket
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import DROPPING, NAMES, TAKING_OVER, THREE_COPIES, Cluster
 from rounds import Figures
-from servers import PORTS, Failed, Meter, Node, Server, fetch, run
+from servers import PORTS, Failed, Group, Meter, Node, Server, fetch, poll, run
 from session import say
 
 HOST = "127.0.0.1"
 VALUE_BYTES = 100
 RECORD_BYTES = 16 + VALUE_BYTES  # keys look like "key:000000000042"
+REWRITE_SECONDS = 3600
 PIPELINE = "pipeline"
 HTTP, ZEROMQ = "HTTP", "C++ client"  # our forms
 APIS = {HTTP: "HTTP", ZEROMQ: "ZeroMQ"}
@@ -105,7 +105,6 @@ class OurCluster(Cluster):
     def __exit__(self, *_: object) -> None:
         if changes := self.log_lines(DROPPING) + self.log_lines(TAKING_OVER):
             say(f"warning: the cluster changed during the measurements: {changes[0]}")
-        self.kill()
         super().__exit__()
 
     def fill(self, keys: int) -> None:
@@ -168,8 +167,8 @@ class Redis(Peer):
         super().fill(keys)
         self.ask("CONFIG", "SET", "appendonly", "yes")
         done = {"aof_enabled:1", "aof_rewrite_scheduled:0", "aof_rewrite_in_progress:0"}
-        while not done <= set(self.ask("INFO", "persistence").split()):
-            time.sleep(0.1)
+        if not poll(lambda: done <= set(self.ask("INFO", "persistence").split()), REWRITE_SECONDS, interval_s=0.1):
+            raise Failed(f"{self.name} did not rewrite its file in {REWRITE_SECONDS} s")
 
     @staticmethod
     def forms(work: Work) -> Forms:
@@ -231,34 +230,14 @@ class Etcd(Peer):
         return single | ({"Txn": (*each, "--batch", work.batch)} if work.batch > 1 else {})
 
 
-class EtcdCluster:
+class EtcdCluster(Group):
     """A context: three members, all healthy."""
 
     def __init__(self, folder: Path, programs: Path):
-        self.folder = folder
-        self.members = [Etcd(folder / name, programs) for name in NAMES]
+        super().__init__(folder, [Etcd(folder / name, programs) for name in NAMES])
         ports = iter(free_ports(2 * len(NAMES)))  # at once, so that they differ
         for member in self.members:
             member.members, member.port, member.peer_port = self.members, next(ports), next(ports)
-        self.running = ExitStack()
-
-    def __enter__(self) -> "EtcdCluster":
-        with ExitStack() as running:
-            for member in self.members:
-                member.folder.mkdir(parents=True)
-                running.callback(member.__exit__)
-                member.launch()  # none is ready without the others
-                running.callback(member.kill)  # a leader would wait for a successor
-            for member in self.members:
-                member.wait_until_ready()
-            self.running = running.pop_all()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.running.close()
-
-    def cpu_seconds(self) -> float:
-        return sum(member.cpu_seconds() for member in self.members)
 
     def endpoints(self) -> str:
         return ",".join(f"{HOST}:{member.port}" for member in self.members)

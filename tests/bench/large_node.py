@@ -3,13 +3,12 @@
 import json
 import os
 import re
-import time
 from collections.abc import Iterable
 from pathlib import Path
 
 from engine_servers import Ours
 from rounds import RATE, Figures
-from servers import Failed, run
+from servers import Failed, poll, run
 
 VALUE_BYTES = 1000
 PAGE_BYTES = 4096
@@ -61,11 +60,8 @@ class LargeNode(Ours):
 
     def flush_memtable(self) -> None:
         self.restart("--memtable", str(FLUSH_BYTES))
-        end = time.monotonic() + FLUSH_SECONDS
-        while self.memtable_bytes() > FLUSH_BYTES:
-            if time.monotonic() > end:
-                raise Failed(f"the node wrote no checkpoint in {FLUSH_SECONDS} s")
-            time.sleep(0.1)
+        if not poll(lambda: self.memtable_bytes() <= FLUSH_BYTES, FLUSH_SECONDS, interval_s=0.1):
+            raise Failed(f"the node wrote no checkpoint in {FLUSH_SECONDS} s")
 
     def require_keys(self, expected: int) -> None:
         if (counted := int(run(self.tool("count")))) != expected:

@@ -41,7 +41,6 @@ def measure_mode(folder: Path, options: argparse.Namespace, mode: Mode) -> dict[
             command = primary.bench("load", "--batch", batch, *mode.options, "--keys", options.keys, "--seconds", options.seconds)
             found[title] = measure_command(primary, command) | {"replicas": len(cluster.shard(SHARD)["replicas"]),
                                                                 "removals": len(cluster.log_lines(DROPPING))}
-        cluster.kill()
     return found
 
 

@@ -3,17 +3,25 @@
 A server is a context: started and ready inside, ended by its pid and its folder removed after. setpriv has
 the kernel end it as well should this program be killed."""
 
+import functools
 import http.client
 import json
 import os
 import platform
 import resource
 import shutil
+import socket
 import subprocess
+import sys
 import time
 import urllib.request
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Callable
+from typing import Callable, Self, Sequence
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "system"))
+
+from nodes import launch, poll, reserve_network
 
 READY_SECONDS = 60
 STOP_SECONDS = 60
@@ -169,10 +177,8 @@ class Server:
         self.wait_until_ready()
 
     def launch(self):
-        with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.command()],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.folder, start_new_session=True)
+        self.process = launch(["setpriv", "--pdeathsig", "KILL", *self.command()], self.folder / "log", cwd=self.folder,
+                              start_new_session=True)
 
     def kill(self):
         """As a crash: kill -9. Returns when it has ended."""
@@ -193,11 +199,8 @@ class Server:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def wait_until_ready(self, seconds: float = READY_SECONDS):
-        end = time.monotonic() + seconds
-        while not self.is_ready():
-            if self.process.poll() is not None or time.monotonic() > end:
-                raise Failed(f"{self.name} did not start: {self.last_words()}")
-            time.sleep(0.05)
+        if not poll(lambda: self.is_ready() or self.process.poll() is not None, seconds) or self.process.poll() is not None:
+            raise Failed(f"{self.name} did not start: {self.last_words()}")
 
     def last_words(self) -> str:
         return " | ".join((self.folder / "log").read_text(errors="replace").splitlines()[-5:])
@@ -215,9 +218,50 @@ class Server:
         return own + (int(fields[13]) + int(fields[14])) / TICKS
 
 
+class Group:
+    """A context: servers that start at once, because none is ready without the others."""
+
+    def __init__(self, folder: Path, members: Sequence[Server], timeout_seconds: float = READY_SECONDS):
+        self.folder, self.members, self.timeout_seconds = folder, members, timeout_seconds
+        self.ready_seconds = 0.0  # from the first start until all were ready
+
+    def __enter__(self) -> Self:
+        with ExitStack() as on_failure:
+            on_failure.push(self)
+            self.start()
+            on_failure.pop_all()
+        return self
+
+    def start(self) -> None:
+        for member in self.members:
+            member.folder.mkdir(parents=True)
+        begin = time.monotonic()
+        for member in self.members:
+            member.launch()
+        for member in self.members:
+            member.wait_until_ready(self.timeout_seconds)
+        self.ready_seconds = time.monotonic() - begin
+
+    def __exit__(self, *_: object) -> None:
+        """Kills the servers, since their data is deleted and a graceful stop would wait for handovers."""
+        for member in self.members:
+            if member.process is not None:
+                member.kill()
+        for member in self.members:
+            member.__exit__()
+
+    def cpu_seconds(self) -> float:
+        return sum(member.cpu_seconds() for member in self.members)
+
+
+@functools.cache
+def reservation() -> tuple[str, socket.socket]:
+    return reserve_network()
+
+
 def own_network() -> str:
-    """The first three numbers of loopback addresses that no other run uses."""
-    return f"127.{64 + os.getpid() % 128}.{os.getpid() // 128 % 256}"
+    """The first three numbers of loopback addresses that no other run or test uses."""
+    return reservation()[0].removesuffix(".")
 
 
 PORTS = {"http": 8080, "rpc": 7001, "events": 7002, "peer": 7003, "watch": 7004}

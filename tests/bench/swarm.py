@@ -1,12 +1,10 @@
 """All nodes of a topology file, on this machine."""
 
 import json
-import time
 import tomllib
-from contextlib import ExitStack
 from pathlib import Path
 
-from servers import Failed, Node, own_network, run
+from servers import Failed, Group, Node, own_network, poll, run
 
 READY_SECONDS = 600
 IN_SYNC_SECONDS = 120
@@ -27,46 +25,17 @@ class ListedNode(Node):
         return self.file
 
 
-class Swarm:
-    """A context: all nodes are started at once, and are ready inside it. `file` is the text of their topology file."""
+class Swarm(Group):
+    """`file` is the text of the nodes' topology file."""
 
     def __init__(self, folder: Path, programs: Path, file: str):
         self.nodes = [ListedNode(folder / node["name"], programs, node["name"], node["host"], file)
                       for node in tomllib.loads(file)["node"]]
-        self.folder = folder
-        self.ready_seconds = 0.0
-
-    def __enter__(self) -> "Swarm":
-        with ExitStack() as on_failure:
-            on_failure.push(self)
-            for node in self.nodes:
-                node.folder.mkdir(parents=True)
-            begin = time.monotonic()
-            for node in self.nodes:
-                node.launch()
-            for node in self.nodes:
-                node.wait_until_ready(READY_SECONDS)
-            self.ready_seconds = time.monotonic() - begin
-            on_failure.pop_all()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        """Kills the nodes, since their data is deleted and a graceful stop would wait for handovers."""
-        for node in self.nodes:
-            if node.process is not None:
-                node.kill()
-        for node in self.nodes:
-            node.__exit__()
+        super().__init__(folder, self.nodes, READY_SECONDS)
 
     def shards(self) -> list[dict]:
         return json.loads(self.nodes[0].ask("/v1/topology"))["shards"]
 
     def wait_until_in_sync(self) -> None:
-        end = time.monotonic() + IN_SYNC_SECONDS
-        while not all(shard["in_sync"] for shard in self.shards()):
-            if time.monotonic() > end:
-                raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s")
-            time.sleep(0.05)
-
-    def cpu_seconds(self) -> float:
-        return sum(node.cpu_seconds() for node in self.nodes)
+        if not poll(lambda: all(shard["in_sync"] for shard in self.shards()), IN_SYNC_SECONDS):
+            raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s")

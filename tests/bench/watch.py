@@ -82,7 +82,6 @@ def measure(options, run_dir: Path) -> Figures:
                     command = primary.bench("load", "--batch", batch, "--keys", options.keys, "--seconds", options.seconds)
                     found[title, mode].append(measure_command(primary, command))
                     say(f"{label} {title}, {mode}: {found[title, mode][-1][RATE]:,.0f}/s")
-        cluster.kill()
     rows = []
     for title in BATCHES:
         modes = {mode: summarize(found[title, mode]) for mode in MODES}

@@ -8,13 +8,12 @@ import pathlib
 import re
 import subprocess
 import threading
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 import chart_machines
 from journal import Journal
-from nodes import NO_ANSWER, Cluster, request
+from nodes import NO_ANSWER, Cluster, poll, request
 from sickness import Disk
 
 NETWORK = "10.77.0."
@@ -168,10 +167,7 @@ class Machines(Cluster):
         return {"problems": [status["error"]["message"]], "shards": []} if "error" in status else status
 
     def becomes_healthy(self) -> bool:
-        deadline = time.monotonic() + HEALTH_S
-        while (problems := self.status()["problems"]) and time.monotonic() < deadline:
-            time.sleep(0.5)
-        return not problems
+        return bool(poll(lambda: not self.status()["problems"], HEALTH_S, interval_s=0.5))
 
     def awaits_keepers(self) -> bool:
         """Whether most keepers have come back empty, so that the nodes wait for their folders or for an operator."""

@@ -5,13 +5,12 @@ import pathlib
 import random
 import shutil
 import subprocess
-import time
 from collections.abc import Callable
 
 import distrikv
 from file_damage import choose_damage
 from model import Failure
-from nodes import NO_ANSWER, PATIENCE_S
+from nodes import NO_ANSWER, PATIENCE_S, poll
 from probes import Probe, Probes, checked
 from templates import SCRUB, Template
 
@@ -172,10 +171,7 @@ class Case:
             return {}
 
     def _wait(self, condition: Callable[[], object], timeout_s: float) -> bool:
-        deadline, pause_s = time.monotonic() + timeout_s, 0.02
-        while not (is_met := condition()) and time.monotonic() < deadline:
-            time.sleep(pause_s)
-            pause_s = min(1.5 * pause_s, 0.2)
+        is_met = poll(condition, timeout_s, interval_s=0.1)
         self._require_no_crash()
         return bool(is_met)
 

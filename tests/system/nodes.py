@@ -1,4 +1,5 @@
-"""A cluster of real nodes on a loopback network of its own, for all tests that are written in Python.
+"""A cluster of real nodes on a loopback network of its own, for all tests that are written in Python. The benchmarks
+use its functions too.
 
 DKV_PROGRAMS names the folder of the programs under test.
 """
@@ -29,22 +30,36 @@ import zmq.utils.z85
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("DKV_PROGRAMS", ROOT / "build/release/bin")).resolve()
 PATIENCE_S = 60.0  # far more than any step needs
+INTERVAL_S = 0.05
 MAX_REDIRECTS = 8
 NO_ANSWER = (OSError, http.client.HTTPException)
 T = TypeVar("T")
+Command = Sequence[str | pathlib.Path]
 
 
-def eventually(condition: Callable[[], T], what: str, timeout_s: float = PATIENCE_S) -> T:
-    """Returns the first true result of `condition`. A node that does not answer counts as false."""
+def poll(condition: Callable[[], T], timeout_s: float, interval_s: float = INTERVAL_S) -> T | None:
+    """Returns the first true result of `condition`, or None after the timeout. A node that does not answer counts as false."""
     deadline = time.monotonic() + timeout_s
-    while time.monotonic() < deadline:
-        try:
+    while True:
+        with contextlib.suppress(*NO_ANSWER):
             if result := condition():
                 return result
-        except NO_ANSWER:
-            pass
-        time.sleep(0.05)
-    raise AssertionError(f"timed out waiting until {what}")
+        if time.monotonic() >= deadline:
+            return None
+        time.sleep(interval_s)
+
+
+def eventually(condition: Callable[[], T], what: str, timeout_s: float = PATIENCE_S, interval_s: float = INTERVAL_S) -> T:
+    """Like poll(), but a timeout fails the test."""
+    if (result := poll(condition, timeout_s, interval_s)) is None:
+        raise AssertionError(f"timed out waiting until {what}")
+    return result
+
+
+def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Popen[bytes]:
+    """Starts a server, and appends its output to `log`. `options` are those of Popen."""
+    with open(log, "ab") as output:
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, **options)
 
 
 @dataclasses.dataclass
@@ -212,8 +227,12 @@ class Cluster:
             security = ["--credentials", str(self.node_credentials(node))] if self.credentials else []
             arguments = [*self._sources.get(node, ["--topology", str(self.topology_file)]),
                          "--node", node, "--data", str(self.data(node)), *security]
-            with open(self.folder / f"{node}.log", "ab") as log:
-                self.processes[node] = subprocess.Popen(self.command_line(node, arguments), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.launch(node, self.command_line(node, arguments))
+
+    def launch(self, node: str, command: Command, **options: Any) -> subprocess.Popen[bytes]:
+        """Starts a node with a command line of the test's own. `options` are those of Popen."""
+        self.processes[node] = launch(command, self.folder / f"{node}.log", **options)
+        return self.processes[node]
 
     def join(self, node: str, *through: str) -> None:
         """Starts a new node that adds itself. Does not wait. Later starts leave `--host` out."""

@@ -28,9 +28,7 @@ class Deployments(SystemTest):
         return cluster
 
     def start(self, cluster: NamedMachines, node: str, command: list[str], **variables: str) -> None:
-        with open(cluster.folder / f"{node}.log", "ab") as log:
-            cluster.processes[node] = subprocess.Popen([*cluster.launcher(node), *command], cwd=cluster.folder,
-                                                       env={"PATH": PATH, **variables}, stdout=log, stderr=log)
+        cluster.launch(node, [*cluster.launcher(node), *command], cwd=cluster.folder, env={"PATH": PATH, **variables})
 
     def on(self, cluster: NamedMachines, node: str, *command: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*cluster.launcher(node), *command], env={"PATH": PATH}, capture_output=True, text=True, check=False)

@@ -2,30 +2,23 @@
 
 import json
 import os
-import pathlib
 import socket
 import subprocess
-import tempfile
 
-from nodes import PATIENCE_S, PROGRAMS, eventually, request, reserve_network
+from nodes import PATIENCE_S, eventually, request
 from system_test import SystemTest
 
 
 class NodeOptions(SystemTest):
     def setUp(self) -> None:
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.network, reservation = reserve_network()
-        self.enterContext(reservation)
+        self.machine = self.cluster({}, [], start=False)
+        self.folder, self.network = self.machine.folder, self.machine.network
         self.config = self.folder / "node.toml"
-        self.log = self.folder / "log"
+        self.log = self.folder / "node.log"
 
     def start(self, *options: str, **variables: str) -> subprocess.Popen[bytes]:
-        with self.log.open("wb") as log:
-            node = subprocess.Popen([PROGRAMS / "distrikvd", *options], cwd=self.folder, env=os.environ | variables,
-                                    stdout=log, stderr=log)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
-        return node
+        self.log.unlink(missing_ok=True)
+        return self.machine.launch("node", self.machine.command_line("node", options), cwd=self.folder, env=os.environ | variables)
 
     def refusal(self, *options: str, **variables: str) -> str:
         node = self.start(*options, **{"DISTRIKVD_HOST": self.network + "9", **variables})

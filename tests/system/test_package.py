@@ -83,12 +83,12 @@ class Package(SystemTest):
         systemd.bind(str(self.folder / "notify"))
         (self.folder / "notify").chmod(0o666)
         systemd.settimeout(PATIENCE_S)
-        node = self.enterContext(subprocess.Popen(
+        node = self.cluster({}, [], start=False).launch(
+            "node",
             ["unshare", "--net", "--mount", "sh", "-ec",
              f"ip link set lo up; mount -n --bind state /var/lib; mount -n --bind tree/etc /etc; "
              f"exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups tree{unit['ExecStart']}"],
-            cwd=self.folder, env={"PATH": os.environ["PATH"], "NOTIFY_SOCKET": str(self.folder / "notify")}))
-        self.addCleanup(node.kill)
+            cwd=self.folder, env={"PATH": os.environ["PATH"], "NOTIFY_SOCKET": str(self.folder / "notify")})
         while not systemd.recv(4096).startswith(b"READY=1"):
             pass
         inside = ["nsenter", f"--net=/proc/{node.pid}/ns/net", "env", "--ignore-environment"]

@@ -5,7 +5,6 @@ import os
 import pathlib
 import subprocess
 import threading
-import time
 from typing import Any
 
 import distrikv
@@ -207,10 +206,8 @@ class Repair(SystemTest):
         self.restart_damaged(cluster, "b")
         self.assertEqual(self.read_at(cluster, "b"), VALUE)
         for has_reached in steps:
-            deadline = time.monotonic() + PATIENCE_S
-            while not has_reached() and "the rebuilt copy is in sync" not in cluster.log("b"):
-                self.assertLess(time.monotonic(), deadline)
-                time.sleep(0.002)
+            eventually(lambda: has_reached() or "the rebuilt copy is in sync" in cluster.log("b"), "the rebuild reaches its next step",
+                       interval_s=0.002)
             cluster.kill("b")
             cluster.start("b")
         eventually(lambda: copy_status(cluster, "b")["ready"] and not old_folders(cluster, "b"), "b is rebuilt")
