@@ -81,8 +81,7 @@ class Package(SystemTest):
         suite.mkdir()
         tarball = self.output("npm", "pack", "--silent", "--prefer-offline", "@keyv/test-suite@2.1.2").strip()
         self.output("tar", "--extract", "--strip-components=1", "--file", tarball, "--directory", suite)
-        # Retries, because the suite expects a read within 1 s of a write.
-        self.output("vitest", "run", "--retry=3", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.shared)
+        self.output("vitest", "run", "--testTimeout=60000", "--hookTimeout=60000", "keyv.test.js", cluster=self.shared)
 
 
 if __name__ == "__main__":
