@@ -51,7 +51,10 @@ endif()
 # What every target of ours is compiled with, and no other; libraries' headers come in as system headers.
 add_library(dkv_options INTERFACE)
 target_include_directories(dkv_options INTERFACE ${PROJECT_SOURCE_DIR})
-if(PROJECT_IS_TOP_LEVEL)
+if(DKV_SANITIZE)
+  # The analyses behind warnings take time, and instrumentation causes false ones. The other builds check the same sources.
+  target_compile_options(dkv_options INTERFACE -w -fno-omit-frame-pointer)
+elseif(PROJECT_IS_TOP_LEVEL)
   target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion $<$<BOOL:${DKV_STRICT}>:-Werror>
     -fno-omit-frame-pointer
     # GCC 12 reports strings inside std::variant and Result as maybe uninitialized where they are not.
@@ -72,8 +75,6 @@ if(DKV_SANITIZE)
   # -g1: names and lines, which is what reports show; full debug information doubles the build's time.
   target_compile_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE} -fno-sanitize-recover=all -g1)
   target_link_options(dkv_options INTERFACE -fsanitize=${DKV_SANITIZE})
-  # Instrumentation causes false warnings. The other builds check the same sources strictly.
-  target_compile_options(dkv_options INTERFACE -Wno-error)
   if(DKV_SANITIZE MATCHES "undefined")
     # Checks of every access to a member, a quarter of the time to compile, that find nothing here which the others
     # do not: a null pointer and a wrong size end in AddressSanitizer, nothing is cast to where it may not lie.

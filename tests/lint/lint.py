@@ -60,13 +60,20 @@ def compile_flags(build: pathlib.Path) -> list[str]:
     return list(flags)
 
 
+def idle_checks(flags: list[str]) -> list[str]:
+    """Checks that would visit every expression and cannot report anything. The first looks only at the main file, which
+    has nothing but includes. The second looks at the argument of assert(), which NDEBUG removes."""
+    return ["misc-unused-using-decls", *(["bugprone-assert-side-effect"] if "-DNDEBUG" in flags else [])]
+
+
 def clang_tidy(files: list[str], flags: list[str]) -> subprocess.CompletedProcess[str]:
     """As one source: what they include takes longer to parse than they do."""
     with tempfile.NamedTemporaryFile("w", suffix=".cpp") as joined:
         joined.writelines(f'#define main main_{number}\n#include "{ROOT / file}"\n#undef main\n' for number, file in enumerate(files))
         joined.flush()
         lines = json.dumps([{"name": str(ROOT / file)} for file in files])
-        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={lines}",
+        checks = ",".join(f"-{check}" for check in idle_checks(flags))
+        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--checks={checks}", f"--line-filter={lines}",
                                joined.name, "--", *flags, "-ferror-limit=0"], stdout=subprocess.PIPE, text=True, check=False)
 
 
