@@ -171,22 +171,14 @@ std::vector<Inbox::Order> ActorThread::gather() {
 }
 
 void ActorThread::hand_over() {
-  for (std::size_t done = 0; !queue_.empty() && done < kHandOversPerTurn;) {
-    delivering_.swap(queue_);
-    std::span<Envelope> left(delivering_);
-    while (!left.empty() && done < kHandOversPerTurn) {
-      const auto group = left.first(std::min(left.size(), kAnnouncedMessages));
-      if (group.size() > 1) announce_requests(group);
-      for (Envelope& envelope : group) {
-        deliver(std::move(envelope));
-        envelope.message = Message();  // frees at once what the actor has not taken
-      }
-      left = left.subspan(group.size());
-      done += group.size();
-    }
-    queue_.insert(queue_.begin(), std::move_iterator(left.begin()), std::move_iterator(left.end()));
-    delivering_.clear();
+  std::size_t done = 0;
+  while (done < queue_.size() && done < kHandOversPerTurn) {
+    const std::size_t count = std::min(queue_.size() - done, kAnnouncedMessages);
+    if (count > 1) announce_requests(std::span(queue_).subspan(done, count));
+    // Each message leaves the queue first, because its handler can make the queue grow.
+    for (const std::size_t end = done + count; done < end; ++done) deliver(std::move(queue_[done]));
   }
+  queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(done));
 }
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
@@ -201,7 +193,7 @@ void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
   }
 }
 
-void ActorThread::deliver(Envelope&& envelope) {
+void ActorThread::deliver(Envelope envelope) {
   if (Resident* here = find(envelope.to)) {
     handle(*here, [&](Actor& actor) { actor.on_message(std::move(envelope), now_, effects_); });
   } else {

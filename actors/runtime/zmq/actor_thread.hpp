@@ -80,7 +80,7 @@ class ActorThread {
   std::vector<Inbox::Order> gather();
   void hand_over();
   void announce_requests(std::span<const Envelope> envelopes);
-  void deliver(Envelope&& envelope);
+  void deliver(Envelope envelope);
   void end_turn();
   bool may_end();
 
@@ -103,9 +103,8 @@ class ActorThread {
   HostedLoop* hosted_ = nullptr;
   std::vector<Awaited*> awaited_;
 
-  std::vector<Envelope> queue_;       // for actors of this thread
-  std::vector<Envelope> delivering_;  // taken from queue_, so that handlers can add to that
-  TimePoint first_wake_{};            // of the residents, when this turn began
+  std::vector<Envelope> queue_;  // for actors of this thread
+  TimePoint first_wake_{};       // of the residents, when this turn began
   Effects effects_;
   TimePoint now_{};
   bool is_to_stop_ = false;
