@@ -49,7 +49,8 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
 }
 
 void Batch::finish_unknown(std::uint32_t place, const std::string& why) {
-  const char* advice = once ? "retry with the same idempotency key" : "read the key before retrying";
+  const char* advice =
+      has_callers_key ? "retry with the same idempotency key" : "read the key before retrying";
   finish(place,
          OperationResult::failed(Errc::unknown_outcome,
                                  why + ": the write may have been applied, or may still be; " + advice));

@@ -53,6 +53,7 @@ struct Batch {
   Time deadline;
   Time last_retry;               // see CallOptions
   OnceId once;                   // its writes may be sent again; an atomic batch's name
+  bool has_callers_key = false;  // `once` is not automatic
   std::vector<bool> unanswered;  // of those: was sent without an answer, and may have been done
   std::shared_ptr<Session> session;
   std::function<bool(Ticket, std::size_t)> reserve_value;  // see CallOptions

@@ -95,6 +95,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
 /// Only writes with an idempotency number may be sent again.
 void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
   batch.once = how.once ? how.once : OnceId{};
+  batch.has_callers_key = static_cast<bool>(how.once);
   const auto is_get = [](const Operation& operation) { return operation.code == OpCode::get; };
   if (!how.once && (options_.exactly_once || how.exactly_once || how.wait) &&
       std::ranges::any_of(batch.operations, is_unsafe_to_repeat) &&

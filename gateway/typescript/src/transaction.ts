@@ -6,7 +6,7 @@ import { executeAtomically } from "./batch.js";
 import { type Bytes, checkedBytes, toBinary } from "./bytes.js";
 import { type CallOptions, randomKey } from "./call.js";
 import { Entry, type Listing } from "./entry.js";
-import { ConditionFailed, Conflict, DistriKVError, NotACounter } from "./errors.js";
+import { ConditionFailed, Conflict, DistriKVError, NotACounter, UnknownOutcome } from "./errors.js";
 import type { Nodes } from "./nodes.js";
 import { type Conditional, type Fields, ifMissing, ifVersion, isWrite, op, type Operation, type PutOptions } from "./operations.js";
 import { checkedOptions } from "./options.js";
@@ -30,6 +30,8 @@ export interface Transaction {
 }
 
 const replaces = (write: Fields | undefined): boolean => write?.op === "put" || write?.op === "delete";
+
+const isGenerator = (value: unknown): boolean => Object.prototype.toString.call(value).endsWith("Generator]");
 
 /** The record after a buffered write. */
 function applied(stored: Pair | undefined, { op: name, key, value, by = 0n }: Fields): Pair | undefined {
@@ -67,6 +69,7 @@ class Attempt implements Transaction {
     }
     if (this.failure) throw this.failure.error;
     if (this.#buffered.length > 0) await this.#commit();
+    else if (this.#checks.length === 0 && isGenerator(result)) throw new TypeError("transact() cannot run a generator; pass an async function");
     return result;
   }
 
@@ -147,6 +150,10 @@ class Attempt implements Transaction {
     } catch (error) {
       // A batch reports only one failure. This one may follow from a read that has changed as well.
       if (error instanceof ConditionFailed || error instanceof NotACounter) await this.#execute([]);
+      // The node's message advises the idempotency key, which the caller does not have.
+      if (error instanceof UnknownOutcome && !this.options.signal?.aborted) {
+        throw new UnknownOutcome("the commit may have been applied, or may still be; read its keys before retrying", { cause: error });
+      }
       throw error;
     }
   }

@@ -73,7 +73,7 @@ class TransactionTest(FakeNodeTest):
 
     def test_a_commit_that_begins_with_a_check_stays_unknown_after_a_later_refusal(self):
         self.queued = [[OK], [UNKNOWN], [DISK_FULL]]
-        with self.assertRaises(distrikv.UnknownOutcome):
+        with self.assertRaisesRegex(distrikv.UnknownOutcome, "read the key before retrying"):
             self.client(self.a).transact(self.copy)
         self.assertEqual(self.runs, 1)
 
@@ -113,11 +113,16 @@ class TransactionTest(FakeNodeTest):
     def test_misuse_raises_and_sends_nothing(self):
         async def asynchronous(txn):
             txn.put(KEY_A, "v")
+
+        def generator(txn):
+            yield txn.put(KEY_A, "v")
         client = self.client(self.a)
         ended = client.transact(lambda txn: txn)
         for error, text, call in ((RuntimeError, "has ended", lambda: ended.put(KEY_A, "v")),
                                   (RuntimeError, "has ended", lambda: ended.get(KEY_A)),
                                   (TypeError, "AsyncClient", lambda: client.transact(asynchronous)),
+                                  (TypeError, "unfinished generator", lambda: client.transact(generator)),
+                                  (TypeError, "unfinished map", lambda: client.transact(lambda txn: map(txn.delete, [KEY_A]))),
                                   (TypeError, "collection", lambda: client.transact(lambda txn: txn.get_many("key"))),
                                   (ValueError, "read with", lambda: client.transact(lambda txn: txn.add(distrikv.get("k"))))):
             with self.assertRaisesRegex(error, text):
