@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "topology/codec.hpp"
+
 namespace dkv::client {
 
 namespace {
@@ -11,8 +13,9 @@ constexpr int kMostRounds = 64;
 constexpr std::size_t kMaxLateRefusalBytes = 512;
 }  // namespace
 
-Dispatcher::Dispatcher(ClientOptions options)
+Dispatcher::Dispatcher(ClientOptions options, std::shared_ptr<NewestTopology> newest)
     : options_(std::move(options)),
+      newest_(std::move(newest)),
       random_(static_cast<std::uint64_t>(Clock::now().time_since_epoch().count()) ^
               reinterpret_cast<std::uintptr_t>(this)) {}
 
@@ -177,6 +180,8 @@ Result<TopologyPtr> Dispatcher::await_topology(Time deadline) {
 void Dispatcher::ask_for_topology(Time now) {
   TopologySource& source = cluster_.topology();
   if (now < source.next_ask(flights_.doubt_at())) return;
+  if (const auto newer = newest_->exchange(topology()))
+    on_topology({newer->version, encode_for_clients(*newer)});
   if (now >= flights_.doubt_at()) {
     take_what_came(now);
     recovery_.give_up_lost(now);
@@ -199,6 +204,7 @@ Membership Dispatcher::on_topology(const rpc::TopologyReply& reply, std::optiona
     return Membership::unconfirmed;
   }
   if (topology() != before) {
+    newest_->exchange(topology());
     recovery_.reroute();
     sender_.dispatch_unrouted();
   }

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "gateway/client/newest_topology.hpp"
 #include "gateway/client/questions.hpp"
 #include "gateway/client/recovery.hpp"
 #include "gateway/client/reply_handler.hpp"
@@ -19,7 +20,10 @@ namespace dkv::client {
 
 class Dispatcher {
  public:
-  explicit Dispatcher(ClientOptions options);
+  /// Dispatchers with the same `newest` learn each other's topologies.
+  explicit Dispatcher(ClientOptions options,
+                      std::shared_ptr<NewestTopology> newest = std::make_shared<NewestTopology>());
+  const std::shared_ptr<NewestTopology>& newest_topology() const { return newest_; }
   const ClientOptions& options() const { return options_; }
 
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
@@ -67,6 +71,7 @@ class Dispatcher {
   void on_unreachable(Peer peer);
 
   ClientOptions options_;
+  std::shared_ptr<NewestTopology> newest_;
   std::uint64_t random_;  // spreads the pauses and first choices of many clients
   std::minstd_rand pauses_{random_};
   Cluster cluster_{options_, random_};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gateway/client/newest_topology.hpp"
 #include "topology/codec.hpp"
 #include "topology/inner.hpp"
 
@@ -70,9 +71,7 @@ Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, std::op
       want_of(seeds_.front());
       return Membership::unconfirmed;
     }
-    // The register's first topology has the version of the file's, but also names the keepers' folders.
-    const bool is_newer = decoded->version > ours.version || (ours.change == 0 && decoded->change != 0);
-    if (membership != Membership::confirmed || !is_newer) return membership;
+    if (membership != Membership::confirmed || !is_newer_topology(*decoded, ours)) return membership;
   }
   if (sender) last_sender_ = sender;
   if (is_among_nodes) {
