@@ -129,7 +129,8 @@ class Client {
 
   /// Waits until the key is free and all earlier waiters have had it, and creates it. The result is held().
   /// After an error no lock stays, unless the cluster cannot be reached: then it expires.
-  /// Errors: condition_failed at the timeout; aborted if it was cancelled.
+  /// Errors: condition_failed at the timeout, or the error of an outage that has lasted until then; aborted if
+  /// it was cancelled.
   Result<Lock> lock(std::string_view key, const LockOptions& options = {});
 
   /// Waits while the key has this version, or with zero while it is missing. Returns the current record, also
@@ -141,7 +142,8 @@ class Client {
 
   /// Any number of operations on any keys, together; one result each, in their order. Each is answered
   /// for itself: some may fail where others succeed. Those of one shard run in their order as long as none
-  /// has to be sent again; where an order matters, wait for the first answer.
+  /// has to be sent again; where an order matters, wait for the first answer. A failed check does not stop
+  /// the others: to fence writes, use execute_atomically().
   std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions options = {});
 
   /// The same as one step: all of them are done, or none; each sees what those before it did, and nothing of

@@ -11,9 +11,8 @@ namespace dkv {
 
 namespace {
 
-/// L3: the rest of the TTL allows for clocks that differ in speed, or shift in a failover.
-constexpr int kTrustedPercent = 60;
 constexpr std::chrono::milliseconds kCancelCheckPause{50};
+constexpr std::chrono::milliseconds kLongestRequeuePause{100};
 
 /// Whatever the client's ack mode is, a failover must not undo a lease or a lock.
 CallOptions committed_call() {
@@ -59,10 +58,7 @@ Lease::Lease(std::shared_ptr<client::Dispatcher> dispatcher, std::shared_ptr<cli
              LeaseId id, std::chrono::nanoseconds sent_at)
     : dispatcher_(std::move(dispatcher)),
       renewer_(std::move(renewer)),
-      state_(std::make_shared<client::LeaseState>()) {
-  state_->id = id;
-  state_->record_key = lease_key(id);
-  state_->renewed_at = sent_at;
+      state_(std::make_shared<client::LeaseState>(id, sent_at)) {
   renewer_->add(state_);
 }
 
@@ -76,15 +72,13 @@ Lease& Lease::operator=(Lease&& other) noexcept {
 
 Lease::~Lease() { static_cast<void>(revoke()); }
 
-LeaseId Lease::id() const { return state_->id; }
+LeaseId Lease::id() const { return state_->id(); }
 
-bool Lease::alive() const {
-  return !has_ended() && client::boot_time() < renewed_at() + state_->ttl() * kTrustedPercent / 100;
-}
+bool Lease::alive() const { return state_ && state_->alive(); }
 
-bool Lease::has_ended() const { return state_->has_ended; }
+bool Lease::has_ended() const { return state_->has_ended(); }
 
-std::chrono::nanoseconds Lease::renewed_at() const { return state_->renewed_at; }
+std::chrono::nanoseconds Lease::renewed_at() const { return state_->renewed_at(); }
 
 Result<void> Lease::revoke() { return end(nullptr); }
 
@@ -92,10 +86,10 @@ Result<void> Lease::revoke() { return end(nullptr); }
 Result<void> Lease::end(const Operation* release) {
   const auto dispatcher = std::exchange(dispatcher_, nullptr);
   if (!dispatcher) return {};
-  state_->has_ended = true;
+  state_->end();
   std::vector<Operation> operations;
   if (release != nullptr) operations.push_back(*release);
-  operations.push_back({OpCode::lease_revoke, state_->record_key, {}});
+  operations.push_back({OpCode::lease_revoke, state_->record_key(), {}});
   CallOptions options = committed_call();
   options.exactly_once = true;
   const OperationResult result = std::move(dispatcher->execute(operations, options, false).front());
@@ -103,9 +97,7 @@ Result<void> Lease::end(const Operation* release) {
 }
 
 Lock::Lock(Lease lease, std::string_view key, Position token) : lease_(std::move(lease)) {
-  lease_.state_->lock_key = key;
-  lease_.state_->token = token;
-  lease_.state_->is_lock = true;
+  lease_.state_->become_lock(key, token);
 }
 
 Lock& Lock::operator=(Lock&& other) noexcept {
@@ -116,13 +108,44 @@ Lock& Lock::operator=(Lock&& other) noexcept {
 
 Lock::~Lock() { static_cast<void>(release()); }
 
-Position Lock::token() const { return lease_.state_->token; }
+Position Lock::token() const { return lease_.state_->token(); }
+
+Position Lock::version() const { return lease_.state_->version(); }
 
 Operation Lock::check() const {
-  return {OpCode::check, lease_.state_->lock_key, {}, false, {Condition::Kind::version, token()}};
+  return {OpCode::check, lease_.state_->lock_key(), {}, false, {Condition::Kind::version, version()}};
 }
 
-bool Lock::has_changed() const { return lease_.state_->has_changed; }
+bool Lock::held() const { return lease_.state_ && lease_.state_->held(); }
+
+std::optional<Error> Lock::loss() const { return lease_.state_->loss(); }
+
+std::stop_token Lock::stop_token() const { return lease_.state_->stop_token(); }
+
+bool Lock::has_changed() const { return lease_.state_->has_changed(); }
+
+Result<void> Lock::update(std::string_view value) {
+  client::LeaseState& state = *lease_.state_;
+  CallOptions options = committed_call();
+  options.exactly_once = true;
+  const auto run = [&](const Operation& operation) {
+    return std::move(lease_.dispatcher_->execute({&operation, 1}, options, false).front());
+  };
+  while (held()) {
+    Operation put{OpCode::put, state.lock_key(), value, false, {Condition::Kind::version, version()}};
+    put.attach(state.id());
+    state.begin_update();
+    const OperationResult written = run(put);
+    state.on_update(written);
+    if (written.code != Errc::condition_failed) return error_in(written);
+    // An update with an unknown outcome may have come first.
+    const Position known = version();
+    const OperationResult found = run(state.read());
+    state.on_read(found, known);
+    if (found.code != Errc::ok && held()) return error_in(found);
+  }
+  return *loss();
+}
 
 Result<void> Lock::release() {
   if (!lease_.dispatcher_) return {};
@@ -154,12 +177,8 @@ Result<Lease> Client::lease(std::chrono::milliseconds ttl) {
 }
 
 Lease Client::keep(const LeaseId& id, std::chrono::nanoseconds sent_at) {
-  if (!renewer_) {
-    ClientOptions options = dispatcher_->options();
-    // The seeds may have left the cluster since this client began.
-    for (const NodeInfo& node : dispatcher_->topology()->nodes) options.seeds.push_back(node.rpc);
-    renewer_ = std::make_shared<client::Renewer>(options);
-  }
+  if (!renewer_)
+    renewer_ = std::make_shared<client::Renewer>(dispatcher_->options(), dispatcher_->newest_topology());
   return {dispatcher_, renewer_, id, sent_at};
 }
 
@@ -177,11 +196,14 @@ Result<Lock> Client::lock(std::string_view key, const LockOptions& options) {
     auto lock = try_lock(key, options, timeout - waited(), is_cancelled);
     if (was_cancelled) return lock_cancelled();
     if (lock) return lock;
-    // A waiter whose lease has ended, as after a pause, queues again with a new one.
+    // After an outage, or if its lease has ended as after a pause, a waiter queues again with a new lease.
     const Errc code = lock.error().code;
-    if (code != Errc::lease_ended && code != Errc::condition_failed) return lock;
-    if (code == Errc::condition_failed || waited() >= timeout)
+    const bool is_late = waited() >= timeout;
+    if (code == Errc::condition_failed || (code == Errc::lease_ended && is_late))
       return Error{Errc::condition_failed, "timed out waiting for the lock"};
+    if (is_late || (code != Errc::lease_ended && code != Errc::unavailable && code != Errc::unknown_outcome))
+      return lock;
+    dispatcher_->pause(kLongestRequeuePause);
   }
 }
 
@@ -198,15 +220,14 @@ Result<Lock> Client::try_lock(std::string_view key, const LockOptions& options,
   waiting.wait = wait;
   const OperationResult result = run_cancellable(*dispatcher_, put, waiting, is_cancelled);
   if (result.code != Errc::ok) return Error{result.code, result.message};
-  Lock lock(std::move(lease), key, result.version);
   // After a failover or a pause the answer may be older than the lease can be trusted.
-  for (const client::Time until = client::Clock::now() + deadline_; !lock.lease().alive();) {
-    if (lock.lease().has_ended()) return Error{Errc::lease_ended, "the lock's lease has ended"};
+  for (const client::Time until = client::Clock::now() + deadline_; !lease.alive();) {
+    if (lease.has_ended()) return Error{Errc::lease_ended, "the lock's lease has ended"};
     if (is_cancelled() || client::Clock::now() >= until)
       return Error{Errc::unavailable, "the lock's lease could not be renewed in time"};
     dispatcher_->pause(kCancelCheckPause);
   }
-  return lock;
+  return Lock(std::move(lease), key, result.version);
 }
 
 }  // namespace dkv

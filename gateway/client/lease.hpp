@@ -1,8 +1,8 @@
 // What Client::lease() and Client::lock() return. A background thread of the client keeps them up to date.
 //
-// Their const methods never block, and any thread may call them. revoke(), release() and the destructors use
-// the Client's connections, so they count as calls of it. They may outlive it. Do not use or destroy them in
-// a child after fork().
+// Their const methods do not wait, and any thread may call them. The others and the destructors use the
+// Client's connections, so they count as calls of it. They may outlive it. In a child after fork(), alive()
+// and held() are false. Do not otherwise use or destroy them there.
 #pragma once
 
 #include <chrono>
@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 
 #include "messages/lease.hpp"
@@ -21,7 +22,7 @@ namespace dkv {
 namespace client {
 class Dispatcher;
 class Renewer;
-struct LeaseState;
+class LeaseState;
 }  // namespace client
 
 /// A lease that is renewed every fifth of its TTL, until it is revoked or destroyed.
@@ -78,17 +79,29 @@ class Lock {
   /// Releases it. If that fails, the lock expires.
   ~Lock();
 
-  /// The key's version. Each later holder's is greater.
+  /// The version with which the key was created. It stays the same, and each later holder's is greater.
   Position token() const;
-  /// For an atomic batch, which then fails unless the lock is still held. It refers to this lock's memory.
+  /// The key's version: token(), until update() changes it.
+  Position version() const;
+  /// For an atomic batch, which then fails unless the key is still this holder's. In any other batch it
+  /// protects nothing: the other operations run although it fails. It refers to this lock's memory. An
+  /// update() makes the checks from before it fail.
   Operation check() const;
-  /// Whether its lease is alive, and no change of the key has been seen.
-  bool held() const { return lease_.alive() && !has_changed(); }
+  /// False for good once the key has changed, a node has refused the holder, or no renewal has succeeded for
+  /// 60% of the TTL. Release a lost lock too: it may still keep others waiting.
+  bool held() const;
+  /// Why held() is false, or nothing.
+  std::optional<Error> loss() const;
+  /// Stopped when held() turns false, also by release(). A std::stop_callback may run on the thread that
+  /// renews, so it must not block, call the client or destroy the lock.
+  std::stop_token stop_token() const;
   /// Whether the key has been seen deleted or overwritten.
   bool has_changed() const;
   const Lease& lease() const { return lease_; }
+  /// Replaces the key's value, and keeps the lock and its token. Errors: loss(), and those of a put.
+  Result<void> update(std::string_view value);
   /// Deletes the key if it is unchanged, and revokes the lease. Later calls do nothing.
-  /// Errors: condition_failed if the lock had been lost.
+  /// Errors: condition_failed if the key was no longer this holder's.
   Result<void> release();
 
  private:

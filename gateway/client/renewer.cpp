@@ -1,7 +1,6 @@
 #include "gateway/client/renewer.hpp"
 
 #include <csignal>
-#include <ctime>
 #include <list>
 #include <map>
 
@@ -19,7 +18,8 @@ constexpr int kRenewalsPerTtl = 5;
 /// The leases that the thread has taken, and their requests.
 class KeptLeases {
  public:
-  explicit KeptLeases(const ClientOptions& options) : dispatcher_(options) {}
+  KeptLeases(const ClientOptions& options, std::shared_ptr<NewestTopology> topology)
+      : dispatcher_(options, std::move(topology)) {}
 
   bool empty() const { return leases_.empty(); }
   void add(std::shared_ptr<LeaseState> state) { leases_.push_back({std::move(state)}); }
@@ -28,7 +28,9 @@ class KeptLeases {
   void tick() {
     const auto now = boot_time();
     for (auto lease = leases_.begin(); lease != leases_.end();) {
-      if (lease->state->has_ended) {
+      const bool has_ended = lease->state->has_ended();
+      lease->state->report_loss();
+      if (has_ended) {
         forget(*lease);
         lease = leases_.erase(lease);
       } else {
@@ -55,21 +57,24 @@ class KeptLeases {
     std::shared_ptr<LeaseState> state;
     Request renewal{};
     Request observation{};
+    Position observed{};  // the version that the observation waits on
   };
 
+  /// A lost lock is renewed too, so that no successor starts before the holder has stopped.
   void send_due(Kept& lease, std::chrono::nanoseconds now) {
     const LeaseState& state = *lease.state;
     const auto send = [&](Request& request, const Operation& operation, const CallOptions& options) {
       request = {dispatcher_.submit({&operation, 1}, options), now};
       open_.emplace(request.ticket, &lease);
     };
-    if (now >= state.renewed_at.load() + state.ttl() / kRenewalsPerTtl && lease.renewal.may_follow(now))
-      send(lease.renewal, {OpCode::lease_renew, state.record_key, {}}, {});
-    if (state.is_lock && !state.has_changed && lease.observation.may_follow(now)) {
+    const auto interval = std::chrono::milliseconds(state.id().ttl_ms) / kRenewalsPerTtl;
+    if (now >= state.renewed_at() + interval && lease.renewal.may_follow(now))
+      send(lease.renewal, {OpCode::lease_renew, state.record_key(), {}}, {});
+    if (state.is_lock() && !state.has_changed() && lease.observation.may_follow(now)) {
       CallOptions waiting;
       waiting.wait = std::chrono::milliseconds::max();
-      waiting.known = state.token;
-      send(lease.observation, {OpCode::get, state.lock_key, {}}, waiting);
+      waiting.known = lease.observed = state.version();
+      send(lease.observation, state.read(), waiting);
     }
   }
 
@@ -80,13 +85,10 @@ class KeptLeases {
     const OperationResult& result = completion.results.front();
     if (completion.ticket == lease.renewal.ticket) {
       lease.renewal.ticket = {};
-      if (result.code == Errc::ok) lease.state->renewed_at = lease.renewal.sent_at;
-      if (result.code == Errc::lease_ended) lease.state->has_ended = true;
-      return;
+      return lease.state->on_renewal(result, lease.renewal.sent_at);
     }
     lease.observation.ticket = {};
-    if (is_answer(result.code) && (result.code != Errc::ok || result.version != lease.state->token))
-      lease.state->has_changed = true;
+    lease.state->on_read(result, lease.observed);
   }
 
   void forget(const Kept& lease) {
@@ -102,13 +104,8 @@ class KeptLeases {
 
 }  // namespace
 
-std::chrono::nanoseconds boot_time() {
-  timespec now{};
-  ::clock_gettime(CLOCK_BOOTTIME, &now);
-  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-}
-
-Renewer::Renewer(const ClientOptions& options) {
+Renewer::Renewer(const ClientOptions& options, std::shared_ptr<NewestTopology> topology)
+    : topology_(std::move(topology)) {
   // The caller's deadline and ack mode must not weaken renewals.
   const ClientOptions own{.seeds = options.seeds,
                           .is_among_nodes = options.is_among_nodes,
@@ -129,7 +126,7 @@ void Renewer::add(std::shared_ptr<LeaseState> lease) {
 }
 
 void Renewer::run(const std::stop_token& stop, const ClientOptions& options) {
-  KeptLeases leases(options);
+  KeptLeases leases(options, topology_);
   for (; !stop.stop_requested(); leases.tick()) {
     std::unique_lock lock(mutex_);
     if (leases.empty() && !has_work_.wait(lock, stop, [this] { return !added_.empty(); })) return;

@@ -33,7 +33,6 @@ Result<void> await_event(Watch& watch, client::Time until) {
 }  // namespace
 
 Result<RecordResult> Client::wait(std::string_view key, Position version, std::chrono::milliseconds timeout) {
-  if (const auto known = topology(); !known) return known.error();
   CallOptions options;
   options.wait = timeout;
   options.known = version;

@@ -1,5 +1,7 @@
 // Leases, locks and waits against scripted nodes: what the client sends, and what it trusts.
 #include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "gateway/client/client.hpp"
 #include "gateway/client/renewer.hpp"
@@ -135,6 +137,99 @@ TEST_F(ClientLease, AWaiterWhoseLeaseHasEndedQueuesAgain) {
   const auto lock = client_.lock("k", {.ttl = 1h});
   ASSERT_TRUE(lock);
   EXPECT_EQ(lock->lease().id().version.seq, Seq{2});
+}
+
+TEST_F(ClientLease, ARefusalLosesTheLockAndRunsItsCallback) {
+  for (const OpCode refused : {OpCode::lease_renew, OpCode::get}) {
+    always(OpCode::get, std::nullopt);
+    always(OpCode::lease_renew, Errc::ok);
+    always(refused, Errc::forbidden);
+    const auto lock = client_.lock("k", {.ttl = 5s});
+    ASSERT_TRUE(lock);
+    std::atomic<bool> was_told = false;
+    const std::stop_callback tell(lock->stop_token(), [&] { was_told = true; });
+    ASSERT_TRUE(comes_true([&] { return was_told.load(); }));
+    EXPECT_EQ(lock->loss()->code, Errc::forbidden);
+  }
+}
+
+TEST_F(ClientLease, ALockIsLostAlthoughNobodyAskedBeforeTheNextRenewal) {  // L3
+  client::LeaseState state({SlotId{5}, {}, 100'000}, client::boot_time() - 61s);
+  state.become_lock("k", {});
+  state.on_renewal({}, client::boot_time());
+  EXPECT_TRUE(state.alive());
+  EXPECT_FALSE(state.held());
+}
+
+TEST_F(ClientLease, OnlyAnUpdateOfItsOwnChangesAHeldKey) {
+  const LeaseId id{SlotId{5}, {Epoch{1}, Seq{1}}, 3'600'000};
+  const Position token{Epoch{1}, Seq{2}};
+  const auto keeps_lock = [&](Errc update, const std::string& lease) {
+    client::LeaseState state(id, client::boot_time());
+    state.become_lock("k", token);
+    state.begin_update();
+    state.on_update(OperationResult::failed(update, ""));
+    OperationResult found;
+    found.version = {Epoch{1}, Seq{3}};
+    found.message = lease;
+    state.on_read(found, token);
+    return state.held() && state.version() == found.version;
+  };
+  EXPECT_TRUE(keeps_lock(Errc::unknown_outcome, to_string(id)));
+  EXPECT_FALSE(keeps_lock(Errc::unknown_outcome, ""));
+  EXPECT_FALSE(keeps_lock(Errc::unavailable, to_string(id)));
+}
+
+TEST_F(ClientLease, NeitherAForkedChildNorAMovedFromLockHoldsIt) {
+  auto lock = client_.lock("k", {.ttl = 1h});
+  ASSERT_TRUE(lock);
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(lock->held() ? 1 : 0);
+  int status = -1;
+  ::waitpid(child, &status, 0);
+  EXPECT_EQ(status, 0);
+  const Lock moved = std::move(*lock);
+  EXPECT_TRUE(moved.held());
+  EXPECT_FALSE(lock->held());
+}
+
+TEST_F(ClientLease, AClientAndItsThreadFollowEachOtherToNewNodes) {
+  const auto is_renewed = [&] {
+    const std::size_t before = seen(OpCode::lease_renew).size();
+    return comes_true([&] { return seen(OpCode::lease_renew).size() > before; });
+  };
+  const auto redirect = [&](FakeNode& from, FakeNode& to, std::uint64_t version) {
+    to.set_script([this](const rpc::Request& request) { return serve(request); });
+    for (FakeNode* node : {&from, &to}) node->set_topology(topology_of({&to}, version));
+    from.set_script(
+        [](const rpc::Request& request) { return std::vector{refuse_all(request, Errc::unavailable)}; });
+  };
+  FakeNode second;
+  FakeNode third;
+  auto lease = client_.lease(2s);
+  ASSERT_TRUE(lease && is_renewed() && lease->revoke());
+  redirect(node_, second, 2);
+  ASSERT_TRUE(client_.put("k", "v"));
+  node_.stop();
+  lease = client_.lease(2s);
+  ASSERT_TRUE(lease && is_renewed());
+  redirect(second, third, 3);
+  ASSERT_TRUE(comes_true([&] { return third.requests() > 0; }));
+  second.stop();
+  EXPECT_TRUE(lease->revoke());
+}
+
+TEST_F(ClientLease, AnUnknownOutcomeAdvisesOnlyAKeyThatTheCallerHas) {
+  on(OpCode::put,
+     [](const Seen&, std::size_t nth) { return nth % 2 == 0 ? Errc::unknown_outcome : Errc::disk_full; });
+  const auto done = client_.transact([](dkv::Transaction& txn) -> Result<void> {
+    txn.put("k", "v");
+    return {};
+  });
+  EXPECT_TRUE(done.error().message.ends_with("read the key before retrying")) << done.error().message;
+  CallOptions named;
+  named.once = OnceId::of("order-17");
+  EXPECT_TRUE(client_.put("k", "v", {}, {}, named).error().message.ends_with("the same idempotency key"));
 }
 
 TEST_F(ClientLease, WaitsNeitherDelayOtherCallsNorLetThemReleaseTheirOutcome) {  // R27
