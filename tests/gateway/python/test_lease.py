@@ -3,18 +3,20 @@
 import asyncio
 import collections
 import gc
+import os
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import distrikv
 import msgpack
-from distrikv import lease as leases
+from distrikv import lease_state
 from distrikv.errors import REPEAT
 from distrikv.operations import GET, LEASE_GRANT, LEASE_RENEW, LEASE_REVOKE, PUT, REMOVE
 from forked import in_child
 from test_async_client import until
-from test_client import FakeNodeTest
+from test_client import FakeNodeTest, one_shard
 
 Seen = collections.namedtuple("Seen", "wait name ack at")
 OK, SILENCE, LONG = 0, None, 3600
@@ -30,7 +32,7 @@ class LeaseNodeTest(FakeNodeTest):
         results = []
         for code, *fields in operations:
             seen = self.seen[code]
-            seen.append(Seen(self.fake.wait, self.fake.names[-1], self.fake.acks[-1], leases._now()))
+            seen.append(Seen(self.fake.wait, self.fake.names[-1], self.fake.acks[-1], lease_state.now()))
             answer = self.answers.get(code, lambda _: OK)(len(seen) - 1)
             if answer is SILENCE:
                 return []
@@ -43,7 +45,7 @@ class LeaseTest(LeaseNodeTest):
     def test_a_holder_counts_from_sending_a_renewal_and_needs_its_commit(self):  # L3
         self.answers[LEASE_RENEW] = lambda nth: distrikv.DiskFull.code if nth else OK
         lease = self.client(self.fake, ack="local").lease(2)
-        state = lease._holding.state
+        state = lease._holding.state.shared
         asyncio.run(until(lambda: len(self.seen[LEASE_RENEW]) > 1 and not lease.alive()))
         self.assertTrue(self.seen[LEASE_GRANT][0].at < state.renewed_at < self.seen[LEASE_RENEW][0].at)
         self.assertEqual({(one.name, one.ack) for one in self.seen[LEASE_GRANT] + self.seen[LEASE_RENEW]}, {((0, 0), 0)})
@@ -85,11 +87,99 @@ class LeaseTest(LeaseNodeTest):
 
         def child():
             lock.__exit__()
-            state = client.lease(2)._holding.state
+            state = client.lease(2)._holding.state.shared
             granted_at = state.renewed_at
             asyncio.run(until(lambda: state.renewed_at > granted_at))
         self.assertEqual(in_child(child), "None")
         self.assertEqual(self.seen[LEASE_REVOKE], [])
+
+    def test_a_forked_child_knows_what_its_parent_knows(self):
+        lock = self.client(self.fake).lock("k", ttl=LONG)
+        self.answers[REMOVE] = lambda _: distrikv.DiskFull.code
+        began, begin = os.pipe()
+
+        def child():
+            told, was_held = threading.Event(), lock.held()
+            lock.on_lost(told.set)
+            for misuse in lock.__enter__, lambda: lock.update("v"):
+                self.assertRaises(RuntimeError, misuse)
+            os.write(begin, b"!")
+            return was_held, told.wait(50), lock.held()
+        with ThreadPoolExecutor() as pool:
+            pool.submit(lambda: os.read(began, 1) and lock.__exit__())
+            try:
+                self.assertEqual(in_child(child), "(True, True, False)")
+            finally:
+                os.close(begin)
+        os.close(began)
+
+    def test_only_one_with_block_gets_a_lock_or_a_lease(self):
+        client = self.client(self.fake)
+        for held in client.lock("k", ttl=LONG), client.lease(LONG):
+            with held, ThreadPoolExecutor() as pool:
+                self.assertRaisesRegex(RuntimeError, "has been used", pool.submit(held.__enter__).result)
+            self.assertRaisesRegex(RuntimeError, "has been used", held.__enter__)
+        released = client.lock("k", ttl=LONG)
+        released.release()
+        self.assertRaisesRegex(RuntimeError, "has been used", released.__enter__)
+
+    def test_a_refusal_loses_the_lock_and_keeps_a_with_block_from_running(self):
+        for code in LEASE_RENEW, GET:
+            self.answers = {GET: lambda _: SILENCE, code: lambda _: distrikv.Forbidden.code}
+            lock, told = self.client(self.fake).lock("k", ttl=5), threading.Event()
+            lock.on_lost(told.set)
+            self.assertTrue(told.wait(60))
+            self.assertIsInstance(lock.loss, distrikv.Forbidden)
+            self.assertRaises(distrikv.Forbidden, lock.__enter__)
+
+    def test_a_lock_is_lost_although_nobody_asked_before_the_next_renewal(self):  # L3
+        state = lease_state.LeaseState("5-1-1-2000", 2, lease_state.now() - 1.3)
+        state.key = b"k"
+
+        async def renew():
+            async with distrikv.AsyncClient(self.fake.endpoint, 20) as client:
+                client._background.start(state.renew)
+                await until(state.alive)
+        asyncio.run(renew())
+        self.assertIn("not renewed in time", str(state.loss()))
+
+    def test_closing_the_client_is_reported_as_a_loss_and_a_release_is_not(self):
+        client, told = self.client(self.fake), collections.defaultdict(threading.Event)
+        with client.lock("released", ttl=LONG) as lock:
+            lock.on_lost(told["released"].set)
+        lock = client.lock("kept", ttl=LONG)
+        lock.on_lost(told["kept"].set)
+        client.close()
+        self.assertEqual((told["kept"].wait(60), told["released"].is_set(), lock.held()), (True, False, False))
+
+    def test_a_client_and_its_thread_follow_each_other_to_new_nodes(self):
+        def replace_node(version, notice):
+            old, self.fake = self.fake, self.node(self.serve)
+            old.topology = self.fake.topology = one_shard(self.fake, version)
+            old.script = lambda operations, request_id: [msgpack.packb([1, 0, request_id, [distrikv.Unavailable.code, "gone"]])]
+            notice()
+            old.topology = one_shard(old)  # it knows nothing of the new node
+
+        def await_renewal():
+            before = len(self.seen[LEASE_RENEW])
+            asyncio.run(until(lambda: len(self.seen[LEASE_RENEW]) > before))
+        client = self.client(self.fake)
+        with client.lease(2):
+            await_renewal()
+        replace_node(2, lambda: client.put("k", "v"))
+        lease = client.lease(2)
+        await_renewal()
+        replace_node(3, await_renewal)
+        lease.revoke()
+
+    def test_a_client_in_a_reference_cycle_is_collected(self):
+        def child():
+            client = distrikv.Client(self.fake.endpoint, 20)
+            client.put("k", "v")
+            client.cycle = client
+            del client
+            return gc.collect() > 0
+        self.assertEqual(in_child(child), "True")
 
     def test_the_thread_ends_with_its_client(self):
         before = set(threading.enumerate())
@@ -124,6 +214,12 @@ class AsyncLeaseTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
         await self.kv.close()
         self.assertTrue(self.seen[PUT][-1].wait.withdraws)
         self.assertEqual((len(self.seen[LEASE_REVOKE]), len(asyncio.all_tasks())), (1, 1))
+
+    async def test_only_one_with_block_gets_a_lock(self):
+        async with self.kv.lock("k", ttl=LONG) as lock:
+            with self.assertRaisesRegex(RuntimeError, "has been used"):
+                await lock.__aenter__()
+            self.assertTrue(lock.held())
 
     async def test_waits_do_not_delay_other_calls(self):
         waits = [asyncio.create_task(self.kv.wait("k")) for _ in range(1100)]
