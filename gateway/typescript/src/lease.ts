@@ -1,9 +1,10 @@
 // A lease that renews itself in the background.
 import type { Bytes } from "./bytes.js";
 import { type Abortable, Call, type CallOptions } from "./call.js";
-import { LeaseEnded } from "./errors.js";
+import { type DistriKVError, LeaseEnded } from "./errors.js";
 import type { Nodes } from "./nodes.js";
 import { checkedOptions } from "./options.js";
+import { Refusals } from "./refusals.js";
 import { checkedMs, durationText, sleep, type Stopwatch } from "./time.js";
 
 /** Shares of the TTL. The margin of the second covers clocks that differ in speed (rule L3). */
@@ -14,6 +15,8 @@ const RETRY_MS = 200;
 
 /** Keeps its keys until it is revoked, or until no renewal has arrived for its TTL. It keeps a Node process running. */
 export class Lease {
+  /** @internal Called when a renewal is refused, and before one that is late makes alive() true again. */
+  onDoubt: ((refusal?: DistriKVError) => void) | undefined;
   readonly #nodes: Nodes;
   readonly #end = new AbortController();
   /** Since the last confirmed renewal was sent. */
@@ -67,14 +70,20 @@ export class Lease {
     const { signal } = this;
     // An attempt gets a quarter of this, so a silent node leaves time to renew at another.
     const timeoutMs = Math.min(this.#nodes.timeoutMs, (TRUST_FOR - RENEW_AFTER) * this.ttlMs);
+    const refusals = new Refusals();
     while (!signal.aborted) {
       await sleep(Math.max(RETRY_MS, RENEW_AFTER * this.ttlMs - this.#renewed.elapsedMs), signal);
+      let failure: unknown;
       try {
         const call = new Call(this.#nodes, "harmless", { signal, timeoutMs });
-        this.#renewed = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).sent);
+        const sent = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).sent);
+        if (!this.alive()) this.onDoubt?.();
+        this.#renewed = sent;
       } catch (error) {
-        if (error instanceof LeaseEnded) this.#end.abort(error); // any other failure shows in alive()
+        failure = error;
       }
+      if (failure instanceof LeaseEnded) this.#end.abort(failure); // any other failure shows in alive()
+      if (refusals.isDefinite(failure)) this.onDoubt?.(failure);
     }
   }
 }

@@ -1,14 +1,16 @@
-// A lock: a key that is attached to a lease of its own. Its version is the fencing token.
+// A lock: a key that is attached to a lease of its own. Its first version is the fencing token.
 import { executeOne, putRequest } from "./batch.js";
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions, randomKey } from "./call.js";
-import { ConditionFailed, LeaseEnded, LockTimeout } from "./errors.js";
+import type { Entry } from "./entry.js";
+import { ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockTimeout, Unavailable, UnknownOutcome } from "./errors.js";
 import { Lease } from "./lease.js";
 import type { Nodes } from "./nodes.js";
 import { type Fields, ifMissing, ifVersion, op, type Operation } from "./operations.js";
 import { checkedOptions } from "./options.js";
-import { onAbort, sleep, Stopwatch, withAnySignal } from "./time.js";
-import { fromEtag, type Version } from "./versions.js";
+import { Refusals } from "./refusals.js";
+import { checkedMs, onAbort, sleep, Stopwatch, withAnySignal } from "./time.js";
+import { compareVersions, fromEtag, type Version } from "./versions.js";
 import { LONGEST_WAIT_MS, slices, wait, type WaitOptions, waitPath } from "./wait.js";
 
 export interface LockOptions extends WaitOptions {
@@ -23,6 +25,12 @@ const DEFAULT_TTL_MS = 15_000;
 const LONGEST_WAITED_MS = 3_600_000 - LONGEST_WAIT_MS;
 const POLL_MS = 100;
 
+/** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
+async function committedPut(call: Call, nodes: Nodes, path: string, put: Fields): Promise<Version> {
+  const request = putRequest(nodes, path, put, randomKey());
+  return call.run({ ...request, query: { ...request.query, ack: "committed" } }, (reply) => fromEtag(reply.expect(200, 201).header("ETag")));
+}
+
 /** Returns the version of the put. Each request is idempotent (rule K2), and keeps the position in the queue (K3). */
 async function waitForKey(nodes: Nodes, path: string, put: Fields, options: WaitOptions): Promise<Version> {
   const timeout = new LockTimeout("the lock is still held at the timeout");
@@ -33,7 +41,7 @@ async function waitForKey(nodes: Nodes, path: string, put: Fields, options: Wait
     try {
       // Harmless, because the caller revokes the lease after any failure.
       const call = new Call(nodes, "harmless", { signal: options.signal }, { ms, waitedMs });
-      return await call.run(putRequest(nodes, path, put, randomKey()), (reply) => fromEtag(reply.expect(200, 201).header("ETag")));
+      return await committedPut(call, nodes, path, put);
     } catch (error) {
       if (!(error instanceof ConditionFailed)) throw error;
       timeout.version = error.version;
@@ -46,31 +54,51 @@ export class Lock {
   readonly #nodes: Nodes;
   readonly #lease: Lease;
   readonly #loss = new AbortController();
-  #hasChanged = false;
+  #version: Version;
+  /** Those that are running, or have an unknown outcome. A read can see them before their answer. */
+  #openUpdates = 0;
   #released: Promise<boolean> | undefined;
 
-  /** `token` grows with each holder. Send it with writes to other systems, which must refuse an older one. */
+  /** `token` grows with each holder, and update() leaves it alone. Send it with writes to other systems, which must refuse an older one. */
   private constructor(nodes: Nodes, readonly key: Bytes, readonly token: Version, lease: Lease) {
     this.#nodes = nodes;
     this.#lease = lease;
+    this.#version = token;
+    lease.onDoubt = (refusal) => { this.#lose(refusal); };
     onAbort(lease.signal, () => { this.#loss.abort(lease.signal.reason); });
     void this.#followKey();
     void this.#followLease();
   }
 
-  /** @internal */
+  /** @internal After an outage, or if its lease ends as after a pause, a waiter queues again with a new lease. */
   static async acquire(nodes: Nodes, key: Bytes, options: LockOptions): Promise<Lock> {
+    const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
+    const started = new Stopwatch();
+    const leftMs = (): number => Math.max(0, timeoutMs - started.elapsedMs);
+    for (;;) {
+      try {
+        return await Lock.#try(nodes, key, options, leftMs);
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        if (!(error instanceof Unavailable || error instanceof LeaseEnded)) throw error;
+        if (leftMs() === 0) throw error instanceof LeaseEnded ? new LockTimeout("timed out waiting for the lock", { cause: error }) : error;
+      }
+      await sleep(POLL_MS, options.signal);
+    }
+  }
+
+  static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number): Promise<Lock> {
     const path = waitPath(key);
     const { fields } = op.put(key, options.value ?? "", { condition: ifMissing() });
     const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal });
     try {
       return await withAnySignal([options.signal, lease.signal], async (signal) => {
-        const token = await waitForKey(nodes, path, { ...fields, lease: lease.id }, { ...options, signal });
+        const token = await waitForKey(nodes, path, { ...fields, lease: lease.id }, { timeoutMs: leftMs(), signal });
         // After a stall the lease may have ended since the put. The next renewal tells.
         const waited = new Stopwatch();
         while (!lease.alive()) {
           signal.throwIfAborted();
-          if (waited.elapsedMs > nodes.timeoutMs) throw new LeaseEnded("the lock's lease could not be renewed");
+          if (waited.elapsedMs > nodes.timeoutMs) throw new Unavailable("the lock's lease could not be renewed in time");
           await sleep(POLL_MS, signal);
         }
         return new Lock(nodes, fields.key ?? key, token, lease);
@@ -82,22 +110,66 @@ export class Lock {
     }
   }
 
-  /** Aborted the first time that held() turns false. Pass it to the work that the lock guards. */
+  /** Aborted with the cause when held() turns false. Pass it to the work that the lock guards. */
   get signal(): AbortSignal {
     return this.#loss.signal;
   }
 
-  /** Whether the lease is alive and the key unchanged. A process can be paused right after this, so fence each write too. */
+  /** The key's version: `token`, until update() changes it. */
+  get version(): Version {
+    return this.#version;
+  }
+
+  /**
+   * False for good once the key has changed, a node has refused the holder, or no renewal has succeeded for 60% of the TTL.
+   * A process can be paused right after this, so fence each write too. Release a lost lock: it may still keep others waiting.
+   */
   held(): boolean {
-    return !this.#hasChanged && this.#lease.alive();
+    if (!this.signal.aborted && !this.#lease.alive()) this.#lose();
+    return !this.signal.aborted;
   }
 
-  /** Fails an atomic batch or a transaction unless this lock is still held (rule K1). */
+  /**
+   * Fails an atomic batch or a transaction unless the key is still this holder's (rule K1). In execute() it protects nothing:
+   * the other operations run although it fails. An update() makes the checks from before it fail.
+   */
   check(): Operation<undefined> {
-    return op.check(this.key, ifVersion(this.token));
+    return op.check(this.key, ifVersion(this.#version));
   }
 
-  /** Returns false if the lock was lost before. If it throws, the lock is freed when its lease expires. */
+  /** Replaces the key's value, and keeps the lock and its token. If the lock is lost, it throws the signal's reason. */
+  async update(value: Bytes, options: CallOptions = {}): Promise<void> {
+    checkedOptions("call", options);
+    while (this.held()) {
+      try {
+        await this.#put(value, options);
+        return;
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        if (error instanceof LeaseEnded || error instanceof Forbidden) this.#lose(error);
+        if (!(error instanceof ConditionFailed)) throw error;
+      }
+      // Another update may have come first.
+      const known = this.#version;
+      this.#onRead(await executeOne(this.#nodes, op.get(this.key), options), known);
+    }
+    throw this.signal.reason;
+  }
+
+  async #put(value: Bytes, options: CallOptions): Promise<void> {
+    const { fields } = op.put(this.key, value, { condition: ifVersion(this.#version), lease: this.#lease });
+    this.#openUpdates++;
+    try {
+      this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, waitPath(this.key), fields));
+      this.#openUpdates--;
+    } catch (error) {
+      const isInDoubt = !(error instanceof DistriKVError) || error instanceof UnknownOutcome || error instanceof InternalError;
+      if (!isInDoubt && !options.signal?.aborted) this.#openUpdates--;
+      throw error;
+    }
+  }
+
+  /** Returns whether the key was still this holder's. If it throws, the lock is freed when its lease expires. */
   async release(options: CallOptions = {}): Promise<boolean> {
     checkedOptions("call", options);
     return (this.#released ??= this.#release(options));
@@ -106,7 +178,7 @@ export class Lock {
   async #release(options: CallOptions): Promise<boolean> {
     this.#lease.stop();
     try {
-      return await executeOne(this.#nodes, op.delete(this.key, { condition: ifVersion(this.token) }), { ...options, idempotencyKey: randomKey() });
+      return await executeOne(this.#nodes, op.delete(this.key, { condition: ifVersion(this.#version) }), { ...options, idempotencyKey: randomKey() });
     } catch (error) {
       if (error instanceof ConditionFailed) return false;
       throw error;
@@ -115,14 +187,32 @@ export class Lock {
     }
   }
 
+  #lose(cause: DistriKVError = new LeaseEnded("the lock's lease was not renewed in time")): void {
+    this.#loss.abort(cause);
+  }
+
+  #advance(version: Version): void {
+    if (compareVersions(version, this.#version) > 0) this.#version = version;
+  }
+
+  /** Loses the lock unless the key still has the version `known`, or was changed by update(). */
+  #onRead(entry: Entry | undefined, known: Version): void {
+    if (entry?.version === known) return;
+    const mayBeOwn = entry?.lease === this.#lease.id && compareVersions(entry.version, known) > 0;
+    if (mayBeOwn && (this.#openUpdates > 0 || compareVersions(entry.version, this.#version) <= 0)) this.#advance(entry.version);
+    else this.#lose(new ConditionFailed("the lock's key has changed"));
+  }
+
   async #followKey(): Promise<void> {
-    const { signal } = this.#lease;
-    while (!signal.aborted && !this.#hasChanged) {
+    const { signal } = this;
+    let refusals = new Refusals();
+    while (!signal.aborted) {
+      const known = this.#version;
       try {
-        await wait(this.#nodes, this.key, this.token, { signal });
-        this.#hasChanged = true;
-        this.#loss.abort(new ConditionFailed("the lock's key has changed"));
-      } catch {
+        this.#onRead(await wait(this.#nodes, this.key, known, { signal, timeoutMs: LONGEST_WAIT_MS }), known);
+        refusals = new Refusals();
+      } catch (error) {
+        if (refusals.isDefinite(error)) this.#lose(error);
         await sleep(10 * POLL_MS, signal);
       }
     }
@@ -130,6 +220,5 @@ export class Lock {
 
   async #followLease(): Promise<void> {
     while (this.held()) await sleep(this.#lease.trustedMs, this.signal);
-    this.#loss.abort(new LeaseEnded("the lock's lease was not renewed in time"));
   }
 }

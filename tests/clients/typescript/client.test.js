@@ -369,6 +369,31 @@ test("L3: a lock's signal is aborted when its renewals fail", async () => {
   await lock.release();
 });
 
+test("a lock is lost when a refusal lasts, and a leader keeps it through an update without an answer", async () => {
+  let failure;
+  const faulty = connect({ ack: "local", fetch: async (url, init) => {
+    if (init.method === "PUT") assert.match(url, /ack=committed/);
+    return ((init.method === failure?.method && failure.fetch) || fetch)(url, init);
+  } });
+  const lock = await faulty.lock("doubt", { ttlMs: 600_000 });
+  const controller = new AbortController();
+  failure = { method: "PUT", fetch: (url, init) => loseReply(url, init).finally(() => controller.abort()) };
+  await assert.rejects(lock.update("unanswered", { signal: controller.signal }), { name: "AbortError" });
+  failure = undefined;
+  await Promise.all([lock.update("one"), lock.update("two")]);
+  await client.executeAtomically([lock.check()]);
+  failure = { method: "GET", fetch: refusal(401, "unauthenticated") };
+  await lock.update("ends the wait that is open");
+  await eventually(() => lock.signal.aborted);
+  assert.deepEqual([lock.signal.reason.code, await lock.release()], ["unauthenticated", true]);
+});
+
+test("a transaction refuses a generator, and advises no idempotency key", async () => {
+  await assert.rejects(client.transact(async function* (txn) { yield txn.put("lazy", "v"); }), /cannot run a generator/);
+  const unanswered = connect({ fetch: refusal(504, "unknown_outcome"), timeoutMs: 50 });
+  await assert.rejects(unanswered.transact((txn) => txn.put("lazy", "v")), { code: "unknown_outcome", message: /read its keys/ });
+});
+
 test("K2: a waiter whose reply is lost gets its lock, and one that gives up leaves none", async () => {
   const lock = await connect({ fetch: inTurn(fetch, loseReply) }).lock("k2", { ttlMs: 60_000 });
   await assert.rejects(client.lock("k2", { timeoutMs: 20 }), { name: "LockTimeout", version: lock.token });
