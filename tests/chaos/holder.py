@@ -60,6 +60,8 @@ def curl_lock() -> Held:
 @contextlib.contextmanager
 def library_lock(door: doors.Door) -> Held:
     lock = call(door.lock, LOCK.encode(), ttl=LOCK_TTL_S, timeout=LOCK_WAIT_S)
+    with contextlib.suppress(Failed):  # after an unknown outcome too, held() must be right
+        call(lock.update, b"updated")
     yield doors.etag(lock.token).strip('"'), lock.held
     call(lock.release)
 

@@ -37,7 +37,9 @@ class AsyncBridge:
 
     def lock(self, *arguments: Any, **options: Any) -> Any:
         lock = self._wait(self._client.lock(*arguments, **options))
-        return types.SimpleNamespace(token=lock.token, check=lock.check, held=lock.held, release=lambda: self._wait(lock.release()))
+        return types.SimpleNamespace(token=lock.token, check=lock.check, held=lock.held, release=lambda: self._wait(lock.release()),
+                                     update=lambda value: self._wait(lock.update(value)),
+                                     on_lost=lambda callback: self._loop.call_soon_threadsafe(lock.on_lost, callback))
 
     def __getattr__(self, name: str) -> Any:
         def method(*arguments: Any, **options: Any) -> Any:

@@ -2,9 +2,11 @@
 
 import contextlib
 import threading
+import time
 from collections.abc import Callable, Iterator
 
 import distrikv
+from distrikv.operations import LEASE_REVOKE, on_lease
 from keys import SPREAD, Keys, expect, raises
 from nodes import eventually
 
@@ -109,7 +111,48 @@ def a_lost_lock_writes_and_releases_nothing(keys: Keys) -> None:  # K1
     expect(keys.get(b"lock"), "ok", b"successor")
 
 
+def a_holder_is_told_of_its_loss(keys: Keys) -> None:
+    key, door, other = keys.prefix + b"lock", keys.library(), keys.other
+    for take_away in (lambda: other.delete(key), lambda: other.put(key, "thief", keep_ttl=True),
+                      lambda: other.execute([on_lease(LEASE_REVOKE, other.get_record(key).lease)])):
+        lock = door.lock(key, b"me", LONG)
+        lock.update(b"still me")
+        was_told = door.notice_of_loss(lock)
+        assert lock.held() and not was_told()
+        take_away()
+        eventually(was_told, "the holder is told")
+        assert not lock.held() and not lock.release()
+
+
+def a_leader_updates_its_value_and_keeps_the_lock(keys: Keys) -> None:
+    key, door = keys.prefix + b"lock", keys.library()
+    lock = door.lock(key, b"starting", LONG)
+    token, lease, was_told = lock.token, keys.other.get_record(key).lease, door.notice_of_loss(lock)
+    for value in b"loading", b"", b"ready":
+        time.sleep(0.1)  # the holder most likely waits for a change of its key by now
+        lock.update(value)
+        door.fenced_put(lock, keys.prefix + b"guarded", value)
+    record = keys.other.get_record(key)
+    assert (record.value, record.lease, lock.token) == (b"ready", lease, token) and record.version > token
+    with raises(distrikv.LockTimeout):
+        keys.other.lock(key, "other", LONG, 0.3)
+    assert lock.held() and not was_told() and lock.release()
+    with keys.other.lock(key, "other", LONG, 0) as successor:
+        assert successor.token > record.version
+
+
+def a_lost_lock_updates_nothing(keys: Keys) -> None:
+    key = keys.prefix + b"lock"
+    lock = keys.library().lock(key, b"me", LONG)
+    version = keys.other.put(key, "successor")
+    with raises(distrikv.ConditionFailed):
+        lock.update(b"late")
+    assert not lock.held() and not lock.release()
+    expect(keys.get(b"lock"), "ok", b"successor", version=version)
+
+
 COORDINATION_CASES = [
     a_lease_holds_keys_on_any_shards, a_touch_and_a_batch_take_a_lease, a_lease_is_alive_until_it_is_revoked,
     a_wait_ends_with_a_change_or_its_timeout, a_wait_for_a_prefix_returns_all_of_it, a_lock_has_one_holder_and_a_rising_token,
-    a_lost_lock_writes_and_releases_nothing]
+    a_lost_lock_writes_and_releases_nothing, a_holder_is_told_of_its_loss, a_leader_updates_its_value_and_keeps_the_lock,
+    a_lost_lock_updates_nothing]

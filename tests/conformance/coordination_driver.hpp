@@ -4,6 +4,7 @@
 //   {"lease": TTL_MS} -> {"handle", "id"}        {"alive": HANDLE} -> {"alive"}    {"revoke": HANDLE} -> {}
 //   {"lock": {"key_b64", "value_b64", "ttl_ms", "timeout_ms"}} -> {"handle", "etag"}
 //   {"held": HANDLE} -> {"held"}                 {"release": HANDLE} -> {"released"}
+//   {"told": HANDLE} -> {"told"}                 {"update": {"handle", "value_b64"}} -> {"etag"}
 //   {"fenced_put": {"handle", "key_b64", "value_b64"}} -> {}
 //   {"wait": {"key_b64", "etag", "timeout_ms"}} -> {"value_b64", "etag", "lease"}
 //   {"wait_prefix": {"prefix_b64", "etag", "timeout_ms"}} -> {"items", "etag"}
@@ -36,6 +37,8 @@ class CoordinationDriver {
     }
     if (verb == "lock") return lock(given);
     if (verb == "held") return Json{{"held", locks_.at(given).held()}};
+    if (verb == "told") return Json{{"told", locks_.at(given).stop_token().stop_requested()}};
+    if (verb == "update") return update(given);
     if (verb == "release") {
       const auto released = locks_.at(given).release();
       if (!released && released.error().code != Errc::condition_failed) return released.error();
@@ -72,6 +75,12 @@ class CoordinationDriver {
     if (!taken) return taken.error();
     locks_.push_back(std::move(*taken));
     return Json{{"handle", locks_.size() - 1}, {"etag", to_string(locks_.back().token())}};
+  }
+
+  Result<Json> update(const Json& given) {
+    Lock& updated = locks_.at(given.at("handle"));
+    if (const auto done = updated.update(bytes(given, "value_b64")); !done) return done.error();
+    return Json{{"etag", to_string(updated.token())}};
   }
 
   Result<Json> fenced_put(const Json& given) {

@@ -37,6 +37,9 @@ class Handle:
     def held(self) -> bool:
         return self._call("held", self.number)["held"]
 
+    def update(self, value: bytes) -> None:
+        self.token = parse_etag(self._call("update", {"handle": self.number, "value_b64": encoded(value)})["etag"])
+
     def release(self) -> bool:
         return self._call("release", self.number)["released"]
 
@@ -58,6 +61,9 @@ class CppCoordination:
             return Handle(self._call, self._call("lock", asked))
         except distrikv.ConditionFailed as error:
             raise distrikv.LockTimeout(str(error)) from None
+
+    def notice_of_loss(self, lock: Handle) -> Callable[[], bool]:
+        return lambda: self._call("told", lock.number)["told"]
 
     def fenced_put(self, lock: Handle, key: bytes, value: bytes) -> None:
         self._call("fenced_put", {"handle": lock.number, "key_b64": encoded(key), "value_b64": encoded(value)})

@@ -12,6 +12,7 @@ import http.client
 import json
 import os
 import subprocess
+import threading
 import tempfile
 import urllib.parse
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Tuple, Union
@@ -306,6 +307,12 @@ class Python(Door):
 
     def close(self) -> None:
         self.client.close()
+
+    def notice_of_loss(self, lock: Any) -> Callable[[], bool]:
+        """Returns a function that says whether the holder has been told."""
+        told = threading.Event()
+        lock.on_lost(told.set)
+        return told.is_set
 
     def fenced_put(self, lock: Any, key: bytes, value: bytes) -> None:
         self.client.execute_atomically([lock.check(), distrikv.put(key, value)])

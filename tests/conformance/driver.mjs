@@ -138,6 +138,8 @@ const VERBS = {
   revoke: (handle) => handles[handle].revoke(),
   lock,
   held: (handle) => ({ held: handles[handle].held() }),
+  told: (handle) => ({ told: handles[handle].signal.aborted }),
+  update: (json) => handles[json.handle].update(decoded(json.value_b64)).then(() => ({ etag: handles[json.handle].token })),
   release: async (handle) => ({ released: await handles[handle].release() }),
   fenced_put: fencedPut,
   wait: async (json) => entryJson(await client.wait(...waitOf(json, "key_b64"))),

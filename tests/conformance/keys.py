@@ -54,7 +54,7 @@ class Keys:
         return self._one(op, name, lease=lease, **more)
 
     def library(self) -> Any:
-        """The door, for lease(), lock(), fenced_put(), wait() and wait_prefix()."""
+        """The door, for lease(), lock(), fenced_put(), notice_of_loss(), wait() and wait_prefix()."""
         if not hasattr(self.door, "lock"):
             raise Unfit("only the client libraries have these calls")
         self.calls += 1

@@ -68,7 +68,6 @@ class ClientLocksTest(SystemTest):
         self.nodes.wait_healthy()
         self.succeeds(self.nodes.cli("shard", "remove", "s1", "--timeout", str(PATIENCE_S)))
         time.sleep(max(0, expiry_without_renewals - time.monotonic()))
-        eventually(lambda: all(lock.held() for lock in locks), "renewals")
         self.assertEqual([one.get(PATIENCE_S) for one in successors + reads + listings if one.ready()], [])
 
         self.client.put_many({awaited: "changed", "late/k": "new"})

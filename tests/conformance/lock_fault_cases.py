@@ -1,0 +1,82 @@
+"""The cases of locks that need a fault. Each gets a cluster of one node, "a", and runs all client libraries side by side.
+
+tests/system/test_lock_faults.py runs them."""
+
+import contextlib
+import multiprocessing.pool
+import os
+import pathlib
+import time
+import unittest.mock
+from collections.abc import Iterator
+from typing import Any
+
+import distrikv
+import doors
+from keys import raises
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from typescript_door import ABSENCE, TypeScript
+
+LONG = 600  # seconds: no lease expires, and no renewal is due
+
+
+@contextlib.contextmanager
+def libraries(nodes: Cluster, timeout: float = PATIENCE_S) -> Iterator[list[Any]]:
+    node = nodes.rpc("a")
+    made = [doors.Python(node, timeout), doors.Asyncio(node, timeout), doors.Cpp(node, str(PROGRAMS / "conformance_driver"))]
+    if not ABSENCE:
+        made.append(TypeScript(lambda: [f"{nodes.hosts['a']}:8080"], timeout))
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(door)) for door in made]
+
+
+def administer(nodes: Cluster, *words: str) -> None:
+    done = nodes.cli(*words)
+    assert done.returncode == 0, done.stderr
+
+
+def add_holder(nodes: Cluster) -> pathlib.Path:
+    """Returns the credentials of a user of a secure cluster. Its second grant keeps its renewals working without the first."""
+    credentials = nodes.folder / "ada.json"
+    administer(nodes, "user", "add", "ada", "--write", "locks/", "--write", "other/", "--out", str(credentials))
+    return credentials
+
+
+def a_holder_that_is_refused_loses_its_lock(nodes: Cluster) -> None:
+    with unittest.mock.patch.dict(os.environ, DISTRIKV_CREDENTIALS=str(add_holder(nodes))), libraries(nodes) as clients:
+        locks = [door.lock(f"locks/{door.name}".encode(), b"", LONG) for door in clients]
+        told = [door.notice_of_loss(lock) for door, lock in zip(clients, locks)]
+        administer(nodes, "user", "revoke", "ada", "--prefix", "locks/")
+        eventually(lambda: all(one() for one in told[:3]), "the holders are told")
+        administer(nodes, "del-all", "locks/")  # over HTTP, a wait that has begun is not refused before its end
+        eventually(lambda: all(one() for one in told), "all holders are told")
+        assert not any(lock.held() for lock in locks)
+
+
+def a_lock_stays_lost_after_its_time_of_trust(nodes: Cluster) -> None:  # L3
+    with libraries(nodes) as clients:
+        locks = [door.lock(door.name.encode(), b"", 4) for door in clients]
+        told = [door.notice_of_loss(lock) for door, lock in zip(clients, locks)]
+        leases = [door.lease(4) for door in clients]
+        nodes.freeze("a")
+        try:
+            eventually(lambda: all(one() for one in told) and not any(lease.alive() for lease in leases), "the trust ends")
+        finally:
+            nodes.thaw("a")
+        eventually(lambda: all(lease.alive() for lease in leases), "renewals succeed again")
+        for lock in locks:
+            assert not lock.held()
+            with raises(distrikv.LeaseEnded):
+                lock.update(b"late")
+
+
+def a_waiter_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
+    nodes.kill("a")
+    with libraries(nodes, 1) as clients, libraries(nodes, 1) as hasty, multiprocessing.pool.ThreadPool(len(clients)) as pool:
+        waiters = [pool.apply_async(door.lock, (door.name.encode(), b"", LONG, PATIENCE_S)) for door in clients]
+        for door in hasty:
+            with raises(distrikv.Unavailable):
+                door.lock(b"hasty", b"", LONG, 0)
+        time.sleep(1)  # so each waiter's first attempt has failed too
+        nodes.start("a")
+        assert all(waiter.get(2 * PATIENCE_S).held() for waiter in waiters)
