@@ -2,6 +2,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/files/file_api.hpp"
+#include "gateway/http/files/terraform.hpp"
 
 namespace dkv::http {
 
@@ -53,7 +54,7 @@ std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_bod
 
 Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body) const {
   const auto target = parse_target(request.target);
-  const Route* route = target ? find_route(request.method, target->path) : nullptr;
+  const Route* route = target ? route_of(request, target->path) : nullptr;
   auto caller = authenticate(*options_.access, request, route, login);
   if (!caller) {
     options_.access->log_refusal("http", request.address, caller.error().message);
@@ -72,6 +73,10 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
 
 KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait) {
   auto refusal = pages_.refusal(request, target);
+  // On any other route, a lock would replace or delete the state.
+  if (!target.path.starts_with(kFilePrefix) && has_terraform_headers(request) && !request.body.empty() &&
+      terraform_lock_method(request))
+    refusal = answer_to(Error{Errc::bad_request, "Terraform's addresses must start with /v1/files/"});
   auto begun =
       refusal ? KeyApi::Begun{.answer = std::move(refusal)}
       : target.path.starts_with(kFilePrefix)

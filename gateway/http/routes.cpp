@@ -8,6 +8,7 @@
 #include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/users.hpp"
 #include "gateway/http/files/file_api.hpp"
+#include "gateway/http/files/terraform.hpp"
 #include "gateway/http/kv/handlers.hpp"
 #include "gateway/http/kv/key_request.hpp"
 
@@ -98,6 +99,11 @@ const Route* find_route(std::string_view method, std::string_view path) {
     if (has_path(route, path) && has_method(route.methods, method)) return &route;
   }
   return nullptr;
+}
+
+const Route* route_of(const Request& request, std::string_view path) {
+  const bool takes_any_method = path.starts_with(kFilePrefix) && has_terraform_headers(request);
+  return find_route(takes_any_method ? std::string_view("POST") : request.method, path);
 }
 
 std::string allowed_methods(std::string_view path) {

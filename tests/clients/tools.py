@@ -34,6 +34,16 @@ TOO_LARGE = "head -c 17M /dev/urandom"
 STATE = "/v1/files/terraform/prod"
 GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
 GITLAB_ADDRESSES = """sed -i '/lock_address/s|prod"|prod/lock"|' backend.tf; tf init -reconfigure"""
+OTHER_SETTINGS = """export TF_HTTP_LOCK_METHOD=PATCH TF_HTTP_UPDATE_METHOD=PATCH
+sed -i '/lock_address/s|terraform/prod"|locks/other"|; / address/s|terraform/|ttl=7d/terraform/|' backend.tf; tf init -reconfigure"""
+ZARR_CHANGES = """
+array[:50] = 0
+print(zarr.open_array(store, path="grid", mode="r")[:].sum())
+print(group.create_array("grid", shape=(100, 100), chunks=(50, 50), dtype="i4", overwrite=True)[:].sum())
+group.create_group("grid2").create_array("line", shape=(1,), dtype="i4")
+del group["grid"]
+print(*sorted(name for name, _ in zarr.open_group(store, mode="r").members(max_depth=None)))
+"""
 # The resource is built in, so no provider is downloaded.
 RESOURCE = """
 variable "command" { default = "true" }
@@ -213,8 +223,9 @@ class Tools(unittest.TestCase):
 
     def test_fsspec_and_zarr(self):
         self.require(f"{CONDA}/bin/python")
-        self.write({"example.py": self.lines("fsspec and zarr", "python")})
-        self.assertEqual(self.shell(self.lines("fsspec and zarr"), "python example.py").split(), ["b'234'", "7"])
+        self.write({"example.py": self.lines("fsspec and zarr", "python") + ZARR_CHANGES})
+        self.shell(self.lines("fsspec and zarr"), "python example.py >printed")
+        self.assertEqual(self.text_of("printed").split(), ["b'234'", "7", "35000", "0", "grid2", "grid2/line"])
 
     def test_curl_resumes_only_the_same_version(self):
         report = random.Random(1).randbytes(2 << 20)
@@ -244,6 +255,12 @@ class Secure(Tools):
 
     def test_opentofu_with_the_settings_of_gitlab(self):
         self.check_locking("tofu", GITLAB_METHODS, GITLAB_ADDRESSES)
+
+    def test_opentofu_with_other_addresses_and_methods(self):
+        self.terraform("tofu", OTHER_SETTINGS, "tf apply -auto-approve -var 'command=echo saved'")
+        self.assertEqual(self.stored_command(), "echo saved")
+        self.assertEqual([record.get("ttl_ms") for record in self.records("terraform/")], [None])
+        self.assertEqual(self.records("locks/") + self.records(".terraform"), [])
 
     def test_terraform_with_the_methods_of_gitlab(self):
         self.check_locking("terraform", GITLAB_METHODS)

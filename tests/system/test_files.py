@@ -3,8 +3,9 @@
 import concurrent.futures
 import itertools
 import json
+import socket
 
-from nodes import eventually
+from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
 STATE = "/v1/files/tf/prod"
@@ -89,6 +90,37 @@ class Files(SystemTest):
             self.assertEqual((saved.body, saved.headers["X-TTL-Ms"]), (STATE_JSON, None))
             cluster.http(node, "DELETE", state)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv?prefix=tf/").json()["items"], [])
+
+    def test_terraform_saves_with_any_lock_address_and_any_method(self):
+        cluster = self.cluster()
+        layouts = [(STATE, "/v1/files/locks/prod"), (STATE, "/v1/files/ttl=1s/tf/prod-lock")]
+        methods = ("LOCK", "POST"), ("PATCH", "PATCH"), ("LOCK", "GET"), ("POST", "PUT"), ("PUT", "DELETE")
+        for node, (state, lock), (lock_method, save_method) in itertools.product(cluster.hosts, layouts, methods):
+            for status, method, target, body in (
+                    (200, lock_method, lock, terraform_info("ada")), (423, lock_method, lock, terraform_info("bob")),
+                    (201, save_method, f"{state}?ID=ada", STATE_JSON), (200, "UNLOCK", lock, None),
+                    (412, save_method, f"{state}?ID=ada", STATE_JSON)):
+                self.assertEqual(cluster.http(node, method, target, body, TERRAFORM).status, status, (method, target, body))
+            self.assertEqual(cluster.http(node, "GET", state).body, STATE_JSON)
+            cluster.http(node, "DELETE", state)
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv").json()["items"], [])
+        self.assertEqual(cluster.http("a", "POST", STATE, STATE_JSON, TERRAFORM).status, 201)
+        for method in "LOCK", "PUT", "POST", "DELETE":
+            self.assertIn(cluster.http("a", method, "/v1/kv/tf/prod", terraform_info("ada"), TERRAFORM).status, (400, 405))
+        self.assertEqual(cluster.http("a", "GET", STATE).body, STATE_JSON)
+
+    def test_a_lock_whose_sender_has_left_does_not_run_late(self):
+        cluster = self.cluster({"s": ["b", "c"]}, ["a", "b", "c"])
+        cluster.freeze("a")
+        self.addCleanup(cluster.thaw, "a")
+        with socket.create_connection((cluster.hosts["a"], 8080), PATIENCE_S) as late:
+            late.sendall(f"LOCK {STATE} HTTP/1.1\r\nHost: a\r\nContent-Length: {len(info('ada'))}\r\n\r\n".encode() + info("ada"))
+            late.shutdown(socket.SHUT_WR)  # the node cannot tell this from a close
+            for method in "LOCK", "UNLOCK":
+                self.assertEqual(cluster.http("b", method, STATE, info("ada")).status, 200)
+            cluster.thaw("a")
+            self.assertEqual(late.recv(12), b"HTTP/1.1 503")
+        self.assertEqual(cluster.http("b", "LOCK", STATE, info("bob")).status, 200)
 
     def test_locks_work_during_an_upgrade_without_transactions(self):
         cluster = self.cluster({"s": ["old", "new"]}, ["new"], start=False)

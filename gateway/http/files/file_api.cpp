@@ -5,6 +5,7 @@
 #include "gateway/http/files/file_lock.hpp"
 #include "gateway/http/files/file_read.hpp"
 #include "gateway/http/files/terraform.hpp"
+#include "gateway/http/routes.hpp"
 
 namespace dkv::http {
 
@@ -38,13 +39,17 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
   }
   const auto lock_method = terraform_lock_method(request);
   if (lock_method) key = without_lock_suffix(key);
-  FileCall call{request, std::string(kKeyPrefix).append(key), lock_method.value_or(request.method)};
-  if (!request.is_read() && call.method != "DELETE") call.request.method = "PUT";
+  const bool is_state = saves_terraform_state(request);
+  FileCall call{request, std::string(kKeyPrefix).append(key),
+                is_state ? std::string_view("PUT") : lock_method.value_or(request.method)};
+  if (find_route(call.method, target.path) == nullptr)
+    return Error{Errc::bad_request, "this method takes only a Terraform state or lock; use PUT"};
+  if (is_state || (!request.is_read() && call.method != "DELETE")) call.request.method = "PUT";
   if (const std::string* id = parameters.find("ID")) call.lock_id = *id;
   if (const std::string* text = parameters.find("ttl")) {
     const auto ttl = parse_ttl(*text);
     if (!ttl) return ttl.error();
-    if (!saves_terraform_state(request)) call.ttl = *ttl;
+    if (!is_state) call.ttl = *ttl;
   }
   return call;
 }
@@ -64,7 +69,7 @@ KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
   KeyRequest& asked = *begun.question;
   asked.origin = target.origin;
   asked.forward = true;
-  if (request.is_read()) {
+  if (call->request.is_read()) {
     return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl, backend,
                                                    context.options.call_timeout)};
   }

@@ -14,7 +14,7 @@ inline constexpr std::string_view kFilePrefix = "/v1/files/";
 
 /// A request of /v1/files in the terms of /v1/kv.
 struct FileCall {
-  /// `target` must start with kFilePrefix. Errors: bad_request for an invalid `ttl` or `ID`.
+  /// `target` must start with kFilePrefix. Errors: bad_request for an invalid `ttl`, `ID` or method.
   static Result<FileCall> read(const Request& request, const Target& target);
 
   /// Valid while this object is.

@@ -1,5 +1,6 @@
 #include "gateway/http/files/file_lock.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "gateway/http/files/terraform.hpp"
@@ -24,6 +25,20 @@ std::string id_of_lock(std::string_view info) {
   return id != json.end() && id->is_string() ? id->get<std::string>() : "";
 }
 
+/// A user's links are under its first write grant, because a lock and its state may have different ones.
+std::string link_prefix_of(const Caller& caller) {
+  std::string prefix;
+  if (caller) {
+    const auto grant = std::ranges::find(caller->grants, Access::write, &Grant::access);
+    if (grant != caller->grants.end()) prefix = grant->prefix;
+  }
+  return prefix + ".terraform-lock-";
+}
+
+OperationResult not_locked() {
+  return OperationResult::failed(Errc::condition_failed, "the key is not locked, so the ID is void");
+}
+
 }  // namespace
 
 Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Request& request, std::string id) {
@@ -33,17 +48,16 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
                  "LOCK, UNLOCK and writes with ID do not accept If-Match, If-None-Match or Idempotency-Key"};
   }
   const bool is_write = request.method != "LOCK" && request.method != "UNLOCK";
-  const std::string_view file = write.owned->key;
-  const std::string key(is_write && saves_terraform_state(request) ? without_lock_suffix(file) : file);
+  const std::string key = write.owned->key;
   std::string lock_key = key + std::string(kLockInfix) + key + '}';
   if (key.size() > kMaxLockedKeyBytes || slot_of(lock_key) != slot_of(key)) {
     return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
                                         " bytes, and no braces except those of a {hash tag}"};
   }
   auto asked = std::make_unique<FileLock>(std::move(write));
-  asked->bytes_ = std::make_shared<const Bytes>(Bytes{asked->owned, std::move(lock_key)});
+  asked->link_prefix_ = link_prefix_of(request.caller);
+  asked->is_terraform_ = is_write ? saves_terraform_state(request) : has_terraform_headers(request);
   if (is_write) {
-    asked->is_lock_elsewhere_ = key != file;
     asked->id_ = std::move(id);
   } else if (request.method == "UNLOCK" && request.body.empty()) {
     asked->action_ = Action::force_unlock;  // Terraform does not send the ID that its user has typed
@@ -54,67 +68,112 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
       return Error{Errc::bad_request,
                    R"(the body must be a JSON object of at most 8 KiB, with a string "ID")"};
   }
+  asked->set_keys(std::move(lock_key));
   return asked;
+}
+
+void FileLock::set_keys(std::string lock_key) {
+  const bool has_link = !id_.empty() && link_prefix_.size() + id_.size() <= kMaxKeyBytes;
+  bytes_ =
+      std::make_shared<const Bytes>(Bytes{owned, std::move(lock_key), has_link ? link_prefix_ + id_ : ""});
 }
 
 rpc::Request FileLock::request() const {
   rpc::Request call = KeyRequest::request();
-  if (unchanged_ && is_lock_elsewhere_) return call;
+  if (step_ == Step::write && is_lock_elsewhere_) return call;
   call.owner = bytes_;
-  Operation on_lock;
-  on_lock.key = bytes_->lock_key;
-  on_lock.condition = unchanged_.value_or(Condition{});
-  if (!unchanged_) {
-    on_lock.code = OpCode::get;
-  } else if (action_ == Action::write) {
-    on_lock.code = OpCode::touch;
-    call.atomic = true;
-  } else if (action_ == Action::lock) {
-    on_lock.code = OpCode::put;
-    on_lock.value = owned->value;
-  } else {
-    on_lock.code = OpCode::remove;
-  }
+  call.atomic = step_ == Step::write && action_ == Action::write;
   if (!call.atomic) call.operations.clear();
-  call.operations.insert(call.operations.begin(), on_lock);
+  call.operations.insert(call.operations.begin(), step_operation());
   return call;
 }
 
+Operation FileLock::step_operation() const {
+  switch (step_) {
+    case Step::read_lock:
+      return {OpCode::get, bytes_->lock_key, {}};
+    case Step::read_link:
+      return {OpCode::get, bytes_->link_key, {}};
+    case Step::write_link:
+      return {OpCode::put, bytes_->link_key, bytes_->lock_key};
+    case Step::remove_link:
+      return {OpCode::remove, bytes_->link_key, {}};
+    case Step::write:
+      break;
+  }
+  Operation write{action_ == Action::write ? OpCode::touch : OpCode::remove, bytes_->lock_key, {}};
+  if (action_ == Action::lock) write = {OpCode::put, bytes_->lock_key, owned->value};
+  write.condition = unchanged_;
+  return write;
+}
+
 bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
+  // A link without its lock allows nothing, so a failure to remove it is not reported.
+  if (step_ == Step::remove_link) reply.body = std::vector<OperationResult>(1);
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results == nullptr || results->empty()) return false;
-  if (!unchanged_) return take_lock_record(results->front());
-  if (results->front().code == Errc::condition_failed) {
-    unchanged_.reset();
-    return true;
+  OperationResult& first = results->front();
+  std::optional<Step> next;
+  if (step_ == Step::read_lock) {
+    next = after_read(first);
+  } else if (step_ == Step::read_link) {
+    next = after_link_read(first);
+  } else if (step_ == Step::write) {
+    next = after_write(*results);
+  } else if (step_ == Step::write_link && first.code == Errc::ok) {
+    has_written_link_ = true;
+    next = Step::write;
   }
-  // Keeps the file's result, unless the touch has failed.
-  if (results->size() == 2)
-    results->erase(results->begin() + (results->back().code == Errc::aborted ? 1 : 0));
+  if (!next) return false;
+  step_ = *next;
+  if (!has_client_left || action_ == Action::unlock || step_ == Step::remove_link) return true;
+  reply.body = Error{Errc::unavailable, "the client has closed its connection, so nothing was changed"};
   return false;
 }
 
-/// Returns whether a write follows. If not, `record` becomes the result. A repeated LOCK or UNLOCK succeeds,
-/// because the answer to the first may have been lost.
-bool FileLock::take_lock_record(OperationResult& record) {
-  const bool is_hidden =
-      is_lock_elsewhere_ && record.code == Errc::ok && (id_.empty() || id_of_lock(record.value) != id_);
-  if (record.code == Errc::not_found || is_hidden) {
-    if (action_ == Action::lock) {
-      unchanged_ = Condition{Condition::Kind::missing};
-    } else if (action_ == Action::write) {
-      record = OperationResult::failed(Errc::condition_failed, "the key is not locked, so the ID is void");
-    } else {
-      record = {};
-    }
-  } else if (record.code == Errc::ok) {
-    if (action_ != Action::force_unlock && (id_.empty() || id_of_lock(record.value) != id_)) {
-      holder_ = record.value.substr(0, kMaxLockInfoBytes);
-    } else if (action_ != Action::lock) {
-      unchanged_ = Condition{Condition::Kind::version, record.version};
-    }
+/// A repeated LOCK or UNLOCK succeeds, because the answer to the first may have been lost.
+std::optional<FileLock::Step> FileLock::after_read(OperationResult& record) {
+  const bool is_locked = record.code == Errc::ok;
+  if (!is_locked && record.code != Errc::not_found) return std::nullopt;
+  if (is_locked && action_ == Action::force_unlock) {
+    id_ = id_of_lock(record.value);
+    set_keys(bytes_->lock_key);
   }
-  return unchanged_.has_value();
+  if (is_locked && (action_ == Action::force_unlock || (!id_.empty() && id_of_lock(record.value) == id_))) {
+    unchanged_ = {Condition::Kind::version, record.version};
+    if (action_ != Action::lock) return Step::write;
+    return std::nullopt;
+  }
+  if (is_locked && !is_lock_elsewhere_) {
+    holder_ = record.value.substr(0, kMaxLockInfoBytes);
+    if (has_written_link_) return Step::remove_link;
+    return std::nullopt;
+  }
+  const bool uses_link = is_terraform_ && !bytes_->link_key.empty() && !is_lock_elsewhere_;
+  if (action_ == Action::lock) {
+    unchanged_ = {Condition::Kind::missing};
+    return uses_link ? Step::write_link : Step::write;
+  }
+  if (uses_link) return action_ == Action::write ? Step::read_link : Step::remove_link;
+  record = action_ == Action::write ? not_locked() : OperationResult{};
+  return std::nullopt;
+}
+
+std::optional<FileLock::Step> FileLock::after_link_read(OperationResult& link) {
+  if (link.code == Errc::not_found) link = not_locked();
+  if (link.code != Errc::ok) return std::nullopt;
+  is_lock_elsewhere_ = true;
+  set_keys(std::move(link.value));
+  return Step::read_lock;
+}
+
+std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>& results) const {
+  if (results.front().code == Errc::condition_failed) return Step::read_lock;
+  // Keeps the file's result, unless the touch has failed.
+  if (results.size() == 2) results.erase(results.begin() + (results.back().code == Errc::aborted ? 1 : 0));
+  const bool is_unlock = action_ == Action::unlock || action_ == Action::force_unlock;
+  if (is_unlock && results.front().code == Errc::ok && !bytes_->link_key.empty()) return Step::remove_link;
+  return std::nullopt;
 }
 
 Answer FileLock::finish(KeyApi& keys, rpc::Reply&& reply) const {

@@ -2,6 +2,9 @@
 //
 // The lock of KEY is the record "KEY.lock{KEY}", whose value is the JSON that LOCK sent. Its prefix puts it
 // under the grant of KEY, and its hash tag into the slot of KEY.
+//
+// Terraform can lock at any address, and a save names only the lock's ID. So its lock also has a link: a
+// record that is named after the ID, and whose value is the lock's key.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +17,8 @@
 namespace dkv::http {
 
 /// Reads the lock, and then writes on the condition that the lock is unchanged. Starts over if it has
-/// changed.
+/// changed. Only an UNLOCK with an ID goes on after its client has left: the client may have repeated the
+/// request at another node, and moved on.
 ///
 /// A write of the file is one atomic batch with a conditional touch of the lock. Unlike a check, that needs
 /// no transactions; within one slot, it takes the largest value.
@@ -32,22 +36,33 @@ class FileLock final : public KeyRequest {
 
  private:
   enum class Action : std::uint8_t { lock, unlock, force_unlock, write };
+  enum class Step : std::uint8_t { read_lock, read_link, write_link, write, remove_link };
   /// What the operations point into.
   struct Bytes {
     std::shared_ptr<const Owned> file;
     std::string lock_key;
+    std::string link_key;  // empty if the ID is unknown or too long
   };
 
-  bool take_lock_record(OperationResult& record);
+  void set_keys(std::string lock_key);
+  Operation step_operation() const;
+  /// These return the next step. If there is none, they leave the final result in their argument.
+  std::optional<Step> after_read(OperationResult& record);
+  std::optional<Step> after_link_read(OperationResult& link);
+  std::optional<Step> after_write(std::vector<OperationResult>& results) const;
 
   Action action_ = Action::write;
+  Step step_ = Step::read_lock;
   std::string id_;
-  /// A state whose own name ends like a lock address. Its lock is in another slot, and perhaps outside the
-  /// caller's grant, so the write only compares the ID first.
+  std::string link_prefix_;
+  bool is_terraform_ = false;  // its lock writes a link, and its save follows one
+  bool has_written_link_ = false;
+  /// A link has led to the lock. That is in another slot, and perhaps outside the caller's grant, so the
+  /// write only compares the ID first.
   bool is_lock_elsewhere_ = false;
   std::shared_ptr<const Bytes> bytes_;
-  std::optional<Condition> unchanged_;  // holds while the lock is as it was read; nothing: it is to be read
-  std::optional<std::string> holder_;   // the JSON of another's lock, which refuses this request
+  Condition unchanged_;                // holds while the lock is as it was read
+  std::optional<std::string> holder_;  // the JSON of another's lock, which refuses this request
 };
 
 }  // namespace dkv::http

@@ -21,10 +21,6 @@ bool is_terraform_state(std::string_view value) {
   return has_json_fields(value, {R"("serial":)", R"("lineage":)"});
 }
 
-bool has_terraform_headers(const Request& request) {
-  return request.fields.has_content_md5 && request.content_type == "application/json";
-}
-
 bool has_terraform_agent(const Request& request) {
   const std::string_view agent = request.fields.user_agent.value_or("");
   return agent.starts_with("Go-http-client/") || agent.starts_with("OpenTofu/") ||
@@ -32,6 +28,10 @@ bool has_terraform_agent(const Request& request) {
 }
 
 }  // namespace
+
+bool has_terraform_headers(const Request& request) {
+  return request.fields.has_content_md5 && request.content_type == "application/json";
+}
 
 std::optional<std::string_view> terraform_lock_method(const Request& request) {
   if (request.is_read()) return std::nullopt;

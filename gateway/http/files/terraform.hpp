@@ -9,6 +9,9 @@
 
 namespace dkv::http {
 
+/// Terraform sends these with every body.
+bool has_terraform_headers(const Request& request);
+
 /// "LOCK" or "UNLOCK" if Terraform means that by `request`, whichever method it has.
 std::optional<std::string_view> terraform_lock_method(const Request& request);
 

@@ -51,6 +51,7 @@ struct KeyRequest {
   bool forward = false;    // to the key's owner, in place of a redirect
   bool is_tls = false;     // a redirect keeps the scheme
   bool report_created = false;
+  bool has_client_left = false;  // as of the last reply: it has closed its connection, or half of it
   Condition condition{};
   std::int64_t amount = 0;  // or Operation::lease_owner()
   Bounds bounds{};
