@@ -54,7 +54,7 @@ class Coordinator final : public Backend {
   /// For another client that reaches the cluster as this node does.
   ClientOptions node_client_options() const;
 
-  /// Refuses scans that have not started. Call it before the HTTP server stops.
+  /// Refuses scans that have not started. Call it before the HTTP server is destroyed.
   void begin_stop() { clients_.stop(); }
   /// Ends the requests to the cluster. Call it after the HTTP server has stopped, and before it is destroyed.
   void finish_stop();

@@ -188,8 +188,8 @@ class RunningNode final : public Node {
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
     // The world after HTTP, so that what came in through HTTP is still answered.
-    coordinator_.begin_stop();
     if (http_) http_->stop();
+    coordinator_.begin_stop();
     coordinator_.finish_stop();
     world_.stop();
     save_identity();

@@ -8,6 +8,7 @@ All of it runs in a network of its own, from which nothing else can be reached."
 import contextlib
 import http.client
 import http.server
+import itertools
 import json
 import os
 import subprocess
@@ -322,6 +323,43 @@ class Forwarding(OnACluster):
                       Proxy(FOLDER / "nginx", NGINX, "nginx", "-p", ".", "-c", str(HERE / "nginx.conf"))):
             cls.running.enter_context(proxy)
         cls.running.enter_context(page_at(PAGE))
+
+    @contextlib.contextmanager
+    def without_errors(self, *addresses: str) -> Iterator[None]:
+        """Meanwhile, uses a file of each shard at each address, as a tool without retries does."""
+        paths = [path.replace("/kv/", "/files/") for path in self.paths("restart/").values()]
+        done = threading.Event()
+
+        def use(address: str) -> None:
+            while not done.wait(0.02):
+                for path, method in itertools.product(paths, ("POST", "GET")):
+                    reply = nodes.request(address, method, path, b"value" if method == "POST" else None)
+                    self.assertIn(reply.status, (200, 201), f"{method} at {address}: {reply.body!r}")
+
+        with ThreadPoolExecutor(len(addresses)) as threads:
+            users = [threads.submit(use, address) for address in addresses]
+            try:
+                yield
+            finally:
+                done.set()
+        for user in users:
+            user.result()
+
+    def test_a_rolling_restart_causes_no_error(self) -> None:
+        self.cluster.wait_healthy()
+        with self.without_errors(HAPROXY, NGINX):
+            for name in NAMES:
+                with self.without_errors(*(f"{host}:8080" for other, host in self.cluster.hosts.items() if other != name)):
+                    self.assertEqual(self.cluster.stop(name), 0)
+                    self.cluster.start(name)
+                    self.cluster.wait_ready(name)
+                    self.cluster.wait_healthy()
+
+    def test_the_proxies_avoid_a_killed_node(self) -> None:
+        self.addCleanup(self.cluster.wait_healthy)
+        self.addCleanup(self.cluster.start, NAMES[0])
+        self.cluster.kill(NAMES[0])
+        self.assertEqual({nodes.request(proxy, "GET", "/healthz").status for proxy in (HAPROXY, NGINX) * 6}, {200})
 
 
 class Redirecting(OnACluster):

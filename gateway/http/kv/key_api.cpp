@@ -60,8 +60,11 @@ std::optional<Answer> KeyApi::redirect_without_body(const Request& request, cons
 }
 
 bool KeyApi::must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
+  if (!asked.forward) return false;
+  if (const auto* error = std::get_if<Error>(&reply.body)) return error->code == Errc::unavailable;
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  return asked.forward && results && !results->empty() && results->front().code == Errc::moved;
+  if (results == nullptr || results->empty()) return false;
+  return results->front().code == Errc::moved || results->front().code == Errc::unavailable;
 }
 
 Answer KeyRequest::finish(KeyApi& keys, rpc::Reply&& reply) const {

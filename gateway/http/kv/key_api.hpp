@@ -21,7 +21,8 @@ class KeyApi {
   };
   /// Sets neither field if it would have to wait for the topology and `may_wait` is false.
   Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait);
-  /// Whether another node owns the key and the client wants no redirect.
+  /// Whether the client wants no redirect, and this node has executed nothing because the key's primary is
+  /// elsewhere, changing or starting.
   static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply);
   Answer finish(const KeyRequest& asked, rpc::Reply&& reply);
 

@@ -114,7 +114,7 @@ std::optional<Wait> Connection::detect_tls(bool timed_out) {
 }
 
 Wait Connection::shake_hands() {
-  if (shared_.stopping || Clock::now() >= *input_deadline_) return {};
+  if (Clock::now() >= *input_deadline_) return {};
   std::string problem;
   switch (transport_.shake_hands(*shared_.tls, problem)) {
     case Transport::Status::needs_input:

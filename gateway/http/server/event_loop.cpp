@@ -39,6 +39,8 @@ constexpr std::size_t kMostReads = 64;
 constexpr std::chrono::milliseconds kReadWindow{5};
 /// How often a secure node looks for changed users while requests wait.
 constexpr std::chrono::milliseconds kWaitReview{250};
+/// A stopping node closes a connection whose client has neither sent nor taken anything for this long.
+constexpr std::chrono::milliseconds kStopSilence{500};
 /// After so long the loop leaves its thread to the actors, so that a flood of requests cannot delay leases.
 constexpr std::chrono::milliseconds kSlice{1};
 
@@ -89,11 +91,7 @@ void EventLoop::start() {
   runs_ = true;
 }
 
-void EventLoop::stop() {
-  // Here, so that nobody can connect any more when this returns; the loop closes it.
-  if (runs_ && !std::exchange(was_stopped_, true)) ::shutdown(listener_.get(), SHUT_RDWR);
-  mailbox_.stop();
-}
+void EventLoop::stop() { mailbox_.stop(); }
 
 void EventLoop::end() {
   if (!runs_) return;
@@ -171,7 +169,7 @@ void EventLoop::read_mail() {
   if (std::exchange(reviewed_generation_, generation) != generation) review_waits();
   for (const std::uint64_t watch : mail_.news) on_news(watch);
   mail_.news.clear();
-  if (mail_.stops && !std::exchange(stops_, true)) close_all_but_asking();
+  if (mail_.stops && !std::exchange(stops_, true)) begin_stop();
   for (auto& [connection, wait] : mail_.connections) {
     // What happened while it was away was told to nobody: it is told anew.
     if (watch(epoll_.get(), EPOLL_CTL_MOD, connection->fd(), kAllChanges))
@@ -289,6 +287,7 @@ void EventLoop::await(List::iterator held, Clock::time_point deadline, bool is_i
   List& to = is_idle ? idle_ : busy_;
   to.splice(to.end(), from, held);
   held->is_idle = is_idle;
+  if (stops_ && held->question == 0) deadline = std::min(deadline, Clock::now() + kStopSilence);
   held->deadline = deadline;
   if (!is_idle) look_at_busy_ = std::min(look_at_busy_, deadline);
 }
@@ -345,8 +344,7 @@ void EventLoop::settle(List::iterator held, const Wait& wait) {
       return await(held, Clock::time_point::max(), false);
     case Wait::For::input:
     case Wait::For::output:
-      if (!stops_) return await(held, wait.deadline, wait.idle);
-      break;
+      return await(held, wait.deadline, wait.idle);
     case Wait::For::nothing:
     case Wait::For::events:  // is for workers alone
       break;
@@ -364,17 +362,22 @@ void EventLoop::expire(Clock::time_point now) {
                           : void(look_at_busy_ = std::min(look_at_busy_, held->deadline));
   }
   look_at_busy_ = std::max(look_at_busy_, now + kDeadlineSlack);
-  for (const auto held : late) held->question != 0 ? give_up(held) : serve(held, true);
+  for (const auto held : late) {
+    if (held->question != 0) {
+      give_up(held);
+    } else {
+      stops_ ? void(let_go(held)) : serve(held, true);
+    }
+  }
 }
 
-void EventLoop::close_all_but_asking() {
+/// Closing the listener resets the connections in its backlog, whose clients may have sent a request already.
+void EventLoop::begin_stop() {
+  for (std::size_t left = options_.max_connections; left > 0 && accept_one();) --left;
   listener_.close();
+  is_listening_ = false;
   review_waits();
-  while (!idle_.empty()) let_go(idle_.begin());
-  for (auto held = busy_.begin(); held != busy_.end();) {
-    const auto one = held++;
-    if (one->question == 0) let_go(one);
-  }
+  for (const auto& entry : held_) await(entry.second, entry.second->deadline, entry.second->is_idle);
 }
 
 // ---- questions to the backend ----
@@ -429,8 +432,7 @@ void EventLoop::resume_batches() {
   }
 }
 
-/// A single key comes here after the node has said that another one has it, and so that nothing was done: it
-/// is still done once at most.
+/// A single key comes here after the node has said that it has executed nothing, so it runs at most once.
 void EventLoop::pass_on(List::iterator held, Clock::time_point timeout_from) {
   number(*held);
   held->is_passed_on = true;
@@ -540,6 +542,7 @@ void EventLoop::answer(rpc::Reply&& reply) {
     KeyRequest& asked = held->connection->question();
     if (asked.session && reply.session) asked.session->take(*reply.session);
     if (!held->is_passed_on && KeyApi::must_forward(asked, reply)) return pass_on(held);
+    asked.has_client_left = held->connection->has_ended();
     if (asked.prepare_next_attempt(reply)) return ask_again(*held);
     if (kind_of(asked.code).writes && !asked.waiting) ++answered_writes_;
   }
@@ -555,6 +558,7 @@ void EventLoop::give_up(List::iterator held) {
   const BatchRequest* batch = held->connection->batch();
   const bool has_writes =
       batch != nullptr ? batch->has_writes() : kind_of(held->connection->question().code).writes;
+  held->is_passed_on = true;  // there is no time left to forward it
   answer({held->question, rpc::no_reply(has_writes)});
 }
 

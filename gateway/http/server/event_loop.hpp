@@ -9,6 +9,7 @@
 // gives each connection a thread for its lifetime.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -51,9 +52,11 @@ class EventLoop final : private HostedLoop {
   void take(std::vector<rpc::Reply> replies) { mailbox_.add(std::move(replies)); }
   /// The watcher's thread. False if the watch is not one of a waiting request.
   bool tell(const WatchNews& news);
-  /// Has the listener and every connection closed that has no request under way, the others after their
-  /// answers. Never waits. Idempotent; one thread at a time.
+  /// Has the listener closed, and every connection after its next answer or a short silence. Never waits.
+  /// Idempotent; one thread at a time.
   void stop();
+  /// Any thread. False once stop() has taken effect.
+  bool is_listening() const { return is_listening_; }
   /// stop(), and ends the loop: who still waits for a reply is told that there is none. Idempotent.
   void end();
 
@@ -103,7 +106,7 @@ class EventLoop final : private HostedLoop {
   void serve(List::iterator held, bool timed_out);
   void settle(List::iterator held, const Wait& wait);
   void expire(Clock::time_point now);
-  void close_all_but_asking();
+  void begin_stop();
 
   void ask(List::iterator held);
   void ask_batch(List::iterator held);
@@ -144,7 +147,7 @@ class EventLoop final : private HostedLoop {
   Mailbox mailbox_;
   // Known to whoever starts and stops it.
   bool runs_ = false;
-  bool was_stopped_ = false;
+  std::atomic<bool> is_listening_{true};
 
   // All below belongs to the thread that runs the loop.
   Mailbox::Mail mail_;                // its replies stay until they are answered

@@ -24,7 +24,7 @@ bool Responder::admit(Request& request, Login& login, bool awaits_body, std::str
 Responder::Outcome Responder::respond(const Request& request, std::string_view connection,
                                       std::string& output) {
   const auto target = parse_target(request.target);
-  const Route* route = target ? find_route(request.method, target->path) : nullptr;
+  const Route* route = target ? route_of(request, target->path) : nullptr;
   if (route == nullptr)
     return may_wait() ? run_httplib(request, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};

@@ -163,9 +163,11 @@ Result<void> HttpServer::start() { return impl_->start(); }
 
 void HttpServer::stop() {
   impl_->close();
-  // Now each connection that is left has a request under way, and closes after its answer.
+  const auto is_busy = [this] {
+    return (impl_->loop_ && impl_->loop_->is_listening()) || impl_->shared_.open > 0;
+  };
   const auto end = http::Clock::now() + impl_->options_.stop_grace;
-  while (impl_->shared_.open > 0 && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
+  while (is_busy() && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
 }
 
 void HttpServer::tell(const WatchNews& news) {

@@ -53,7 +53,7 @@ struct HttpServerOptions {
   // In each such time a body, or an answer, must move what it moves at min_bytes_per_second.
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
-  std::chrono::milliseconds stop_grace{700};  // for requests in progress
+  std::chrono::milliseconds stop_grace{3'000};  // for requests in progress
   /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
   std::shared_ptr<AccessControl> access{};
   /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Required.
@@ -79,8 +79,8 @@ class HttpServer {
   void announce(const Topology& topology);
   /// What the backend replies to submitted requests: from any thread, never waits.
   void take(std::vector<rpc::Reply> replies);
-  /// Accepts nothing more, closes what is idle or half sent and every event stream, answers what is in
-  /// progress if that takes no longer than the grace, and returns within a second. Idempotent.
+  /// Accepts nothing more, and closes every event stream. Other connections close after their next answer or
+  /// a short silence. Returns when all have closed, or after `stop_grace`. Idempotent.
   void stop();
   /// The bound port; 0 before start().
   std::uint16_t port() const;

@@ -50,6 +50,16 @@ TEST_F(Files, AreForwardedTakePostAndIgnoreUnknownParameters) {
   EXPECT_EQ(ask("GET", "/v1/kv/" + key + "?slug=a").status, 400);
 }
 
+TEST_F(Files, AreForwardedWhileTheLocalPrimaryChanges) {
+  ask("PUT", url, "Ada");
+  backend.refuses_all = Error{Errc::unavailable, "the shard's primary is changing"};
+  EXPECT_EQ(ask("GET", url).body, "Ada");
+  EXPECT_EQ(ask("POST", url, "Bob").status, 200);
+  EXPECT_EQ(ask("GET", "/v1/kv/" + key + "?forward=true").body, "Bob");
+  backend.refuses_all = Error{Errc::unknown_outcome, "not confirmed"};
+  EXPECT_EQ(ask("POST", url, "Eve").status, 504);
+}
+
 TEST_F(Files, TakeATtlFromTheFirstSegment) {
   for (const std::string& target : {"ttl=2s/" + key, "ttl%3D2s/" + key, key + "?ttl=2s"}) {
     EXPECT_LT(ask("PUT", "/v1/files/" + target, target).status, 300);

@@ -235,6 +235,28 @@ TEST_F(Server, AnswersWhatIsInProgressBeforeItStops) {
   stopped.get();
 }
 
+TEST_F(Server, FinishesUploadsAndDownloadsBeforeItStops) {
+  options.stop_grace = 60s;
+  const std::string value(kMaxValueBytes, 'x');
+  ask("PUT", path, value);
+  backend.hold();
+  auto reader = connect();
+  reader.send(request("GET", path));
+  backend.await_held(1);
+  const std::string put = request("PUT", path, "value");
+  auto writer = connect();
+  writer.send(put.substr(0, put.size() - 1));
+  const auto port = server().port();
+  auto stopped = std::async(std::launch::async, [&] { server().stop(); });
+  await_not_listening(port);
+  writer.send(put.substr(put.size() - 1));
+  backend.await_held(2);
+  backend.release();
+  EXPECT_EQ(reader.receive().body.size(), value.size());
+  EXPECT_EQ(writer.receive().status, 200);
+  stopped.get();
+}
+
 TEST_F(Server, StopsWithoutWaitingLongForABusyBackend) {
   options.stop_grace = 50ms;
   backend.hold();
