@@ -169,6 +169,21 @@ class Dashboard(unittest.TestCase):
         self.page.see("never", ".facts")
         self.assertNotIn("X-Lease", self.ask("GET", b"leased").headers)
 
+    def test_a_locked_state_names_its_holder_and_its_lock_is_no_folder(self) -> None:
+        self.ask("PUT", b"tf/prod", b'{"serial": 1}')
+        holder = b'{"ID": "7f3a", "Who": "ada@host", "Created": "2026-01-01T00:00:00Z"}'
+        self.assertEqual(self.cluster.http("a", "LOCK", "/v1/files/tf/prod", holder).status, 200)
+        self.visit("keys?prefix=tf/&key=tf/prod")
+        self.page.see_exactly(["prod", "prod.lock{tf/prod}"], KEYS)
+        self.page.see_exactly(["Locked", "Lock"], ".entries .tag")
+        self.page.see("This key is locked by ada@host", ".editor")
+        self.page.press("Show the lock")
+        self.page.see("This is the lock of tf/prod", ".editor")
+        self.page.press("Delete")
+        self.page.confirm("Delete")
+        self.page.press("prod")
+        self.page.see_exactly([""], ".editor .lock[hidden]")
+
     def test_what_is_typed_during_a_save_stays(self) -> None:
         self.visit("keys?prefix=typed&key=")
         self.page.see_exactly(["New key"], ".editor h2")

@@ -7,6 +7,7 @@ import { banner, button, field, h, input, patch, placeholder } from "../dom.js";
 import { duration, size } from "../format.js";
 import { keysLink } from "../route.js";
 import { conflictBanner } from "./conflict.js";
+import { lockBanner, lockedKeyOf, lockOf } from "./file_lock.js";
 import { MAX_KEY_BYTES, deleteRecord, readRecord, writeRecord } from "./store.js";
 import { ValueField } from "./value_field.js";
 
@@ -33,6 +34,7 @@ export class Editor {
   element = h("section", { class: "card editor", "aria-label": "Key", tabindex: -1 }, placeholder("Loading…"));
   #header = h("header");
   #facts = h("dl", { class: "facts" });
+  #lock = h("div", { class: "lock", hidden: true });
   #notice = h("div");
   #actions = h("div", { class: "bar" });
   #name = input({ name: "key", class: "mono", required: true });
@@ -87,13 +89,23 @@ export class Editor {
     if (this.#isSaving || this.isEdited()) return;
     const request = ++this.#requests;
     try {
-      const record = await readRecord(this.key);
+      const [record, lock] = await Promise.all([readRecord(this.key), this.#readLock()]);
+      if (request === this.#requests) {
+        this.#lock.hidden = !lock;
+        patch(this.#lock, lock && lockBanner(this.key, this.prefix, lock.value));
+      }
       if (request === this.#requests && !this.isEdited() && (!this.#value || record?.etag !== this.#record?.etag)) this.#fill(record);
     } catch (error) {
       if (request !== this.#requests || this.#value) return;
       this.#draw();
       this.element.replaceChildren(this.#header, banner("bad", `${messageOf(error)} `, button("Retry", () => this.refresh(), { class: "small" })));
     }
+  }
+
+  /** The key's lock, or the key itself if it is one. A failure must not hide the value. */
+  async #readLock() {
+    const lock = lockedKeyOf(this.key) ? this.key : lockOf(this.key);
+    return lock.length > MAX_KEY_BYTES ? undefined : readRecord(lock).catch(() => undefined);
   }
 
   #fileName() {
@@ -125,7 +137,7 @@ export class Editor {
     this.#draw();
     const onsubmit = (/** @type {Event} */ event) => (event.preventDefault(), this.#save(this.#record));
     this.element.replaceChildren(this.#header, h("form", { class: "stack", onsubmit },
-      this.#nameField, this.#facts, this.#value.element,
+      this.#nameField, this.#lock, this.#facts, this.#value.element,
       h("div", { class: "pair" }, field("Content type", this.#type), field("Time to live", this.#ttl)),
       this.#notice, this.#actions));
     if (hadFocus) this.element.focus({ preventScroll: true });

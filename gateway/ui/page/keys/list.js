@@ -5,6 +5,7 @@ import { showKey } from "../bytes.js";
 import { banner, button, h, icon, patch, placeholder } from "../dom.js";
 import { counted, duration, number, size } from "../format.js";
 import { keysLink } from "../route.js";
+import { lockedKeyOf, lockOf } from "./file_lock.js";
 import { listKeys, sweepPrefix } from "./store.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
@@ -136,6 +137,8 @@ export class KeyList {
     const name = key.slice(Math.max(this.#prefix.lastIndexOf("/"), this.#prefix.lastIndexOf(":")) + 1) || key;
     const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
     return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
+      !isFolder && !!lockedKeyOf(key) && h("span", { class: "tag" }, "Lock"),
+      !isFolder && this.#page.entries.some((other) => other.key === lockOf(key)) && h("span", { class: "tag" }, "Locked"),
       !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`),
       bytes !== undefined && h("span", { class: "size" }, size(bytes))));
   }

@@ -5,6 +5,7 @@ import { keyOfJson, showKey } from "../bytes.js";
 import { badge, card, h, patch, placeholder } from "../dom.js";
 import { clock } from "../format.js";
 import { keysLink } from "../route.js";
+import { lockedKeyOf } from "./file_lock.js";
 
 const KEPT_EVENTS = 50;
 /** However busy the keys are, the page is updated only this often. */
@@ -83,7 +84,7 @@ export class LiveFeed {
   #take(event, data) {
     const key = event === "put" || event === "delete" ? keyOfJson(data.key, data.key_b64) : undefined;
     this.#hasNews = true;
-    this.#hasOpenKeyChanged ||= key === undefined || key === this.openKey;
+    this.#hasOpenKeyChanged ||= key === undefined || key === this.openKey || (!!this.openKey && lockedKeyOf(key) === this.openKey);
     if (event === "open") this.#setState(badge("good", "Watching"));
     if (key === undefined && event !== "gap") return;
     this.#events.unshift({ time: Date.now(), event: data.expired ? "expired" : event, key, message: data.message });

@@ -2,6 +2,7 @@
 
 import { getJson, request, statusOf } from "../api.js";
 import { keyOfJson } from "../bytes.js";
+import { lockedKeyOf, lockOf } from "./file_lock.js";
 
 export const MAX_KEY_BYTES = 480;
 export const MAX_VALUE_BYTES = 16 * 1024 * 1024;
@@ -100,7 +101,9 @@ export async function listKeys({ prefix, limit, byFolder, from }, signal) {
     for (const item of page.items) {
       const key = keyOfJson(item.key ?? item.prefix, item.key_b64 ?? item.prefix_b64);
       folder = byFolder ? folderOf(key, prefix) : undefined;
+      const locked = folder && lockedKeyOf(folder); // the braces of a lock may have a separator
       if (!folder) entries.push({ key, isFolder: false, ttlMs: item.ttl_ms, bytes: item.size });
+      else if (locked) entries.push({ key: lockOf(locked), isFolder: false });
       else if (folder !== entries.at(-1)?.key) entries.push({ key: folder, isFolder: true });
     }
     if (!page.cursor) next = undefined;
