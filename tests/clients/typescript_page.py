@@ -1,11 +1,13 @@
-"""The TypeScript client in Chromium, on a page of another origin than the nodes."""
+"""The TypeScript client in Chromium, on a page of another origin than the nodes, and behind a proxy."""
 
 import functools
 import http.server
 import threading
 
+import nodes
 import typescript_door
 from browser import Browser
+from own_network import LAN
 from system_test import RING, SystemTest
 
 SCRIPT = """
@@ -36,6 +38,14 @@ const [nodes, token, done] = arguments;
   return seen;
 })().then(done, error => done(String(error.stack)));
 """
+SAME_ORIGIN = """
+const done = arguments[0];
+import("/dist/index.js").then(async kv => {
+  const client = new kv.Client({nodes: "/kv", timeoutMs: 60000});
+  await client.put("k", "v");
+  return client.get("k");
+}).then(done, error => done(String(error.stack)));
+"""
 
 
 class Files(http.server.SimpleHTTPRequestHandler):
@@ -43,21 +53,44 @@ class Files(http.server.SimpleHTTPRequestHandler):
         pass
 
 
+class FilesAndProxy(Files):
+    """Passes POST /kv/ to the node as HAProxy would: it rewrites Host, and sends HTTP/1.1 without Via."""
+
+    node = ""
+
+    def do_POST(self) -> None:
+        headers = {name: value for name, value in self.headers.items() if name != "Host"}
+        reply = nodes.request(self.node, "POST", self.path.removeprefix("/kv"), self.rfile.read(int(headers["Content-Length"])), headers)
+        self.send_response(reply.status)
+        self.end_headers()
+        self.wfile.write(reply.body)
+
+
 class TypeScriptPage(SystemTest):
-    def test_a_page_uses_a_secure_cluster_with_a_dead_node_in_its_list(self) -> None:
-        server = self.enterContext(
-            http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=typescript_door.compiled())))
+    def serve(self, handler: type[Files], host: str) -> str:
+        """Returns the origin."""
+        server = self.enterContext(http.server.ThreadingHTTPServer((host, 0), functools.partial(handler, directory=typescript_door.compiled())))
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
-        origin = f"http://127.0.0.1:{server.server_port}"
+        return f"http://{host}:{server.server_port}"
+
+    def test_a_page_uses_a_path_on_its_own_origin(self) -> None:
+        """Not on loopback, where Chromium itself tells the node that the origin is the same."""
+        FilesAndProxy.node = f"{self.cluster({'s': ['a']}, ['a']).hosts['a']}:8080"
+        with Browser() as browser:
+            browser.open(self.serve(FilesAndProxy, f"{LAN}.9"))
+            self.assertEqual(browser.run(SAME_ORIGIN), "v")
+
+    def test_a_page_uses_a_secure_cluster_with_a_dead_node_in_its_list(self) -> None:
+        origin = self.serve(Files, "127.0.0.1")
         cluster = self.cluster(RING, start=False, secure=True)
         cluster.options = ["--allow-origin", origin]
         cluster.start(*cluster.first_nodes)
         cluster.wait_ready(*cluster.first_nodes)
-        nodes = [f"https://{host}:8080" for host in (*cluster.hosts.values(), f"{cluster.network}99")]
+        urls = [f"https://{host}:8080" for host in (*cluster.hosts.values(), f"{cluster.network}99")]
         with Browser() as browser:
             browser.open(origin)
-            seen = browser.run(SCRIPT, nodes, (cluster.credentials_folder / "admin.token").read_text().strip())
+            seen = browser.run(SCRIPT, urls, (cluster.credentials_folder / "admin.token").read_text().strip())
         self.assertEqual(seen, {"event": ["put", "a/..", [0, 255], True], "counter": str(2**62 + 1), "large": [2 << 20, True],
                                 "unchanged": True, "leader": ["page", 60000, True, "string"], "prefix": ["fenced"], "deleted": 1,
                                 "refusal": "Unauthenticated"})

@@ -3,6 +3,9 @@
 /** A string stands for its UTF-8 encoding. */
 export type Bytes = string | Uint8Array;
 
+/** Bytes that Blob, fetch and WebCrypto accept. Since TypeScript 5.7, this is Uint8Array<ArrayBuffer>. */
+export type PlainBytes = ReturnType<Uint8Array["slice"]>;
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** A function takes only so many arguments. */
@@ -19,8 +22,9 @@ export function checkedBytes(what: string, given: unknown): Bytes {
   return new Uint8Array(given.buffer, given.byteOffset, given.byteLength).slice();
 }
 
-export function toBytes(data: Bytes): Uint8Array {
-  return typeof data === "string" ? encoder.encode(data) : data;
+/** REQUIRES: `data` is not shared memory. checkedBytes() copies that. */
+export function toBytes(data: Bytes): PlainBytes {
+  return typeof data === "string" ? encoder.encode(data) : (data as PlainBytes);
 }
 
 /** Throws TypeError if the bytes are not UTF-8. */

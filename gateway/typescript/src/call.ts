@@ -78,12 +78,18 @@ export class Call {
    * No retry starts after `retryMs`.
    */
   async run<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs = Infinity): Promise<T> {
-    const { signal } = this.options;
     const timeoutMs = checkedTimeout(this.options.timeoutMs ?? this.nodes.timeoutMs);
-    const started = new Stopwatch();
+    const attempts = (started: Stopwatch): Promise<T> => this.#attempts(request, read, retryMs, timeoutMs, started);
+    // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
+    const skipsQueue = this.wait !== undefined || request.isStream === true || request.path.startsWith("/v1/leases/");
+    return skipsQueue ? attempts(new Stopwatch()) : this.nodes.turns.run(timeoutMs, this.options.signal, attempts);
+  }
+
+  async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number, started: Stopwatch): Promise<T> {
+    const { signal } = this.options;
     const leftMs = (): number => (this.wait?.ms ?? 0) + timeoutMs - started.elapsedMs;
     const backoff = new Backoff();
-    // A silent node must not use up the timeout, yet a slow transfer must get a longer attempt.
+    // A silent node must not use up the timeout, yet a slow node must get a longer attempt.
     let patienceMs = this.effect === "unsafe" ? timeoutMs : timeoutMs / 4;
     for (;;) {
       signal?.throwIfAborted();

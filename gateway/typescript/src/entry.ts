@@ -1,5 +1,5 @@
 // What reads return.
-import { type Bytes, fromJsonField, toBytes, toText } from "./bytes.js";
+import { type Bytes, fromJsonField, type PlainBytes, toBytes, toText } from "./bytes.js";
 import { fromEtag, type Version } from "./versions.js";
 
 /** Defines the field `name` or, if the data is not text, `nameBytes`. So copies and JSON have the one that can be read. */
@@ -20,7 +20,7 @@ export class Keyed {
     defineField(this, "key", key);
   }
 
-  get keyBytes(): Uint8Array {
+  get keyBytes(): PlainBytes {
     return toBytes(this.key);
   }
 }
@@ -62,7 +62,7 @@ export class Entry extends Keyed {
     this.lease = json.lease;
   }
 
-  get valueBytes(): Uint8Array {
+  get valueBytes(): PlainBytes {
     return toBytes(this.value);
   }
 }

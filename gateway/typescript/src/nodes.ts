@@ -1,20 +1,24 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
 import { type Bytes, type Query, queryString } from "./bytes.js";
 import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { readBody, Silence } from "./silence.js";
 import { checkedMs, Stopwatch, withAnySignal } from "./time.js";
+import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
 export interface ClientOptions {
-  /** The URLs of some nodes, or of a load balancer. A function is called before each attempt. */
+  /** The URLs of some nodes, or of a load balancer. A page can also give a path. A function is called before each attempt. */
   nodes: string | readonly string[] | (() => readonly string[]);
   /** For a secure cluster. A function is called before each attempt, so the token can be rotated. */
   token?: string | (() => string | Promise<string>) | undefined;
-  /** For each call, including retries. Default: 10,000. */
+  /** For each call, including retries. A transfer that progresses may take longer. Default: 10,000. */
   timeoutMs?: number | undefined;
   /** "local" waits only for the primary's disk; a failover may lose the write. */
   ack?: "committed" | "local" | undefined;
   /** False sends plain writes without an idempotency key. They cost less, but cannot be resent. Default: true. */
   exactlyOnce?: boolean | undefined;
+  /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
+  maxConnections?: number | undefined;
   /** Replaces the global fetch, for example to trust a private CA. */
   fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
 }
@@ -64,6 +68,7 @@ export class Reply {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
+const DEFAULT_CONNECTIONS = 64;
 /** Half the time for which nodes remember an idempotent write, so that no retry comes too late. */
 const LONGEST_TIMEOUT_MS = 300_000;
 /** A node that gave no reply is asked last for this long. */
@@ -73,12 +78,24 @@ export function checkedTimeout(given: number): number {
   return checkedMs("timeoutMs", given, 1, LONGEST_TIMEOUT_MS);
 }
 
-/** Only Node says why a request failed. In a browser, any failed request may have arrived. */
+/** Undefined outside of a browser. */
+function pageUrl(): Location | undefined {
+  return (globalThis as { location?: Location }).location;
+}
+
+interface FetchError {
+  code?: string;
+  syscall?: string;
+  message?: string;
+  cause?: FetchError;
+}
+
+/** Node says why a request failed in `cause`, Bun in `code`, and Deno in `message`. In a browser, any failed request may have arrived. */
 function noReply(node: string, error: unknown): DistriKVError {
-  const { cause, message } = error as { cause?: { code?: string; syscall?: string; message?: string }; message?: string };
-  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? "") ||
-    /ECONNREFUSED|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? "");
+  const { cause, code, message } = error as FetchError;
   const why = [cause?.message, cause?.code, message].find(Boolean) ?? "";
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? "") || why.includes("client error (Connect)") ||
+    /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
   return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${why}`, { cause: error });
 }
 
@@ -86,10 +103,13 @@ export class Nodes {
   readonly timeoutMs: number;
   readonly ack: ClientOptions["ack"];
   readonly exactlyOnce: boolean;
+  readonly turns: Turns;
   readonly #options: ClientOptions;
   readonly #failures = new Map<string, Stopwatch>();
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
+  /** Of all requests that await their reply. They share the client's link. */
+  #uploadBytes = 0;
   #turn = Math.floor(Math.random() * 1024);
 
   constructor(options: ClientOptions) {
@@ -97,30 +117,33 @@ export class Nodes {
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
+    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS);
     if (typeof options.nodes !== "function") this.#next();
   }
 
   /**
-   * Sends the request to the next node. Without a whole reply in `waitMs + patienceMs`, it throws Unavailable if the
-   * request cannot have arrived, and otherwise UnknownOutcome.
+   * Sends the request to the next node. If that is silent for `patienceMs`, after a wait of `waitMs`, it throws Unavailable
+   * if the request cannot have arrived, and otherwise UnknownOutcome.
    */
   async exchange(request: HttpRequest, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const node = this.#next();
     const url = node + request.path + queryString(request.query ?? {});
     // A redirect would lose the token, and turn some requests into a GET.
-    const init: RequestInit = { method: request.method, headers: await this.#headers(request), body: (request.body ?? null) as BodyInit | null,
-      cache: "no-store", redirect: "manual" };
+    const init: RequestInit = { method: request.method, headers: await this.#headers(request, node),
+      body: (request.body ?? null) as BodyInit | null, cache: "no-store", redirect: "manual" };
     const silence = this.#silences.get(node) ?? new AbortController();
     if (waitMs > 0) this.#silences.set(node, silence);
-    const late = new AbortController();
-    const timer = setTimeout(() => { late.abort(new Error("timed out")); }, waitMs + patienceMs);
+    const late = new Silence(patienceMs, waitMs);
+    const bytes = request.body?.length ?? 0;
+    this.#uploadBytes += bytes;
+    if (bytes > 0 && waitMs === 0) void late.followUpload(() => this.#uploadBytes, (any) => this.#isAlive(node, any));
     const sent = new Stopwatch();
     try {
       return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any) => {
         const response = await (this.#options.fetch ?? fetch)(url, { ...init, signal: any });
-        const body = request.isStream && response.ok ? new ArrayBuffer(0) : await response.arrayBuffer();
+        const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
         this.#failures.delete(node);
-        return new Reply(response, new Uint8Array(body), sent);
+        return new Reply(response, body, sent);
       });
     } catch (error) {
       signal?.throwIfAborted();
@@ -131,8 +154,15 @@ export class Nodes {
       }
       throw noReply(node, error);
     } finally {
-      clearTimeout(timer);
+      late.stop();
+      this.#uploadBytes -= bytes;
     }
+  }
+
+  async #isAlive(node: string, signal: AbortSignal): Promise<boolean> {
+    const response = await (this.#options.fetch ?? fetch)(`${node}/healthz`, { cache: "no-store", redirect: "manual", signal });
+    await response.arrayBuffer();
+    return response.ok;
   }
 
   #next(): string {
@@ -146,7 +176,9 @@ export class Nodes {
     return node;
   }
 
-  #checked(url: string): string {
+  #checked(given: string): string {
+    const page = pageUrl();
+    const url = page && /^\.{0,2}\//.test(given) ? new URL(given, page.href).href : given;
     if (!/^https?:\/\/[^@?#,]+$/.test(url)) throw new TypeError(`a node must be a URL such as http://127.0.0.2:8080, not ${url}`);
     const { protocol, hostname, href } = new URL(url);
     if (this.#options.token !== undefined && protocol !== "https:" && hostname !== "localhost") {
@@ -155,10 +187,12 @@ export class Nodes {
     return href.replace(/\/$/, "");
   }
 
-  async #headers(request: HttpRequest): Promise<Headers> {
+  async #headers(request: HttpRequest, node: string): Promise<Headers> {
     const { token } = this.#options;
     const headers = new Headers();
     for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers.set(name, value);
+    // Shows a node behind a proxy that the page is not of another site, which would need a preflight for this header.
+    if (pageUrl()?.origin === new URL(node).origin) headers.set("X-Same-Origin", "1");
     if (token !== undefined) headers.set("Authorization", `Bearer ${typeof token === "function" ? await token() : token}`);
     return headers;
   }

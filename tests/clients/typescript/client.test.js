@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as kv from "distrikv";
 import { connect, eventually, take, urls } from "./cluster.js";
 
@@ -164,6 +165,69 @@ test("each operation of a batch keeps its own outcome through retries", async ()
   const fetch = inTurn(reply(done, failed(504, "unknown_outcome"), failed(503, "unavailable"), failed(429, "overloaded")), reply(full, full, full, done));
   const outcomes = await connect({ fetch }).execute([..."abcd"].map((key) => op.put(key, "v")));
   assert.deepEqual(outcomes.map(({ error }) => error?.code), [undefined, "unknown_outcome", "disk_full", undefined]);
+});
+
+test("a node that Deno or Bun cannot connect to has not received the write", async () => {
+  const deno = new TypeError("error sending request for url (http://a/): client error (Connect): tcp connect error: Connection refused");
+  const bun = Object.assign(new Error("Unable to connect"), { code: "ConnectionRefused" });
+  const fetch = inTurn(() => Promise.reject(deno), () => Promise.reject(bun));
+  assert.equal((await connect({ fetch, exactlyOnce: false }).increment("other-runtimes")).value, 1n);
+});
+
+test("calls share a limited number of connections", async () => {
+  let [open, most] = [0, 0];
+  const counted = (url, init) => ((most = Math.max(most, ++open)), fetch(url, init).finally(() => open--));
+  const limited = connect({ fetch: counted });
+  await Promise.all(Array.from({ length: 300 }, (_, number) => limited.put(`many/${number}`, "v")));
+  assert.deepEqual([most, await client.count("many/")], [64, 300]);
+  assert.throws(() => connect({ maxConnections: 0 }), /maxConnections must be a positive integer/);
+});
+
+test("a call waits for a connection as long as those ahead of it succeed", async (t) => {
+  const { now } = Date;
+  let sent = 0;
+  t.mock.method(Date, "now", () => now() + sent * 40_000);
+  const slow = connect({ maxConnections: 1, timeoutMs: 300_000, fetch: inTurn(...Array(12).fill((url, init) => (sent++, fetch(url, init))), refusal(503)) });
+  await Promise.all(Array.from({ length: 13 }, () => slow.increment("queued")));
+  assert.equal(await client.get("queued"), "13");
+});
+
+test("behind a call without an answer, others fail unsent, but waits and leases go on", async () => {
+  const controller = new AbortController();
+  const blocked = connect({ maxConnections: 1, fetch: inTurn(fetch, silence) });
+  const lease = await blocked.lease(600_000);
+  const stuck = assert.rejects(blocked.get("k", { signal: controller.signal }), { name: "AbortError" });
+  await assert.rejects(blocked.put("unsent", "v", { timeoutMs: 20 }), { name: "Unavailable", message: /not sent/ });
+  const aborted = assert.rejects(blocked.put("unsent", "v", { signal: controller.signal }), { name: "AbortError" });
+  assert.equal(await blocked.wait("unsent", undefined, { timeoutMs: 0 }), undefined);
+  await lease.revoke();
+  controller.abort();
+  await Promise.all([stuck, aborted]);
+  assert.equal(await blocked.get("unsent"), undefined);
+});
+
+test("a download goes on past the timeout while it progresses", async () => {
+  const bytes = [...Buffer.from(JSON.stringify({ results: [{ status: 200, value: "slow", etag: '"1-1"' }] }))];
+  const trickle = async (_, { signal }) => new Response(new ReadableStream({
+    async pull(stream) {
+      await sleep(10, undefined, { signal });
+      bytes.length > 0 ? stream.enqueue(Uint8Array.of(bytes.shift())) : stream.close();
+    },
+  }));
+  assert.equal(await connect({ fetch: trickle, timeoutMs: 400 }).get("k"), "slow");
+});
+
+test("an upload goes on past the timeout while its node is alive", async () => {
+  const value = "x".repeat(8 << 20);
+  let probes = 0;
+  const slowLink = async (url, { signal }) => {
+    if (url.endsWith("/healthz")) return probes++, new Response("ok");
+    await eventually(() => probes > 20 || signal.aborted);
+    signal.throwIfAborted();
+    return new Response(null, { status: 201, headers: { ETag: '"1-1"' } });
+  };
+  assert.equal((await connect({ fetch: slowLink, timeoutMs: 400 }).put("k", value)).created, true);
+  await assert.rejects(connect({ fetch: silence, timeoutMs: 50 }).put("k", value), kv.UnknownOutcome);
 });
 
 test("a signal ends every kind of call with its reason", async () => {

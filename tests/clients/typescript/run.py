@@ -22,6 +22,12 @@ from nodes import PATIENCE_S, ROOT, Cluster  # noqa: E402
 from system_test import RING, SystemTest  # noqa: E402
 
 MANUAL = Page(ROOT / "gateway/docs/typescript.md")
+COMMONJS = """
+import { Client } from "distrikv";
+declare const process: { argv: string[] };
+const client = new Client({ nodes: process.argv[2], timeoutMs: 60_000 });
+client.put("commonjs", "bytes").then(() => client.getEntry("commonjs")).then((entry) => new Blob([entry!.valueBytes]).text()).then(console.log);
+"""
 
 
 class Package(SystemTest):
@@ -65,6 +71,17 @@ class Package(SystemTest):
     def test_the_examples_of_the_manual_have_strict_types(self) -> None:
         (self.folder / "manual.ts").write_text("".join(MANUAL.blocks("js") + MANUAL.blocks("ts")))
         self.output("tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "nodenext", "manual.ts")
+
+    def test_commonjs_has_the_code_and_its_types(self) -> None:
+        (self.folder / "program.cts").write_text(COMMONJS)
+        self.output("tsc", "--strict", "--skipDefaultLibCheck", "--module", "node16", "program.cts")
+        # Node 22.12 and newer can require an ES module, but Jest cannot.
+        self.assertIn("/dist/cjs/", self.output("node", "--print", "require.resolve('distrikv')"))
+        self.assertEqual(self.output("node", "program.cjs", f"http://{self.shared.hosts['a']}:8080"), "bytes\n")
+
+    def test_the_folder_can_be_installed(self) -> None:
+        self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", "from-folder", "./sources")
+        self.assertEqual(self.output("node", "--print", "typeof require('./from-folder/node_modules/distrikv').Client"), "function\n")
 
     def test_the_client(self) -> None:
         self.addCleanup(self.print_logs, self.shared)
