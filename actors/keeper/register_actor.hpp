@@ -54,6 +54,11 @@ class RegisterActor final : public Actor {
   std::uint64_t rounds_begun() const { return rounds_begun_; }
 
  private:
+  /// One poll may be lost; a third without answers in a row is isolation.
+  static constexpr Duration kIsolatedAfter = 2500ms;
+  /// The request of a poll that asks for a node's release. Ordinary polls never count this far.
+  static constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
+
   void handle(ProposeChange& message, const Address& from, TimePoint now, Effects& out);
   void handle(ReadRegister& message, const Address& from, TimePoint now, Effects& out);
   void handle(Listen& message, const Address& from, TimePoint now, Effects& out);
@@ -79,16 +84,11 @@ class RegisterActor final : public Actor {
   }
   void tend_round(TimePoint now, Effects& out);
   void propose(TimePoint now, Effects& out);
-  bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }
-  std::vector<NodeId> unasked(const std::set<NodeId>& told) const;
-  std::vector<NodeId> of_unknown_release() const;
-  bool may_begin_anew() const;
-  Topology begun_anew(Effects& out) const;
   bool admit(Topology& next, const Topology& from, Effects& out) const;
   void finish_round(Effects& out);
   void give_up_round(TimePoint now, Effects& out);
 
-  // Learning.
+  // Learning: register_learning.cpp.
   void learn(const Balloted& chosen, Effects& out);
   void push(const Balloted& chosen, const Topology& before, Effects& out);
   TopologyPtr with_addresses() const;
@@ -104,7 +104,12 @@ class RegisterActor final : public Actor {
   bool reaches(NodeId keeper, TimePoint now) const;
   void watch_reach(TimePoint now, Effects& out);
 
-  // Lost folders (R28).
+  // Bootstrap and lost folders (R21, R28): register_rebuild.cpp.
+  bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }
+  std::vector<NodeId> unasked(const std::set<NodeId>& told) const;
+  std::vector<NodeId> of_unknown_release() const;
+  bool may_begin_anew() const;
+  Topology begun_anew(Effects& out) const;
   const Topology& remembered() const;
   bool needs_operator() const;
   std::vector<NodeId> lost_majority(TimePoint now) const;

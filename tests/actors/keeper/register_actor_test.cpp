@@ -1,6 +1,7 @@
 #include "actors/keeper/register_actor.hpp"
 
 #include "tests/actors/keeper/keeper_kit.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv::test {
 namespace {
@@ -130,6 +131,42 @@ TEST_F(Registrar, BeginsAnewOnceNobodyHasToldKeepersOfTheirSeatsForLong) {
   const Topology anew = proposed();
   EXPECT_GT(anew.version, 1000U);
   EXPECT_EQ(anew.keepers, (std::vector<Keeper>{{NodeId{1}, 101, 1}, {NodeId{2}, 102, 1}, {NodeId{3}, 103, 1}}));
+}
+
+/// Nodes 1 and 3 have come back empty, and an operator has agreed to a rebuild.
+class ConsentingRegistrar : public Registrar {
+ protected:
+  ConsentingRegistrar() {
+    learn(version(4, lost_keepers()));
+    all_promise();
+    EXPECT_FALSE(talk_.has_said<peer::RegisterAccept>());
+    talk_.tell(ChangeLayout{5, {rpc::ControlAction::rebuild_keepers, "", ""}}, kListener);
+    EXPECT_EQ(talk_.said<ControlReport>().code, Errc::ok);
+  }
+
+  static std::vector<Keeper> lost_keepers() { return {{NodeId{1}, 11, 1}, {NodeId{2}, 102, 1}, {NodeId{3}, 13, 1}}; }
+  void learn(const TopologyPtr& topology) {
+    talk_.tell(peer::RegisterChosen{ballot(topology->version, 1), encode(*topology)}, {NodeId{1}, Role::registrar, {}});
+  }
+  void all_promise() {
+    talk_.forget();
+    talk_.pass(1s);  // the previous round ends
+    const Ballot ballot = begun();
+    for (const std::uint32_t node : {1U, 2U, 3U}) promise(node, ballot);
+  }
+};
+
+TEST_F(ConsentingRegistrar, KeepsTheConsentWhileItLearnsWhatPrecededTheLoss) {
+  learn(version(5, lost_keepers()));
+  all_promise();
+  EXPECT_EQ(proposed().version, 6 + kRestartStep);
+}
+
+TEST_F(ConsentingRegistrar, NeedsNewConsentForALaterLoss) {
+  learn(version(5));
+  learn(version(6, lost_keepers()));
+  all_promise();
+  EXPECT_FALSE(talk_.has_said<peer::RegisterAccept>());
 }
 
 /// A node 4, too.
