@@ -46,18 +46,9 @@ TopologyPtr two_copy_topology(Random& random) {
 
 /// Few nodes and several shards, so that most batches span shards and most faults hit a primary.
 TopologyPtr sharded_topology(Random& random) {
-  const std::uint64_t id = random.next();
-  auto topology = simulated_nodes(id, random.between(std::uint64_t{3}, std::uint64_t{5}), 1, 3);
-  const std::uint64_t shards = random.between(std::uint64_t{2}, std::uint64_t{4});
-  for (std::uint32_t number = 1; number <= shards; ++number) {
-    std::vector<NodeId> members = shuffled_nodes(*topology, random);
-    const NodeId primary = members.back();
-    members.resize(1 + random.below(2));
-    topology->shards.push_back({ShardId{number}, "shard-" + std::to_string(number), 1, primary, members, {}});
-  }
+  auto topology = small_topology(random, 2, 4, [&](std::size_t) { return 1 + random.below(2); });
   if (random.chance(80'000)) topology->shards.back().store = StoreKind::memory;
   if (random.chance(250'000)) topology->min_in_sync = 2;
-  place_slots(*topology);
   return topology;
 }
 

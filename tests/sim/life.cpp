@@ -286,6 +286,21 @@ std::uint64_t accepted_version(const KeeperState& keeper) {
 
 // ---- topologies
 
+std::shared_ptr<Topology> small_topology(Random& random, std::uint64_t min_shards, std::uint64_t max_shards,
+                                         const std::function<std::size_t(std::size_t nodes)>& replicas) {
+  const std::uint64_t id = random.next();
+  auto topology = simulated_nodes(id, random.between(std::uint64_t{3}, std::uint64_t{5}), 1, 3);
+  const std::uint64_t shards = random.between(min_shards, max_shards);
+  for (std::uint32_t number = 1; number <= shards; ++number) {
+    std::vector<NodeId> members = shuffled_nodes(*topology, random);
+    const NodeId primary = members.back();
+    members.resize(replicas(members.size()));
+    topology->shards.push_back({ShardId{number}, "shard-" + std::to_string(number), 1, primary, members, {}});
+  }
+  place_slots(*topology);
+  return topology;
+}
+
 void place_slots(Topology& topology) {
   std::vector<PlacementShard> placement;
   for (const ShardInfo& shard : topology.shards) placement.push_back({shard.id, shard.name, shard.weight});

@@ -94,5 +94,8 @@ std::uint64_t accepted_version(const KeeperState& keeper);
 void place_slots(Topology& topology);
 /// The topology's nodes, in any order.
 std::vector<NodeId> shuffled_nodes(const Topology& topology, Random& random);
+/// Three to five nodes, and shards on random ones. `replicas` draws each shard's number from that of the nodes.
+std::shared_ptr<Topology> small_topology(Random& random, std::uint64_t min_shards, std::uint64_t max_shards,
+                                         const std::function<std::size_t(std::size_t nodes)>& replicas);
 
 }  // namespace dkv::sim

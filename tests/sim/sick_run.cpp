@@ -11,17 +11,8 @@ namespace {
 constexpr Duration kSickHealsWithin = 24s;
 
 TopologyPtr three_copy_topology(Random& random) {
-  const std::uint64_t id = random.next();
-  auto topology = simulated_nodes(id, random.between(std::uint64_t{3}, std::uint64_t{5}), 1, 3);
-  const std::uint64_t shards = random.between(std::uint64_t{1}, std::uint64_t{3});
-  for (std::uint32_t number = 1; number <= shards; ++number) {
-    std::vector<NodeId> members = shuffled_nodes(*topology, random);
-    const NodeId primary = members.back();
-    members.resize(members.size() > 3 && random.chance(200'000) ? 3 : 2);
-    topology->shards.push_back({ShardId{number}, "shard-" + std::to_string(number), 1, primary, members, {}});
-  }
-  place_slots(*topology);
-  return topology;
+  return small_topology(random, 1, 3,
+                        [&](std::size_t nodes) { return nodes > 3 && random.chance(200'000) ? 3U : 2U; });
 }
 
 class SickRun : public Life {
