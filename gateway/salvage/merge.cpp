@@ -78,7 +78,8 @@ Merged choose_end(const std::vector<CopyRemains>& copies, const std::vector<Othe
   return merged;
 }
 
-Result<Merged> fill_gaps(const std::vector<CopyRemains>& copies, Merged merged, const SalvageSink& sink) {
+Result<Merged> fill_gaps(const std::vector<CopyRemains>& copies, Merged merged, const SalvageSink& sink,
+                         SafetyRule same_position) {
   const CopyRemains& own = copies.front();
   const JoinedLog log(copies, merged.end);
   std::vector<LostRange>& missing = merged.lost_ranges;
@@ -87,7 +88,7 @@ Result<Merged> fill_gaps(const std::vector<CopyRemains>& copies, Merged merged, 
     if (covers(missing, key)) sink(key, record);
   };
   for (const CopyRemains& copy : copies) {
-    if (!log.continues(copy)) {
+    if (!log.continues(copy) && same_position) {
       if (&copy != &own) merged.unmatched.push_back(copy.folder);
     } else if (!missing.empty()) {
       if (auto read = copy.read_store(fill); !read) return read.error();
@@ -107,7 +108,7 @@ Result<Merged> fill_gaps(const std::vector<CopyRemains>& copies, Merged merged, 
 }  // namespace
 
 Result<Merged> merge_copies(const std::string& folder, const std::vector<OtherCopy>& others,
-                            const SalvageSink& sink) {
+                            const SalvageSink& sink, SafetyRule same_position) {
   const SalvageSink ignore = [](std::string_view, const Record&) {};
   auto own = CopyRemains::read(folder, others.empty() ? sink : ignore);
   if (!own) return own.error();
@@ -118,7 +119,7 @@ Result<Merged> merge_copies(const std::string& folder, const std::vector<OtherCo
     if (!copy) return copy.error();
     copies.push_back(std::move(*copy));
   }
-  return fill_gaps(copies, choose_end(copies, others), sink);
+  return fill_gaps(copies, choose_end(copies, others), sink, same_position);
 }
 
 }  // namespace dkv

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/safety_rule.hpp"
 #include "gateway/salvage/copy_remains.hpp"
 
 namespace dkv {
@@ -24,6 +25,6 @@ struct Merged {
 
 /// Gives `sink` the newest state of the copy in `folder`. `others` may be empty. Errors: io_error.
 Result<Merged> merge_copies(const std::string& folder, const std::vector<OtherCopy>& others,
-                            const SalvageSink& sink);
+                            const SalvageSink& sink, SafetyRule same_position = {});
 
 }  // namespace dkv
