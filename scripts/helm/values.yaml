@@ -13,8 +13,8 @@ image:
 replicas: 3
 # How many of them form the cluster at its first start. Never change it afterwards.
 initialNodes: 3
-# If true, nodes with empty volumes never form a new cluster. `auto` becomes true with the first `helm upgrade` that
-# finds a ready pod. With tools that only render the chart, such as Argo CD, set true once the cluster runs.
+# If true, nodes with empty volumes never form a new cluster. `auto` becomes true 24 hours after the install, or with
+# a `helm upgrade` that finds a ready pod. With tools that only render the chart, such as Argo CD, set true once the cluster runs.
 existingCluster: auto
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local

@@ -57,6 +57,13 @@ spec:
       containers:
         - name: distrikv
           {{- include "distrikv.container" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              if [ -n "$FORM_UNTIL" ] && [ "$(date +%s)" -gt "$FORM_UNTIL" ]; then export DISTRIKVD_EXISTING_CLUSTER=true; fi
+              exec distrikvd "$@"
+            - distrikvd
           args:
             - --data=/var/lib/distrikv/data
             - --node=$(POD_NAME)
@@ -83,6 +90,8 @@ spec:
               value: 0.0.0.0
             - name: DISTRIKVD_EXISTING_CLUSTER
               valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: existing-cluster}}
+            - name: FORM_UNTIL
+              valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: form-until, optional: true}}
             # A redirect would name a host that only pods know.
             - name: DISTRIKVD_FORWARD
               value: "true"

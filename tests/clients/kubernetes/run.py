@@ -11,6 +11,7 @@ import json
 import signal
 import ssl
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -45,8 +46,10 @@ class Chart(ShellTest):
 
     def test_the_defaults_allow_a_first_start_and_block_neither_drains_nor_backups(self):
         objects = self.render(EVERY_POD)
-        self.assertEqual(objects["ConfigMap"]["data"], {"existing-cluster": "false"})
-        self.assertEqual(self.render("--set existingCluster=true")["ConfigMap"]["data"], {"existing-cluster": "true"})
+        self.assertEqual(objects["ConfigMap"]["data"]["existing-cluster"], "false")
+        self.assertGreater(int(objects["ConfigMap"]["data"]["form-until"]), time.time())
+        for value in ("true", "false"):
+            self.assertEqual(self.render(f"--set existingCluster={value}")["ConfigMap"]["data"], {"existing-cluster": value, "form-until": ""})
         self.assertEqual(objects["PodDisruptionBudget"]["spec"]["unhealthyPodEvictionPolicy"], "AlwaysAllow")
         self.assertEqual(objects["CronJob"]["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"], 21600)
         self.assertEqual(objects["StatefulSet"]["spec"]["volumeClaimTemplates"][0]["kind"], "PersistentVolumeClaim")
@@ -132,6 +135,12 @@ class Operations(ReleaseTest):
         nodes.eventually(lambda: all(self.pods().get(pod.name, pod) is not pod and self.pods()[pod.name].sandbox.is_running() for pod in old),
                          "new pods run")
 
+    def assert_empty_volumes_wait(self):
+        old = self.pods()
+        self.shell(manual("Replace a volume")[0].replace("data-kv-1", "data-kv-{0,1,2}").replace("kv-1", "kv-{0,1,2}"))
+        self.wait_until_replaced(old.values())
+        nodes.eventually(lambda: "--existing-cluster forbids" in self.attempt("kubectl exec kv-0 -- distrikv status").stderr, "the nodes wait")
+
     def test_growing_and_shrinking_restart_no_pod_and_a_removed_name_can_return(self):
         self.install()
         first = self.pods()
@@ -199,9 +208,17 @@ class Operations(ReleaseTest):
         self.shell(manual("Grow the volumes")[1])
         self.assert_intact()
         self.assertEqual(self.pods(), old)
-        self.shell(manual("Replace a volume")[0].replace("data-kv-1", "data-kv-{0,1,2}").replace("kv-1", "kv-{0,1,2}"))
-        self.wait_until_replaced(old.values())
-        nodes.eventually(lambda: "--existing-cluster forbids" in self.attempt("kubectl exec kv-0 -- distrikv status").stderr, "the nodes wait")
+        self.assert_empty_volumes_wait()
+
+    def test_empty_volumes_form_no_cluster_a_day_after_a_plain_install(self):
+        prepare, install = manual("Install")
+        self.shell(prepare, install.splitlines()[0])
+        self.wait_until_well()
+        state = f"/api/v1/namespaces/{self.namespace}/configmaps/kv-state"
+        self.api.call("PATCH", state, {"data": {"form-until": "1"}})
+        self.assert_empty_volumes_wait()
+        self.shell("helm upgrade kv scripts/helm --reuse-values")
+        self.assertEqual(self.api.call("GET", state)["data"]["form-until"], "1")
 
     def test_late_dns_delays_the_first_start_and_a_restart_of_everything_at_new_addresses(self):
         def start_without_dns(command):
