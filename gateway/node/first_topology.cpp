@@ -1,5 +1,7 @@
 #include "gateway/node/first_topology.hpp"
 
+#include <algorithm>
+
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/initial_hosts.hpp"
@@ -121,8 +123,14 @@ Result<ReportedTopology> find_cluster(const TopologySources& sources, const Save
   return await_registered_host(sources, *found, saved.identity(found->topology->id));
 }
 
-Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
+Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources,
+                                    const SavedState& saved) {
+  const bool may_downgrade = saved.accepted && !saved.accepted->transactions;
   for (const auto& [node, host] : sources.options.new_hosts) {
+    // `node move` refuses such a name. Here the cluster may be down, and unable to enable transactions first.
+    if (may_downgrade && host.find('_') != std::string::npos)
+      sources.listen.warn("--new-hosts: releases before 0.2.0 cannot read the '_' in " + host +
+                          ", so no node can be downgraded to one");
     if (topology->find_node(node) == nullptr)
       sources.listen.warn("--new-hosts: " + unknown_node("the cluster", *topology, node).message);
   }
@@ -167,7 +175,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   if (!saved) return saved.error();
   const auto found = find_cluster(sources, *saved);
   if (!found) return found.error();
-  const auto moved = apply_new_hosts(found->topology, sources);
+  const auto moved = apply_new_hosts(found->topology, sources, *saved);
   if (!moved) return moved.error();
   FirstTopology first{*moved};
   const Topology& topology = *first.topology;
@@ -194,6 +202,14 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   const auto address = listen_address(topology, *self, sources.listen);
   if (!address) return address.error();
   if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
+  // A copy would join its original through any node that --new-hosts leaves out.
+  const auto is_left_out = [&](const NodeInfo& node) {
+    return !sources.options.new_hosts.contains(node.name);
+  };
+  if (!is_left_out(*self) && std::ranges::any_of(topology.nodes, is_left_out)) {
+    if (auto alone = check_no_twin(sources, *found->topology, *address, first.identity); !alone)
+      return alone.error();
+  }
   first.address = *address;
   return first;
 }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 
+#include "actors/safety_rule.hpp"
 #include "gateway/node/addresses.hpp"
 #include "gateway/node/options.hpp"
 #include "gateway/node/security.hpp"
@@ -20,6 +21,7 @@ struct TopologySources {
   /// By an earlier run of the node in this process. It replaces --topology and --join.
   ReportedTopology discovered{};
   ListenOptions listen{};
+  SafetyRule own_host{};  // R30
 };
 
 struct FirstTopology {

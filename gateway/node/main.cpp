@@ -19,6 +19,7 @@
 #include "gateway/node/one_node_store.hpp"
 #include "gateway/node/options.hpp"
 #include "gateway/node/own_host.hpp"
+#include "gateway/node/registered_host.hpp"
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/unreadable_page.hpp"
 #include "gateway/node/zone_announcer.hpp"
@@ -210,6 +211,7 @@ int run(DaemonOptions& options) {
         Node::start({*security, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
     if (node == nullptr)
       return fail(with_port_option(failure.error, options, *first->topology), exit_code(failure));
+    note_own_host(options, *first->topology);
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());
     const auto announcer =

@@ -9,6 +9,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/discovery.hpp"
 #include "gateway/node/initial_hosts.hpp"
+#include "gateway/node/small_file.hpp"
 #include "gateway/node/waiting_ports.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
@@ -27,6 +28,21 @@ constexpr std::chrono::milliseconds kTwinTimeout{500};
 std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
 bool is_any_address(const std::string& listen) { return listen == "0.0.0.0" || listen == "::"; }
+
+std::string host_file_of(const DaemonOptions& options) { return options.data + "/host"; }
+
+bool has_run_at(const DaemonOptions& options, const std::string& host) {
+  const auto text = read_small_file(host_file_of(options));
+  return text && *text == host + "\n";
+}
+
+/// Whether the folder has run on the machine at `registered`, and is now on another. Without --listen, the
+/// node could not open its ports there anyway. A name that does not resolve is no evidence.
+bool has_left_host(const DaemonOptions& options, const std::string& registered) {
+  return !options.listen.empty() && has_run_at(options, registered) &&
+         !resolve_host(registered, std::chrono::steady_clock::now() + kTwinTimeout).addresses.empty() &&
+         !leads_here(registered);
+}
 
 /// The host at which the options put this node. `registered` if they name no other.
 std::string configured_host(const DaemonOptions& options, const std::string& registered) {
@@ -56,7 +72,8 @@ bool can_listen_as_registered(const NodeInfo& self, const std::string& listen) {
   });
 }
 
-/// The host of a node that must wait. Empty if it may start.
+/// The host of a node that must wait: the registered one, if the options name no other. Empty if it may
+/// start.
 std::string displaced_to(const DaemonOptions& options, const Topology& topology) {
   const NodeInfo* self = topology.find_node(options.node);
   if (self == nullptr) return {};
@@ -65,7 +82,8 @@ std::string displaced_to(const DaemonOptions& options, const Topology& topology)
                           options.listen.empty() && !options.host.empty();
   const std::string registered = registered_host_of(*self);
   const std::string host = configured_host(options, registered);
-  return host == registered || falls_back || can_listen_as_registered(*self, options.listen) ? "" : host;
+  if (host == registered) return has_left_host(options, registered) ? host : "";
+  return falls_back || can_listen_as_registered(*self, options.listen) ? "" : host;
 }
 
 /// With HOST for each host that the options do not tell.
@@ -83,6 +101,21 @@ std::string new_hosts_advice(const DaemonOptions& options, const Topology& topol
   }
   advice.pop_back();
   return advice + " on every node";
+}
+
+std::string displacement_refusal(const DaemonOptions& options, const Topology& topology,
+                                 const std::string& host) {
+  const std::string registered = registered_host_of(*topology.find_node(options.node));
+  const bool is_known = host != registered;
+  return "node " + options.node + " is registered at " + registered +
+         (is_known ? ", but was started at " + host : ", which no longer leads to it") +
+         ". Its data folder may be a copy, so it does not serve. " +
+         new_hosts_advice(options, topology, host) +
+         (is_known ? "" : ". If the node is now behind NAT, delete " + host_file_of(options)) +
+         ". If only this node has moved, start it with --join, and run against the other nodes: distrikv "
+         "node "
+         "move " +
+         options.node + " --host " + (is_known ? host : "HOST");
 }
 
 /// Their topology has no other node, so that they connect to none.
@@ -116,17 +149,14 @@ Result<ReportedTopology> await_registered_host(const TopologySources& sources, R
   const auto moved = with_new_hosts(known.topology, options.new_hosts);
   if (!moved) return moved.error();
   const std::string host = displaced_to(options, **moved);
-  if (host.empty()) return known;
+  if (host.empty() || !sources.own_host) return known;
   const std::string registered = registered_host_of(*(*moved)->find_node(options.node));
-  const std::string refusal =
-      "node " + options.node + " is registered at " + registered + ", but was started at " + host +
-      ". Its data folder may be a copy, so it does not serve. " + new_hosts_advice(options, **moved, host) +
-      ". If only this node has moved, start it with --join, and run against the other nodes: distrikv node "
-      "move " +
-      options.node + " --host " + host;
+  const std::string refusal = displacement_refusal(options, **moved, host);
   if (options.listen.empty() && options.join.empty() && !options.initial)
     return Error{Errc::bad_request, refusal};
   for (std::unique_ptr<WaitingPorts> ports;; std::this_thread::sleep_for(kDisplacedPause)) {
+    // A host name may still have had its previous address.
+    if (host == registered && !has_left_host(options, registered)) return known;
     ReportedTopology told = ask_configured_nodes(sources, own);
     if (told.topology && told.topology->change != 0 && told.topology->version >= known.topology->version) {
       const NodeInfo* self = told.topology->find_node(options.node);
@@ -158,6 +188,12 @@ Result<void> check_no_twin(const TopologySources& sources, const Topology& topol
   return Error{Errc::in_use, "node " + self.name + " is already running at " + registered +
                                  ", so this data folder may be a copy. " +
                                  new_hosts_advice(sources.options, topology, registered)};
+}
+
+void note_own_host(const DaemonOptions& options, const Topology& topology) {
+  const std::string registered = registered_host_of(*topology.find_node(options.node));
+  if (!has_run_at(options, registered) && leads_here(registered))
+    (void)write_small_file(host_file_of(options), registered + "\n");
 }
 
 }  // namespace dkv

@@ -6,8 +6,9 @@
 
 namespace dkv {
 
-/// Returns `known`, unless the options put this node at another host than `known` and --new-hosts do. Then
-/// it waits until a node of --join or --initial-hosts reports the move, and returns that topology. Meanwhile
+/// Returns `known`, unless the options put this node at another host than `known` and --new-hosts do, or the
+/// folder has left its registered host. Then it waits until a node of --join or --initial-hosts reports the
+/// move, and returns that topology, or until that host leads here again. Meanwhile
 /// it contacts no other address, and its rpc port only says how to proceed. Errors: bad_request, also if it
 /// can neither listen nor ask anybody; in_use (an address).
 Result<ReportedTopology> await_registered_host(const TopologySources& sources, ReportedTopology known,
@@ -17,5 +18,9 @@ Result<ReportedTopology> await_registered_host(const TopologySources& sources, R
 /// Errors: in_use, if this node of this cluster already runs on another machine.
 Result<void> check_no_twin(const TopologySources& sources, const Topology& topology,
                            const std::string& address, const ClusterIdentity& own);
+
+/// Records in the data folder that the registered host leads to this machine, if it does. Behind NAT it never
+/// does. Requires the folder's lock. A failure only weakens the next start's check.
+void note_own_host(const DaemonOptions& options, const Topology& topology);
 
 }  // namespace dkv

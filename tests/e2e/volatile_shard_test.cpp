@@ -20,7 +20,7 @@ TEST_F(VolatileShard, SaysThatItIsOneAndLeavesNothingInTheDataFolder) {
     for (const auto& entry : std::filesystem::recursive_directory_iterator(cluster_.data(node))) {
       const std::string name = entry.path().filename();
       // Of the node, and what it remembers of the register.
-      const bool is_the_nodes = name == "lock" || name.starts_with("node.json") ||
+      const bool is_the_nodes = name == "lock" || name == "host" || name.starts_with("node.json") ||
                                 name.starts_with("founders") || name == "starts" || name == "clock";
       EXPECT_TRUE(is_the_nodes || name.starts_with("keeper")) << entry.path();
     }

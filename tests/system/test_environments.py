@@ -56,6 +56,27 @@ class Networks(SystemTest):
         report = cluster.cli("status", "--timeout", "1", through=["a"]).stdout
         self.assertRegex(report, "! b is unreachable .* Other nodes have just heard from it")
 
+    def test_a_folder_that_has_left_its_host_waits_although_its_options_are_the_same(self) -> None:
+        cluster = self.machines("a", "b", named=False)
+        cluster.options = ["--listen", "0.0.0.0"]
+        cluster.start("a", "b")
+        cluster.wait_healthy()
+
+        def start_b_on_another_machine() -> None:
+            cluster.stop("b")
+            system(f"ip -n b address del {cluster.hosts['b']}/24 dev eth0")
+            waits = cluster.log("b").count("no longer leads to it")
+            cluster.start("b")
+            eventually(lambda: cluster.log("b").count("no longer leads to it") > waits, "b waits")
+            self.assertEqual(cluster.log("b").count("ready:"), waits + 1)
+
+        start_b_on_another_machine()
+        system(f"ip -n b address add {cluster.hosts['b']}/24 dev eth0")
+        cluster.wait_healthy()
+        start_b_on_another_machine()
+        (cluster.data("b") / "host").unlink()  # as advised for a node behind NAT
+        eventually(lambda: cluster.log("b").count("ready:") == 3, "b starts")
+
     def test_nodes_with_only_ipv6_form_a_cluster_despite_listen_0_0_0_0(self) -> None:
         cluster = self.machines("a", "b", named=True)
         for node in "ab":

@@ -186,6 +186,14 @@ class StaleNodes(SystemTest):
         self.assertEqual(twin.returncode, 3)
         self.assertIn("is already running at", twin.stderr)
 
+    def test_a_copy_whose_new_hosts_leave_out_a_node_exits(self):
+        original = self.listed()
+        clone = self.copy_of(original)
+        clone.options = ["--new-hosts", f"node-{original.hosts['a'].replace('.', '-')}={clone.hosts['a']}"]
+        twin = subprocess.run(clone.command_line("a", None), capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        self.assertEqual(twin.returncode, 3, twin.stderr)
+        self.assertIn("is already running at", twin.stderr)
+
     def test_a_node_at_a_new_host_continues_once_its_move_is_registered(self):
         cluster = self.listed(secure=True)
         cluster.stop("c")
