@@ -2,12 +2,20 @@
 
 #include "actors/snapshot/chunk.hpp"
 #include "topology/era.hpp"
+#include "topology/lineage.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv {
 
 namespace {
 // Each attempt may fill the disk for a moment.
 constexpr Duration kSetAsideRetry = 10s;
+
+/// Whether `own` may be of a rebuilt register, and `primary` of the one that it replaced. That one wins on
+/// its return only if its epochs were raised meanwhile, and it still names this folder.
+bool may_be_overruled(Epoch own, Epoch primary) {
+  return own.value >= kRestartStep && is_raised(primary.value) && primary.value > own.value + kEpochsPerEra;
+}
 }  // namespace
 
 AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch) const {
@@ -19,6 +27,8 @@ AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch)
     return Verdict::discard;
   // The tail itself may have begun an era, which a register that has returned knows nothing of.
   if (state_.is_foreign || (range.after && !is_same_era(range.after->epoch, range.head.epoch)))
+    return Verdict::set_aside;
+  if (!range.after && may_be_overruled(range.head.epoch, epoch) && state_.options.rules.distrust_raised)
     return Verdict::set_aside;
   if (is_same_era(range.head.epoch, epoch)) {
     if (state_.topology->resilience || range.head.epoch == epoch) return Verdict::discard;

@@ -544,7 +544,9 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
     status.problem = "no heartbeat from the primary for more than a second; check that its node is running";
   }
   status.is_volatile = state_.is_volatile();
-  status.epoch = highest_epoch_;
+  // While no history is chosen, the copy's own epoch shows an operator which one it has.
+  const bool is_undecided = state_.topology && state_.shard().folders.empty() && !is_aligned();
+  status.epoch = is_undecided && log_.head() != Position{} ? log_.head().epoch : highest_epoch_;
   status.head = log_.head().seq;
   status.durable = log_.durable().seq;
   status.commit = log_.commit();

@@ -25,8 +25,9 @@ struct ReplicaRules {
   SafetyRule sessions_wait{};   // R20: nothing older than a reader's session has seen
   SafetyRule
       keep_committed{};  // R23: nothing that is known to be committed is given up for a primary that lacks it
-  SafetyRule set_aside{};    // R29: writes that the shard may have abandoned are kept in a file
-  SafetyRule owner_check{};  // M6: it answers for slots that are its shard's, by its topology and its log
+  SafetyRule set_aside{};        // R29: writes that the shard may have abandoned are kept in a file
+  SafetyRule distrust_raised{};  // R29: also those that a register with raised epochs may know nothing of
+  SafetyRule owner_check{};      // M6: it answers for slots that are its shard's, by its topology and its log
 };
 
 struct ReplicaOptions {

@@ -152,6 +152,8 @@ class FailoverCluster {
   const std::optional<ControlReport>& report() const { return report_; }
   /// From now on what was acknowledged may be lost, for an operator said so.
   void expect_losses(ShardId shard) { lossy_.insert(shard); }
+  /// The shard's next epoch may be lower, because its raised ones are on volumes that are away.
+  void forget_epochs(ShardId shard) { led_.erase(shard); }
 
   void set_cut(NodeId a, NodeId b, bool there, bool back, bool is_cut);
   /// To and from every other node.

@@ -3,6 +3,7 @@
 #include "tests/sim/scenario_steps.hpp"
 #include "tests/sim/volumes.hpp"
 #include "topology/lineage.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv::sim {
 
@@ -100,6 +101,34 @@ void late_volumes_keep_their_writes(FailoverCluster& cluster) {
   for (const NodeId node : {kA, kB}) expect_late_key_set_aside(cluster, node);
 }
 
+/// The old register wins, and still names C's folder. To its primary, C merely looks far behind.
+void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
+  constexpr const char* kRebuiltKey = "key-0";
+  leave_c_behind(cluster);
+  cluster.world().tell({kA, Role::router, {}}, {kA, Role::steward, {}},
+                       ChangeLayout{0, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion}});
+  cluster.run_for(4s);
+  if (!is_raised(cluster.newest_of(kShard).epoch.value)) cluster.violated("the epochs were not raised");
+  outgrow_the_log(cluster, kA);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  cluster.expect_losses(kShard);
+  cluster.forget_epochs(kShard);
+  expect_no_leader(cluster, "a stale copy leads");
+  rebuild_keepers(cluster.world(), kC);
+  bring_back_a(cluster);
+  wait_for_leader(cluster, kC);
+  cluster.put(kC, kRebuiltKey, "since the rebuild");
+  cluster.run_for(1s);
+  cluster.crash(kC);
+  volumes.mount_all();
+  wait_for_leader(cluster, kA, 10s);
+  cluster.world().start(kC);
+  cluster.run_until("C is in sync", 30s, [&] { return in_sync(cluster, kC); });
+  if (!keys_set_aside(cluster, kC, kShard).contains(kRebuiltKey))
+    cluster.violated("C has discarded an acknowledged write");
+}
+
 /// A crashes ever later after its start, and at first has a full disk.
 void forced_promotion_sets_the_tail_aside(FailoverCluster& cluster) {
   leave_c_behind(cluster);
@@ -165,6 +194,8 @@ const std::vector<Scenario>& volume_scenarios() {
       {"empty-volumes-form-no-cluster", empty_volumes_form_no_cluster, 3, StoreKind::lmdb, 3, 1},
       {"late-volumes-keep-their-writes", in_a_new_cluster<late_volumes_keep_their_writes>, 3, StoreKind::lmdb,
        3, 1},
+      {"raised-volumes-overrule-a-rebuild", in_a_new_cluster<raised_volumes_overrule_a_rebuild>, 3,
+       StoreKind::lmdb, 3, 1},
       {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
       {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
       {"overtaken-history-is-set-aside", in_a_new_cluster<overtaken_history_is_set_aside>, 3},
