@@ -1,11 +1,19 @@
 // What nodes and the CLI both say about the repair of a copy.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace dkv {
+
+/// In a steward's peer::CopyQuery::request: the primary is to be the only copy in sync (C4). It answers
+/// CopyPart::opening until it has passed a scrub. Releases before 0.3.0 ignore the flag.
+inline constexpr std::uint64_t kAsksForScrub = std::uint64_t{1} << 61;
+
+/// In NodeStatus::problems, before the path of a folder that only an operator deletes. The node is healthy.
+inline constexpr std::string_view kKeptFolder = "old files are kept in ";
 
 /// As MemberStatus::state: the replica will be rebuilt once its primary has passed a scrub.
 inline constexpr std::string_view kAwaitingRepair = "awaiting_repair";

@@ -20,6 +20,7 @@ struct RegisterRules {
   SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
   SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing
+  SafetyRule scrub_last{};      // C4: a copy is left alone only after it has passed a scrub
   SafetyRule raise_epochs{};    // B9: epochs have risen when the command that raises them is answered
 };
 

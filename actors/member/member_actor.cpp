@@ -9,6 +9,7 @@
 #include "actors/runtime/disk_faults.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
+#include "messages/repair.hpp"
 #include "messages/verify.hpp"
 
 namespace dkv {
@@ -268,8 +269,10 @@ bool MemberActor::handle(peer::CopyQuery& message, const Address& from, TimePoin
   }
   if (replica_) responder_.answer_as_replica({from, message}, *replica_, now, out);
   // R18: a primary that cannot serve must not keep another member from leading.
-  if (is_leading() && !term_.is_deposed() && !primary_->has_failed() && !term_.is_stuck(now))
-    responder_.answer_as_primary({from, message}, out);
+  if (is_leading() && !term_.is_deposed() && !primary_->has_failed() && !term_.is_stuck(now)) {
+    const bool is_scrubbing = (message.request & kAsksForScrub) != 0 && !sources_.may_stay_alone(now, out);
+    responder_.answer_as_primary({from, message}, is_scrubbing, out);
+  }
   return true;
 }
 
@@ -313,8 +316,8 @@ bool MemberActor::handle(StoreDamaged& message, const Address&, TimePoint, Effec
   return true;
 }
 
-bool MemberActor::handle(StoreScrubbed& message, const Address&, TimePoint, Effects&) {
-  sources_.on_scrubbed(message.token);
+bool MemberActor::handle(StoreScrubbed& message, const Address&, TimePoint now, Effects&) {
+  sources_.on_scrubbed(message.token, now);
   return true;
 }
 

@@ -1,12 +1,17 @@
 #include "actors/member/source_check.hpp"
 
 #include <algorithm>
+#include <bit>
 
 namespace dkv {
 
 namespace {
 // Longer than a lease, so that a report outlasts the grant that follows it.
 constexpr Duration kDamageReportLifetime = 2s;
+// An HTTP caller may take this long to repeat its request.
+constexpr Duration kRemovalScrubLifetime = 600s;
+// The scrub knows no other layout of LMDB's pages.
+constexpr bool kCanScrub = sizeof(void*) == 8 && std::endian::native == std::endian::little;
 }  // namespace
 
 void SourceCheck::on_report(NodeId node, const peer::DamageReport& report, TimePoint now) {
@@ -17,9 +22,26 @@ void SourceCheck::on_report(NodeId node, const peer::DamageReport& report, TimeP
   reporter.awaits_answer = true;
 }
 
-void SourceCheck::on_scrubbed(std::uint64_t token) { last_clean_ = std::max(last_clean_, token); }
+void SourceCheck::on_scrubbed(std::uint64_t token, TimePoint now) {
+  last_clean_ = std::max(last_clean_, token);
+  if (token == removal_scrub_) removal_scrub_expires_ = now + kRemovalScrubLifetime;
+}
+
+bool SourceCheck::may_stay_alone(TimePoint now, Effects& out) {
+  if (now >= removal_scrub_expires_) {
+    removal_scrub_ = last_begun_ + 1;
+    removal_scrub_expires_ = kNever;
+  }
+  if (last_clean_ >= removal_scrub_ || !kCanScrub) return true;
+  if (last_clean_ == last_begun_) {
+    view_.log(LogLevel::info, "scrubbing the store, so that another copy can be removed", out);
+    out.send({view_.self.node, Role::checkpoint, view_.self.shard}, ScrubStore{++last_begun_});
+  }
+  return false;
+}
 
 void SourceCheck::begin_term() {
+  removal_scrub_expires_ = {};
   for (auto& [node, reporter] : reporters_) reporter.needed_scrub = last_begun_ + 1;
 }
 

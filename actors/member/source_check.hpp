@@ -18,7 +18,9 @@ class SourceCheck {
   explicit SourceCheck(const ShardView& view) : view_(view) {}
 
   void on_report(NodeId node, const peer::DamageReport& report, TimePoint now);
-  void on_scrubbed(std::uint64_t token);
+  void on_scrubbed(std::uint64_t token, TimePoint now);
+  /// C4: whether a recent scrub allows the removal of the last other copy. Starts one if necessary.
+  bool may_stay_alone(TimePoint now, Effects& out);
   /// Call when a term begins. A scrub from before it says nothing about the data that it serves.
   void begin_term();
   /// Call at the end of each turn. `serves`: this member is primary in the view's epoch, and has a lease, or
@@ -40,6 +42,8 @@ class SourceCheck {
   std::map<NodeId, Reporter> reporters_;
   std::uint64_t last_begun_ = 0;  // scrubs run one at a time, so that new reports starve nobody
   std::uint64_t last_clean_ = 0;
+  std::uint64_t removal_scrub_ = 0;  // the token that may_stay_alone() needs
+  TimePoint removal_scrub_expires_{};
 };
 
 }  // namespace dkv

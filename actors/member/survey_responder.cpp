@@ -19,8 +19,8 @@ peer::CopyState SurveyResponder::answer_to(const Query& query, peer::CopyPart pa
   return {view_.self.shard, query.message.process, query.message.request, part, {}, {}};
 }
 
-void SurveyResponder::answer_as_primary(const Query& query, Effects& out) const {
-  out.send(query.from, answer_to(query, peer::CopyPart::leads));
+void SurveyResponder::answer_as_primary(const Query& query, bool is_scrubbing, Effects& out) const {
+  out.send(query.from, answer_to(query, is_scrubbing ? peer::CopyPart::opening : peer::CopyPart::leads));
 }
 
 /// D6: silence could keep an in-sync replica from leading for ever. To any other member this copy stays

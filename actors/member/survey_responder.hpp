@@ -20,7 +20,7 @@ class SurveyResponder {
 
   explicit SurveyResponder(const ShardView& view) : view_(view) {}
 
-  void answer_as_primary(const Query& query, Effects& out) const;
+  void answer_as_primary(const Query& query, bool is_scrubbing, Effects& out) const;
   /// For a copy whose log or store cannot be read.
   void answer_as_unreadable(const Query& query, Effects& out) const;
   /// Answers at once, or reads the log's epochs first, with a token above kSurveyToken.

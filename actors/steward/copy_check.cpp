@@ -1,5 +1,7 @@
 #include "actors/steward/copy_check.hpp"
 
+#include "messages/repair.hpp"
+
 namespace dkv {
 
 namespace {
@@ -29,13 +31,14 @@ void CopyCheck::ask(Effects& out) const {
   for (const NodeId node : unconfirmed_) out.send({node, Role::member, shard_.id}, query_);
 }
 
-void CopyCheck::take(NodeId node, const peer::CopyState& state) {
-  if (state.process != query_.process || state.request != query_.request) return;
+bool CopyCheck::take(NodeId node, const peer::CopyState& state) {
+  if (state.process != query_.process || state.request != query_.request) return false;
   // While the register names no folder, the members still have to find out who has everything (R22).
   const bool leads = state.part == peer::CopyPart::leads && !shard_.folders.empty();
   const bool follows = state.part == peer::CopyPart::follows && !state.epochs.empty() &&
                        state.epochs.back().epoch >= shard_.epoch;
   if (node == shard_.primary ? leads : follows) std::erase(unconfirmed_, node);
+  return (query_.request & kAsksForScrub) != 0 && state.part == peer::CopyPart::opening;
 }
 
 }  // namespace dkv

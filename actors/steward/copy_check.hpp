@@ -16,13 +16,14 @@ const ShardEdit* copy_removal(const Topology& topology, const TopologyChange& ch
 class CopyCheck {
  public:
   /// `remaining`: the shard without the copy. `request`: unique in this process, from peer::kStewardRequests
-  /// on.
+  /// on. It may have the flag kAsksForScrub.
   CopyCheck(ShardInfo remaining, std::uint64_t process, std::uint64_t request, TimePoint now);
 
   /// False once the shard has changed or the answers may be too old: start another check.
   bool is_valid_for(const ShardInfo& remaining, TimePoint now) const;
   void ask(Effects& out) const;
-  void take(NodeId node, const peer::CopyState& state);
+  /// True if the answer says that the primary is still scrubbing (C4).
+  bool take(NodeId node, const peer::CopyState& state);
   const std::vector<NodeId>& unconfirmed() const { return unconfirmed_; }
 
  private:

@@ -4,6 +4,7 @@
 
 #include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
+#include "messages/repair.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/user_plan.hpp"
 
@@ -29,6 +30,19 @@ std::string node_names(const Topology& topology, const std::vector<NodeId>& node
   std::string names;
   for (const NodeId node : nodes) names += (names.empty() ? "" : ", ") + topology.find_node(node)->name;
   return names;
+}
+
+/// What to do about the nodes that have not confirmed a format. Each sentence begins with ". ".
+std::string release_obstacles(const Topology& topology, std::vector<NodeId> unconfirmed,
+                              const std::set<NodeId>& too_old) {
+  std::vector<NodeId> older = unconfirmed;
+  std::erase_if(older, [&](NodeId node) { return !too_old.contains(node); });
+  std::erase_if(unconfirmed, [&](NodeId node) { return too_old.contains(node); });
+  std::string text = older.empty() ? "" : ". Upgrade " + node_names(topology, older);
+  if (!unconfirmed.empty())
+    text +=
+        ". There is no answer from " + node_names(topology, unconfirmed) + ": start, upgrade or remove them";
+  return text;
 }
 }  // namespace
 
@@ -65,9 +79,10 @@ void StewardActor::handle(RegisterRead& message, const Address&, TimePoint, Effe
   reads_done_ = message.token;
 }
 
-void StewardActor::handle(peer::CopyState& message, const Address& from, TimePoint, Effects&) {
+void StewardActor::handle(peer::CopyState& message, const Address& from, TimePoint now, Effects&) {
   for (Command& command : commands_) {
-    if (command.copies) command.copies->take(from.node, message);
+    if (command.copies && command.copies->take(from.node, message))
+      command.scrubs_until = now + kSurveyTimeout;
   }
 }
 
@@ -89,10 +104,16 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 }
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
-  if (message.process != process_ || (message.request & compat::kFormatQuestions) != 0) return;
-  upgraded_.insert(from.node);
+  if (message.process != process_) return;
+  const bool is_too_old = (message.request & compat::kFormatQuestions) != 0;
+  if (!is_too_old) upgraded_.insert(from.node);
   for (Command& command : commands_) {
-    if (command.survey.request == message.request) command.survey.answers[from.node] = message.keeper;
+    if (command.survey.request != (message.request & ~compat::kFormatQuestions)) continue;
+    if (is_too_old) {
+      command.survey.too_old.insert(from.node);
+    } else {
+      command.survey.answers[from.node] = message.keeper;
+    }
   }
 }
 
@@ -211,11 +232,18 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
   const ShardEdit* removal = copy_removal(*topology_, change);
   if (removal == nullptr || !rules_.confirm_copies) return {};
   if (!command.copies || !command.copies->is_valid_for(removal->next, now)) {
-    command.copies.emplace(removal->next, process_, peer::kStewardRequests + ++requests_, now);
+    const bool needs_scrub =
+        removal->next.in_sync.empty() && removal->next.store != StoreKind::memory && rules_.scrub_last;
+    command.copies.emplace(removal->next, process_,
+                           (peer::kStewardRequests + ++requests_) | (needs_scrub ? kAsksForScrub : 0), now);
     command.ask_at = now;
   }
   if (command.copies->unconfirmed().empty()) return {};
   if (may_ask(command, now)) command.copies->ask(out);
+  if (now < command.scrubs_until) {
+    return compat::in_progress("checking the remaining copy of shard " + removal->next.name + " on " +
+                               node_names(*topology_, {removal->next.primary}));
+  }
   return Error{
       Errc::unavailable,
       "the copy of shard " + removal->next.name + " on " + command.wanted.node +
@@ -261,9 +289,8 @@ Result<void> StewardActor::check_releases(const Command& command) const {
                              : format == compat::kAsksForTransactions ? "transactions can be enabled"
                              : format == compat::kAsksForResilience   ? "the resilience rules can be enabled"
                                                                       : "zones and min_in_sync can be set";
-    return Error{Errc::unavailable,
-                 what + " once every node runs a release that supports them; no answer from " +
-                     node_names(*topology_, unknown) + ". Start, upgrade or remove them"};
+    return Error{Errc::unavailable, what + " once every node runs a release that supports them" +
+                                        release_obstacles(*topology_, unknown, command.survey.too_old)};
   }
   if (topology_->transactions) return {};  // no older release can serve in this cluster
   if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};

@@ -35,6 +35,7 @@ class StewardActor final : public Actor {
     std::uint64_t request = 0;
     TimePoint began{};
     KeeperFolders answers{};
+    std::set<NodeId> too_old{};  // they have answered, but cannot read the format that was asked for
   };
   struct Command {
     Address asker;
@@ -45,7 +46,8 @@ class StewardActor final : public Actor {
     Survey survey{};
     CommandProgress progress{};
     std::optional<CopyCheck> copies{};
-    TimePoint ask_at{};  // earliest time to repeat a question
+    TimePoint scrubs_until{};  // the remaining copy counts as being scrubbed (C4)
+    TimePoint ask_at{};        // earliest time to repeat a question
     TimePoint wake_at = kNever;
     std::uint64_t change = 0;  // that the register is making; 0: none
   };

@@ -6,7 +6,7 @@ set(libraries dkv_client dkv_diagnosis dkv_http dkv_node dkv_salvage dkv_actors 
 add_library(dkv_cli_control OBJECT console.cpp global_options.cpp main.cpp parser.cpp seed_check.cpp usage.cpp
   cluster/layout_change.cpp cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp cluster/spread_primaries.cpp
   cluster/rebuild_keepers_command.cpp cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
-  cluster/comparison.cpp cluster/remaining_copy.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp
+  cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp
   cluster/check_command.cpp cluster/offline_report.cpp cluster/slow_command.cpp cluster/salvage_command.cpp
   access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp

@@ -1,5 +1,6 @@
 // Scripted runs in which an operator's command meets a fault. A and B hold the shard; the keepers follow.
 #include "actors/keeper/keeper_actor.hpp"
+#include "messages/repair.hpp"
 #include "messages/verify.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/life.hpp"
@@ -168,11 +169,23 @@ void damaged_copy_confirms_no_removal(FailoverCluster& cluster) {
   settle(cluster);
   cluster.crash(kB);
   cluster.run_until("the replica is dropped", 5s, [&] { return !in_sync(cluster, kB); });
+  // The copy passes the scrub of C4 before it is damaged.
+  cluster.world().tell({kA, Role::steward, {}}, {kA, Role::member, kShard},
+                       peer::CopyQuery{kShard, 0, peer::kStewardRequests | kAsksForScrub});
+  cluster.run_for(1s);
   cluster.damage(kA, kShard, {"cold", "cole"});
   cluster.get(kA, "cold");
   cluster.run_for(100ms);
   expect_outcome(cluster, kKeeper3, {rpc::ControlAction::remove_copy, "shard-1", "node-2", {}, 1},
                  Errc::unavailable);
+}
+
+void unnoticed_damage_stops_a_removal(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.damage(kA, kShard, {"cold", "cole"});
+  submit(cluster, kKeeper3, {rpc::ControlAction::remove_copy, "shard-1", "node-2", {}, 1});
+  cluster.run_for(6s);
+  if (cluster.newest_of(kShard).replicas.empty()) cluster.violated("the only sound copy was removed");
 }
 
 // ---- min_in_sync
@@ -255,6 +268,7 @@ const std::vector<Scenario>& command_scenarios() {
       {"raised-epochs-of-a-volatile-shard", raised_epochs_lose_nothing, 2, StoreKind::memory},
       {"primary-crashes-during-a-repair", primary_crashes_during_a_repair},
       {"damaged-copy-confirms-no-removal", damaged_copy_confirms_no_removal},
+      {"unnoticed-damage-stops-a-removal", unnoticed_damage_stops_a_removal},
       {"failed-command-has-no-effect", failed_command_has_no_effect, 2, StoreKind::lmdb, 1},
       {"writes-stop-without-enough-copies", writes_stop_without_enough_copies},
       {"lone-successor-only-reads", lone_successor_only_reads},

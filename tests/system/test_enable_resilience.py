@@ -60,6 +60,7 @@ class Upgrade(TransactionTest):
         for node in "ac":
             refused = self.nodes.cli("enable", "resilience", "--timeout=2", through=node)
             self.assertEqual(refused.returncode, 3, refused.stdout + refused.stderr)
+        self.assertIn(b"them. Upgrade c", self.nodes.http("a", "PUT", "/v1/enable/resilience").body)
         self.assertNotIn(ADVICE, self.nodes.cli("status").stdout)
         self.restart("a", programs=self.release(RELEASE))  # the refused commands have not raised the format
         self.restart("a", "c")

@@ -99,7 +99,7 @@ class EnableTransactions(SystemTest):
         restart_b(self.release("1bbb26c"))  # the refused requests have not raised the format
         refused = cluster.http("a", "PUT", "/v1/enable/transactions")
         self.assertEqual(refused.status, 503)
-        self.assertIn(b"no answer from b", refused.body)
+        self.assertIn(b"Upgrade b", refused.body)
         refused = cluster.cli("enable", "transactions", "--timeout=2")
         self.assertEqual(refused.returncode, 3, refused.stderr)
         restart_b(PROGRAMS)

@@ -88,7 +88,7 @@ class Zones(SystemTest):
         cluster.options = ["--zone", "west"]
         cluster.start("a")
         cluster.wait_ready("a", "b")
-        eventually(lambda: b"no answer from b" in cluster.http("a", "PUT", "/v1/min-in-sync?copies=2").body, "b is too old")
+        eventually(lambda: b"Upgrade b" in cluster.http("a", "PUT", "/v1/min-in-sync?copies=2").body, "b is too old")
         self.assertEqual(zones(cluster, "a"), {"a": "", "b": ""})
         cluster.stop("b")
         cluster.options = []

@@ -93,9 +93,7 @@ Result<void> Comparison::rebuild(const ShardFindings& findings, NodeId replica, 
 void Comparison::restart(const ShardInfo& shard) {
   findings_ = {shard.id, shard.name};
   findings_.copies.push_back({shard.primary, view_.name_of(shard.primary)});
-  for (const NodeId node : shard.replicas) {
-    if (node != options_.skipped_replica) findings_.copies.push_back({node, view_.name_of(node)});
-  }
+  for (const NodeId node : shard.replicas) findings_.copies.push_back({node, view_.name_of(node)});
   from_.emplace();
   lists_keys_ = false;
 }

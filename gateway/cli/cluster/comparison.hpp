@@ -57,7 +57,6 @@ class Comparison {
     std::uint64_t range_bytes = verify::kMaxRangeBytes;
     /// Called after each range, and may sleep.
     std::function<void(std::uint64_t keys, std::uint64_t bytes)> on_range;
-    NodeId skipped_replica{};
   };
 
   /// `client` must outlive it.

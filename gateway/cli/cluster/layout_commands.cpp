@@ -2,7 +2,6 @@
 // change_layout().
 
 #include "gateway/cli/cluster/layout_change.hpp"
-#include "gateway/cli/cluster/remaining_copy.hpp"
 #include "gateway/cli/commands.hpp"
 #include "messages/compat.hpp"
 #include "topology/min_in_sync.hpp"
@@ -224,7 +223,6 @@ class LayoutCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
-    if (const auto sound = check_remaining_copies(options, input_.request); !sound) return sound.error();
     return change_layout(options, input_.request);
   }
 

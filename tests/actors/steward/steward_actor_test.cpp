@@ -237,6 +237,30 @@ TEST_F(Steward, RemovesACopyOnlyAfterTheOthersAreConfirmed) {
   EXPECT_EQ(outcome(), Errc::ok);
 }
 
+TEST_F(Steward, ReportsProgressWhileTheOnlyRemainingCopyIsScrubbed) {
+  now_.shards[0].folders = {{kPrimaryNode, 3}};
+  learn();
+  want(ControlAction::remove_copy, "beta");
+  answer(2);
+  while (!talk_.has_said<ControlReport>() && talk_.has_said<peer::CopyQuery>()) {
+    copy_answers(peer::CopyPart::opening);
+    talk_.pass(200ms);
+  }
+  const auto report = talk_.said<ControlReport>();
+  EXPECT_EQ(compat::step_in_progress({report.code, report.text}),
+            "checking the remaining copy of shard city on alpha");
+  EXPECT_FALSE(talk_.has_said<ProposeChange>());
+}
+
+TEST_F(Steward, TellsAnOldNodeFromASilentOne) {
+  learn();
+  want(ControlAction::enable_resilience, "");
+  answer(1);  // alpha echoes the question
+  talk_.pass(1s);
+  const std::string text = talk_.said<ControlReport>().text;
+  EXPECT_NE(text.find("Upgrade alpha. There is no answer from beta:"), std::string::npos) << text;
+}
+
 TEST_F(Steward, FailsACommandThatWasReversedBetweenTwoRequests) {
   now_.layout = 6;
   now_.leaving = {kPrimaryNode};
