@@ -245,14 +245,18 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
   return checked(topology, std::move(change));
 }
 
-/// Of the other replicas that are to stay, by name, those that are not in sync.
-std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leaving) {
-  std::string names;
+/// What the removal waits for among the other replicas that are to stay. Empty if they are all in sync.
+std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leaving,
+                   const KeeperFolders& folders) {
+  std::string running;
+  std::string silent;
   for (const NodeId node : shard.replicas) {
-    if (node != leaving && !contains(shard.in_sync, node) && !contains(topology.leaving, node))
-      names += (names.empty() ? "" : " and ") + topology.find_node(node)->name;
+    if (node == leaving || contains(shard.in_sync, node) || contains(topology.leaving, node)) continue;
+    std::string& names = folders.contains(node) ? running : silent;
+    names += (names.empty() ? "" : " and ") + topology.find_node(node)->name;
   }
-  return names;
+  if (!silent.empty()) return " is waiting for its unreachable copy on " + silent;
+  return running.empty() ? "" : " is catching up on " + running;
 }
 
 /// A copy goes once all others of its shard are in sync: so there are never fewer than before.
@@ -266,14 +270,14 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
       if (!node) return no_room_for(topology, shard);
       return with_copy(topology, shard, *node);
     }
-    const std::string copying = behind(topology, shard, leaving.id);
+    const std::string copying = behind(topology, shard, leaving.id, folders);
     if (copying.empty() && shard.primary != leaving.id) {
       TopologyChange change = layout_of(topology);
       change.shards.push_back(without_copy(shard, leaving.id));
       return checked(topology, std::move(change));
     }
     awaits += (awaits.empty() ? "" : "; ") + std::string("shard ") + shard.name +
-              (copying.empty() ? " is waiting for a new primary" : " is catching up on " + copying);
+              (copying.empty() ? " is waiting for a new primary" : copying);
   }
   return Step{std::nullopt, std::move(awaits)};
 }

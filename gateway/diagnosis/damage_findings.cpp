@@ -142,6 +142,17 @@ std::vector<std::string> scrub_warnings(const ClusterView& view, std::uint64_t n
   return warnings;
 }
 
+std::vector<std::string> kept_folder_warnings(const ClusterView& view) {
+  std::vector<std::string> warnings;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status) continue;
+    for (const std::string& problem : answer.status->problems) {
+      if (problem.starts_with(kKeptFolder)) warnings.push_back("node " + answer.node->name + ": " + problem);
+    }
+  }
+  return warnings;
+}
+
 std::string format_age(std::uint64_t ms) {
   const std::uint64_t seconds = ms / 1000;
   if (seconds < 120) return std::to_string(seconds) + " s";

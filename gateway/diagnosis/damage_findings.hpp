@@ -19,6 +19,9 @@ std::vector<std::string> damage_problems(const ClusterView& view);
 /// The copies whose scrub is long overdue. `now_ms` is a Unix time.
 std::vector<std::string> scrub_warnings(const ClusterView& view, std::uint64_t now_ms);
 
+/// The folders with old files that only an operator deletes.
+std::vector<std::string> kept_folder_warnings(const ClusterView& view);
+
 /// "45 s", "12 min", "5 h" or "3 d".
 std::string format_age(std::uint64_t ms);
 

@@ -3,13 +3,15 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/histories.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
-#include "gateway/diagnosis/resilience_findings.hpp"
+#include "gateway/diagnosis/release_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
+#include "messages/repair.hpp"
 #include "messages/size_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
@@ -90,7 +92,9 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
         given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
     return;
   }
-  for (const std::string& problem : answer.status->problems) problems.push_back("node " + name + ": " + problem);
+  for (const std::string& problem : answer.status->problems) {
+    if (!problem.starts_with(kKeptFolder)) problems.push_back("node " + name + ": " + problem);
+  }
   if (answer.status->isolated) {
     problems.push_back(name +
                        " is isolated: it cannot reach a majority of the keepers, so it receives no topology "
@@ -108,23 +112,12 @@ void add_node_problems(const ClusterView& view, const Answer& answer, Findings& 
 }
 
 /// Requires a copy without damage, which damage_problems() reports.
-std::string problem_of(const ClusterView& view, const std::string& node, const MemberStatus& member) {
+std::string problem_of(const std::string& node, const MemberStatus& member) {
   if (member.ready && member.problem.empty()) return {};
   const std::string where = describe_copy(node, member) + ": ";
-  if (is_read_only(member)) {
-    if (member.is_volatile) return where + member.problem + ".";
-    const bool has_heir = std::ranges::any_of(member.replicas, [&](const ReplicaStatus& one) {
-      const NodeInfo* heir = view.topology->find_node(one.node);
-      const MemberStatus* copy = heir == nullptr ? nullptr : view.member(heir->id, member.shard);
-      return one.in_sync && (copy == nullptr || !is_damaged(*copy));
-    });
-    // A failover does not help if the full disk is a replica's.
-    if (!has_heir || member.problem.starts_with("the disk is full on replica"))
-      return where + member.problem + ". Free disk space or delete keys.";
-    return where + member.problem +
-           ". Free disk space, delete keys, or fail over to a replica with free space: distrikv failover " +
-           member.shard_name + ". Writes then resume once the full copy is out of sync or removed.";
-  }
+  // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
+  if (is_read_only(member))
+    return where + member.problem + (member.is_volatile ? "." : ". Free disk space or delete keys.");
   if (compat::lacks_copies(member)) {
     const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
                                        [](const ReplicaStatus& one) { return one.in_sync; });
@@ -165,7 +158,7 @@ void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const
     const MemberStatus* copy = node == nullptr ? nullptr : view.member(node->id, shard.id);
     // Of others all is said already.
     if (replica.in_sync || in_sync.empty() || !replica.heard || copy == nullptr || is_damaged(*copy) ||
-        !problem_of(view, replica.node, *copy).empty())
+        !problem_of(replica.node, *copy).empty())
       continue;
     problems.push_back(
         "shard " + shard.name + ": the replica on " + replica.node +
@@ -208,7 +201,7 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
     if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
     const bool is_whole =
         compat::state_of(*copy) != compat::State::copying && compat::state_of(*copy) != compat::State::failed;
-    if (is_whole && (copies.best == nullptr || copy->durable > copies.most->durable)) {
+    if (is_whole && (copies.best == nullptr || is_ahead(shard, *copy, *copies.most))) {
       copies.best = answer.node;
       copies.most = copy;
     }
@@ -273,6 +266,12 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
     return "until you promote a replica: all its replicas are empty. If no node with its data can be "
            "restored" +
            then;
+  if (const std::string histories = describe_histories(view, shard); !histories.empty() && !promote.empty()) {
+    return "until you promote a replica: its replicas have diverged (" + histories +
+           "). Choose the same history for every shard; the other's writes are set aside. To keep the one "
+           "with the highest epoch" +
+           then;
+  }
   return "until you promote a replica: its replicas have diverged or were replaced" +
          (copies.best == nullptr ? "" : ". To use the longest log, which may not be the latest, on " + copies.best->name) + then;
 }
@@ -414,7 +413,7 @@ Findings problems_of(const ClusterView& view) {
     if (!answer.status) continue;
     for (const MemberStatus& member : answer.status->members) {
       if (is_damaged(member)) continue;
-      if (auto problem = problem_of(view, answer.node->name, member); !problem.empty())
+      if (auto problem = problem_of(answer.node->name, member); !problem.empty())
         problems.push_back(std::move(problem));
     }
   }
@@ -535,11 +534,12 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   });
   Findings warnings = zone_warnings(view);
   for (std::string& warning : address_warnings(view)) warnings.push_back(std::move(warning));
+  for (std::string& warning : kept_folder_warnings(view)) warnings.push_back(std::move(warning));
   for (std::string& warning : scrub_warnings(view, now_ms)) warnings.push_back(std::move(warning));
   Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
   add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
-  add_resilience_findings(view, diagnosis);
+  add_release_findings(view, diagnosis);
   return diagnosis;
 }
 

@@ -1,7 +1,5 @@
 #include "gateway/diagnosis/transaction_findings.hpp"
 
-#include <algorithm>
-
 namespace dkv {
 
 namespace {
@@ -42,22 +40,6 @@ void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
     for (const LockedKeys& locked : counts_of(view, shard.id).transactions.locked)
       diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
   }
-  // The release that knows transactions is the first to report its disk.
-  const auto is_upgraded = [](const Answer& answer) { return answer.status && answer.status->disk; };
-  // An older node can still register itself with --join, like a released `distrikv node add`.
-  for (const Answer& answer : view.answers) {
-    if (view.topology->transactions && answer.status && !is_upgraded(answer))
-      diagnosis.problems.push_back("node " + answer.node->name +
-                                   " runs a release before 0.2.0, which cannot serve in a cluster with "
-                                   "transactions. Upgrade it, or run: distrikv node remove " +
-                                   answer.node->name);
-  }
-  if (view.topology->transactions || !diagnosis.problems.empty() ||
-      !std::ranges::all_of(view.answers, is_upgraded))
-    return;
-  diagnosis.notices.emplace_back(
-      "All nodes support transactions across shards, leases and waiting. Enabling them rules out a "
-      "downgrade. To enable them, run: distrikv enable transactions");
 }
 
 }  // namespace dkv

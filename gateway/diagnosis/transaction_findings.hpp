@@ -1,5 +1,5 @@
-// What the nodes report about transactions: their counts, keys that stay locked, and whether they are
-// enabled. Also the counts of leases, which are enabled with them.
+// What the nodes report about transactions: their counts, and keys that stay locked. Also the counts of
+// leases.
 #pragma once
 
 #include "gateway/diagnosis/diagnosis.hpp"
@@ -15,8 +15,7 @@ struct ShardCounts {
 /// are its primary's.
 ShardCounts counts_of(const ClusterView& view, ShardId shard);
 
-/// Adds a problem for keys that stay locked, and for a node that is too old for transactions. Call it last:
-/// it suggests enabling them only in a cluster without problems.
+/// Adds a problem for keys that stay locked.
 void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis);
 
 }  // namespace dkv

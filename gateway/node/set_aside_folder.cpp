@@ -6,6 +6,8 @@
 
 #include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/repairs.hpp"
+#include "messages/repair.hpp"
 
 namespace dkv {
 
@@ -21,13 +23,35 @@ std::set<std::filesystem::path> set_aside_files_in(const std::filesystem::path& 
   return files;
 }
 
+/// Those that Repairs will not delete. It deletes a marked one once its shard's new copy is in sync.
+std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& data,
+                                                const std::vector<std::string>& shards) {
+  std::set<std::filesystem::path> folders;
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(data, code), end; !code && entry != end;
+       entry.increment(code)) {
+    const std::string name = entry->path().filename().string();
+    for (const char* kind : {"damaged-", "replaced-", "salvaged-", "split-"}) {
+      if (name.starts_with(kind)) folders.insert(entry->path());
+    }
+  }
+  if (folders.empty()) return folders;
+  for (const std::string& shard : shards) {
+    for (const auto& folder : set_aside_folders(data.string(), shard, {"damaged-", "replaced-"})) {
+      if (std::filesystem::exists(folder / Repairs::kMarkerFile, code)) folders.erase(folder);
+    }
+  }
+  return folders;
+}
+
 }  // namespace
 
 void SetAsideFolder::collect() {
   const auto shards = data_.shard_names();
   if (!shards) return;
   std::error_code code;
-  const std::filesystem::path folder = std::filesystem::absolute(data_.path(), code) / "set-aside";
+  const std::filesystem::path data = std::filesystem::absolute(data_.path(), code);
+  const std::filesystem::path folder = data / "set-aside";
   std::set<std::filesystem::path> files = set_aside_files_in(folder);
   for (const std::string& shard : *shards) {
     for (const std::filesystem::path& file : set_aside_files_in(data_.shard_paths(shard).log)) {
@@ -48,6 +72,11 @@ void SetAsideFolder::collect() {
         "file once you have what you need. To read it, run on that node: distrikv export-set-aside " +
         file.string());
     if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
+  }
+  for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
+    found.push_back(
+        std::string(kKeptFolder) + kept.string() +
+        ". They may hold records that the cluster lacks. Delete the folder when you no longer need it");
   }
   const std::lock_guard lock(mutex_);
   problems_ = std::move(found);

@@ -1,5 +1,6 @@
 // The folder `set-aside`, with the writes that this node's shards have abandoned (R29). Replicas write those
 // files beside their logs. The node moves them here, where they outlast the replica, and never deletes them.
+// It also reports the folders of old copies that wait for an operator.
 #pragma once
 
 #include <functional>
@@ -19,7 +20,7 @@ class SetAsideFolder {
 
   /// Moves new files here, and updates problems(). Call it regularly, and before a shard's folder is removed.
   void collect();
-  /// For NodeStatus::problems: one for each file. Any thread.
+  /// For NodeStatus::problems: one for each file and kept folder. Any thread.
   std::vector<std::string> problems() const;
 
  private:

@@ -118,6 +118,9 @@ class Damage(LastCopyTest):
         self.assertEqual((lost["value"], lost["content_type"], lost["ttl_ms"] > 0), ("value-0500", "text/csv", True))
         self.assertEqual(deleted["key"], "key-0501")
         self.assertTrue((cluster.data("b") / "replaced-s1-1/damaged.kept").exists())
+        for node, folder in ("a", "salvaged-s1-1"), ("b", "replaced-s1-1"):
+            warning = f"Warning: node {node}: old files are kept in {cluster.data(node) / folder}."
+            eventually(lambda: warning in cluster.cli("status").stdout, warning)
 
     def test_a_primary_that_cannot_scrub_still_sends_a_snapshot(self) -> None:
         cluster = self.cluster({"s1": ["a", "b"]}, ["a"], start=False)
@@ -148,9 +151,12 @@ class Damage(LastCopyTest):
         cluster.kill(*"ab")
         damage(cluster, "a", 500)
         self.restart(cluster)
-        # The damage that the command finds also makes a hand over, which may be faster.
-        self.assertRegex(cluster.cli("shard", "remove-copy", "s1", "b").stderr, "was not removed|b is the primary")
+        self.assertGreaterEqual(cluster.http("a", "DELETE", "/v1/copies/s1/b").status, 400)
+        eventually(lambda: "the rebuilt copy is in sync" in cluster.log("a"), "a is repaired")
         cluster.wait_healthy()
+        self.assertNotIn("old files are kept", cluster.cli("status").stdout)
+        self.succeeds(cluster.cli("shard", "remove-copy", "s1", "a"))
+        self.assertIn("so that another copy can be removed", cluster.log("b"))
         self.assertEqual(self.exported(cluster), records)
 
 

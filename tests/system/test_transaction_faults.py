@@ -118,11 +118,11 @@ class Upgrade(TransactionTest):
             self.nodes.stop(node)
             self.nodes.start(node)
             self.nodes.wait_healthy()
-        [command] = re.findall(r"run: (distrikv enable trans.*)", self.succeeds(self.nodes.cli("status")))
+        [command] = re.findall(r"run: (distrikv enable.*)", self.succeeds(self.nodes.cli("status")))
         x, y, _ = self.keys("k")
         self.expect(200, put("{t}1", "1"), put("{t}2", "1"))
         refused = self.send(put(x, "1"), put(y, "1"))
-        self.assertEqual((refused.status, command in refused.body.decode()), (400, True), refused.body)
+        self.assertEqual((refused.status, b"distrikv enable" in refused.body), (400, True), refused.body)
 
         self.succeeds(self.nodes.cli(*command.split()[1:]))
         eventually(lambda: self.send(put(x, "1"), put(y, "1"), check("{t}1", if_value="1")).status == 200, "transactions work")

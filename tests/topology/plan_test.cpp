@@ -109,6 +109,10 @@ TEST_F(Plan, ANodeGoesOnceOthersHaveAllThatItHad) {
   EXPECT_EQ(*carry_out(remove), 1);
   EXPECT_EQ(now_.shards[0].replicas, (std::vector{kReplicaNode, pune}));
   EXPECT_EQ(awaits_, "shard city is catching up on beta and pune");
+  folders_.erase(pune);
+  EXPECT_EQ(*carry_out(remove), 0);
+  EXPECT_EQ(awaits_, "shard city is waiting for its unreachable copy on pune");
+  folders_[pune] = 13;
   now_.shards[0].in_sync = {kReplicaNode, pune};
   EXPECT_EQ(*carry_out(remove), 0);
   EXPECT_EQ(awaits_, "shard city is waiting for a new primary");

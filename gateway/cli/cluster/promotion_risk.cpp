@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/diagnosis/histories.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 
@@ -47,6 +48,7 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
   const MemberStatus* newest = nullptr;
   std::string newest_node;
   std::vector<std::string> silent;
+  std::vector<std::string> diverged;
   for (const Answer& answer : view.answers) {
     if (answer.node->id == node.id || !is_member(shard, answer.node->id)) continue;
     const MemberStatus* other = view.member(answer.node->id, shard.id);
@@ -56,7 +58,9 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
     }
     words += "The replica on " + answer.node->name + " " + reach_of(*other) + ".\n";
     if (is_damaged(*other)) continue;
-    if (newest == nullptr || other->durable > newest->durable) {
+    if (end_in_different_epochs(shard, copy, *other)) {
+      diverged.push_back(answer.node->name);
+    } else if (newest == nullptr || other->durable > newest->durable) {
       newest = other;
       newest_node = answer.node->name;
     }
@@ -64,6 +68,11 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
   if (newest != nullptr && newest->durable > copy.durable) {
     words += "At least " + std::to_string(newest->durable.value - copy.durable.value) +
              " events would be lost; promoting " + newest_node + " would lose fewer.\n";
+  }
+  if (!diverged.empty()) {
+    words += list(diverged) +
+             " may have another history, whose writes will be set aside. Choose the same history for every "
+             "shard.\n";
   }
   if (!silent.empty()) {
     words +=

@@ -69,6 +69,7 @@ class Cluster:
         self.version, self.epoch = 5, 5
         self.primary, self.in_sync = "alpha", ["beta"]
         self.durable = {"alpha": 90, "beta": 90, "gamma": 70}
+        self.last_epoch = {}  # node: the epoch that its copy reports, if not the shard's
         self.down = set()
         self.isolated = set()
         self.silent_keepers = set()
@@ -155,7 +156,7 @@ class Cluster:
         seq = self.durable[name]
         said = self.said.get(name, (True, "serving" if leads else "following", ""))
         head = seq + self.unwritten.get(name, 0)
-        member = [1, "city", leads, *said, self.epoch, head, seq, seq, seq, 0, 0, 0, 0, False, leads,
+        member = [1, "city", leads, *said, self.last_epoch.get(name, self.epoch), head, seq, seq, seq, 0, 0, 0, 0, False, leads,
                   800 if leads else 0, replicas]
         members = [member]
         if self.town and name == "gamma":

@@ -59,7 +59,6 @@ class DamageStatusTest(ScriptedTest):
 
     def test_a_full_primary_is_not_told_to_fail_over_to_a_damaged_replica(self):
         self.cluster.said = {"alpha": (False, "read_only", "the disk is full")}
-        self.status(3, "distrikv failover city")
         self.cluster.damage = {"beta": DAMAGE}
         self.status(3, "Free disk space or delete keys", without=("failover",))
 

@@ -85,10 +85,21 @@ class OperatorTest(ScriptedTest):
         self.cluster.in_sync = []
         self.expect(self.distrikv("status"), 0, "no replica is in sync")
 
+    def test_diverged_histories_are_ranked_by_epoch_and_not_by_length(self):
+        self.cluster.in_sync, self.cluster.registered, self.cluster.leaderless = [], [], True
+        self.cluster.said = {name: (False, "contradicted", "another copy has writes that this one lacks") for name in NAMES}
+        self.cluster.last_epoch = {"alpha": 2, "beta": 2, "gamma": 4}
+        self.expect(self.distrikv("status"), 3, "alpha and beta end at event 90 of epoch 2; gamma ends at event 70 of epoch 4",
+                    "same history for every shard", "distrikv promote city --to gamma --force")
+        finished = self.distrikv("promote", "city", "--to", "gamma")
+        self.expect(finished, 2, "on alpha ends at event 90 (epoch 2)", "alpha and beta may have another history")
+        self.assertNotIn("would lose fewer", finished.stderr.decode())
+
     def test_status_names_a_full_disk(self):
         self.cluster.said = {"alpha": (False, "read_only", "the disk is full")}
         finished = self.distrikv("status")
-        self.expect(finished, 3, "alpha, primary of shard city: the disk is full", "distrikv failover city")
+        self.expect(finished, 3, "alpha, primary of shard city: the disk is full", "Free disk space or delete keys")
+        self.assertNotIn("distrikv failover", finished.stdout.decode())
         self.assertNotIn("All is well", finished.stdout.decode())
         self.assertNotIn("is unavailable", finished.stdout.decode())
 
