@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "actors/execution/working_set.hpp"
 
@@ -15,5 +16,8 @@ OperationResult run_on_lease(const Operation& operation, WorkingSet& records);
 /// batch checks the lease.
 std::optional<OperationResult> refuse_attachment(const Operation& operation, bool is_part,
                                                  WorkingSet& records);
+
+/// For the status, with what to do. Empty unless leases have nearly used up their memory.
+std::string lease_memory_problem(const PrimaryState& state);
 
 }  // namespace dkv

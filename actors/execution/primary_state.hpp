@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -26,7 +27,16 @@ struct PrimaryState {
   SafetyRule owner_check{};    // M6
   SafetyRule enough_copies{};  // R25
   KeyLeaseRules lease_rules{};
-  std::size_t max_lease_bytes = SIZE_MAX;  // of copy.leases()
+  std::size_t max_lease_bytes = SIZE_MAX;    // of copy.leases()
+  std::set<LeaseId> unlogged_revocations{};  // only without KeyLeaseRules::revocation_logged
+
+  std::size_t lease_memory_limit() const { return copy.share().waiting.cap(max_lease_bytes); }
+
+  /// Whether the lease may be renewed, and get keys. Only the shard of its slot can tell.
+  bool is_live(const LeaseId& id) const {
+    const LeaseIndex::Lease* lease = copy.leases().find(id);
+    return lease != nullptr && !lease->value.is_revoked && !unlogged_revocations.contains(id);
+  }
 
   bool owns(std::string_view key) const { return !owner_check || topology->owns(self.shard, key); }
 

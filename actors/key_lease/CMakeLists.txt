@@ -1,4 +1,4 @@
 dkv_library(dkv_key_lease
-  SOURCES key_leases.cpp lease_grace.cpp
+  SOURCES key_leases.cpp lease_grace.cpp lease_queries.cpp
   LINKS dkv_execution dkv_transaction
   USES dkv_runtime)

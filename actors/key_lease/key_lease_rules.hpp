@@ -1,4 +1,4 @@
-// The safety rules of leases, L1 to L6 (README.md), clause by clause. Mutation tests can disable each.
+// The safety rules of leases, L1 to L7 (README.md), clause by clause. Mutation tests can disable each.
 #pragma once
 
 #include "actors/safety_rule.hpp"
@@ -19,9 +19,14 @@ struct KeyLeaseRules {
   SafetyRule failover_follows{};      // L4: a new primary follows the leases of its markers
   SafetyRule migration_follows{};     // L4: so does a slot's new owner
   SafetyRule put_checks_lease{};      // L5: a put checks its lease when it runs
-  SafetyRule epoch_grace{};           // L6: no lease expires for 3 s after an epoch begins
+  SafetyRule epoch_grace{};           // L6: no lease expires for 3 s after a primary begins
+  SafetyRule arrival_grace{};         // L6: nor for 3 s after its slot has arrived
+  SafetyRule grace_per_slot{};        // L6: which spares no lease of another slot
   SafetyRule outage_grace{};          // L6: nor during an outage, or for 3 s after a long one
   SafetyRule ttl_continues{};         // L6: a new epoch does not restart the TTL
+  SafetyRule revocation_logged{};     // L7: an admin's revocation is part of the lease's record
+  SafetyRule revocation_waits{};      // L7: it is answered once it is committed
+  SafetyRule revoked_lease_stays{};   // L7: the record stays until its TTL ends
 };
 
 }  // namespace dkv

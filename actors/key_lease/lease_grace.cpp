@@ -1,5 +1,7 @@
 #include "actors/key_lease/lease_grace.hpp"
 
+#include <algorithm>
+
 namespace dkv {
 
 namespace {
@@ -16,19 +18,40 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
   may_expire_ = false;
   if (state_.copy.leases().leases() == 0) {
     accepted_at_ = kNever;
-    if (!state_.copy.leases().error()) epoch_ = state_.epoch;
+    arrivals_.clear();
+    if (!state_.copy.leases().error() && topology_ != state_.topology) topology_ = state_.topology;
     return;
   }
   if (accepted_at_ == kNever) accepted_at_ = now;
   if (!accepts_renewals && rules.outage_grace) return;
-  if (std::exchange(epoch_, state_.epoch) != state_.epoch) {
-    epoch_began_at_ = accepted_at_ = now;
+  if (!topology_) {
+    topology_ = state_.topology;
+    began_at_ = accepted_at_ = now;
     if (rules.epoch_grace) expires_from_ = now + kLeaseGracePeriod;
   }
+  note_arrivals(now);
   if (now - std::exchange(accepted_at_, now) > kLongLeaseOutage && rules.outage_grace)
     expires_from_ = now + kLeaseGracePeriod;
   may_expire_ = now >= expires_from_;
   if (may_expire_ && std::exchange(has_deferred_, false)) state_.copy.expiries().rewind();
+}
+
+/// Slots may arrive for a long time, and each time in a new epoch. That disturbs no other lease's holder.
+void LeaseGrace::note_arrivals(TimePoint now) {
+  if (topology_ != state_.topology) {
+    TopologyPtr before = std::exchange(topology_, state_.topology);
+    if (before->slots != topology_->slots && state_.lease_rules.arrival_grace)
+      arrivals_.push_back({std::move(before), now + kLeaseGracePeriod});
+  }
+  if (arrivals_.empty() || now < arrivals_.front().until) return;
+  arrivals_.pop_front();
+  if (std::exchange(has_deferred_arrival_, false)) has_deferred_ = true;
+}
+
+bool LeaseGrace::has_just_arrived(SlotId slot) const {
+  return std::ranges::any_of(arrivals_, [&](const Arrival& arrival) {
+    return arrival.before->slots[slot.value] != state_.self.shard || !state_.lease_rules.grace_per_slot;
+  });
 }
 
 TimePoint LeaseGrace::wake_at() const {
@@ -38,11 +61,13 @@ TimePoint LeaseGrace::wake_at() const {
 bool LeaseGrace::defers_expiry(std::string_view key) {
   const auto lease = lease_in(key);
   if (!lease) return false;
-  const bool has_restarted = !state_.lease_rules.ttl_continues &&
-                             ticked_at_ < epoch_began_at_ + std::chrono::milliseconds(lease->ttl_ms);
-  if (may_expire_ && !has_restarted) return false;
-  has_deferred_ = true;
-  return true;
+  const bool has_restarted =
+      !state_.lease_rules.ttl_continues && ticked_at_ < began_at_ + std::chrono::milliseconds(lease->ttl_ms);
+  const LeaseIndex::Lease* record = state_.copy.leases().find(*lease);
+  if (record != nullptr && record->value.is_revoked) return false;  // more time is of no use to its holder
+  if (!may_expire_ || has_restarted) return has_deferred_ = true;
+  if (has_just_arrived(lease->slot)) return has_deferred_arrival_ = true;
+  return false;
 }
 
 }  // namespace dkv

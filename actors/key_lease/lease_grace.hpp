@@ -2,6 +2,7 @@
 // gets time to do so.
 #pragma once
 
+#include <deque>
 #include <string_view>
 
 #include "actors/execution/primary_state.hpp"
@@ -21,14 +22,25 @@ class LeaseGrace {
   bool defers_expiry(std::string_view key);
 
  private:
+  /// Leases of the slots that this shard did not own in `before` are spared until then.
+  struct Arrival {
+    TopologyPtr before;
+    TimePoint until;
+  };
+
+  void note_arrivals(TimePoint now);
+  bool has_just_arrived(SlotId slot) const;
+
   PrimaryState& state_;
-  Epoch epoch_;                     // the last one that has had its grace
-  TimePoint epoch_began_at_{};      // when it first accepted renewals
+  TopologyPtr topology_;          // whose slots have had their grace; null until the primary has had its own
+  std::deque<Arrival> arrivals_;  // the oldest first
+  TimePoint began_at_{};          // when the primary first accepted renewals
   TimePoint accepted_at_ = kNever;  // when it last did; kNever without leases
   TimePoint ticked_at_{};
   TimePoint expires_from_{};
   bool may_expire_ = false;
   bool has_deferred_ = false;
+  bool has_deferred_arrival_ = false;
 };
 
 }  // namespace dkv

@@ -29,9 +29,8 @@ TimePoint repeat_time(TimePoint arrival, const rpc::Wait& wait) {
 /// Only the shard of the lease can tell. Elsewhere the put learns it when its turn comes.
 bool has_ended_lease(const PrimaryState& state, const Operation& put) {
   if (!put.attaches() || !state.lease_rules.put_checks_lease) return false;
-  const LeaseIndex& index = state.copy.leases();
-  return state.topology->slots[put.lease().slot.value] == state.self.shard && !index.error() &&
-         index.find(put.lease()) == nullptr;
+  return state.topology->slots[put.lease().slot.value] == state.self.shard && !state.copy.leases().error() &&
+         !state.is_live(put.lease());
 }
 }  // namespace
 
@@ -49,6 +48,7 @@ class QueuePosition : public std::enable_shared_from_this<QueuePosition> {
   const OnceId id;
   const TimePoint since;
   const std::uint64_t number;  // breaks ties, and is the subject of its WaitFor
+  LeaseId lease{};
   TimePoint kept_until{};
   bool has_left = false;
 
@@ -120,6 +120,7 @@ KeyWaits::PositionPtr KeyWaits::join(const ClientCall& call) {
   }
   const std::chrono::milliseconds waited(rules_.counts_waited ? call.request.wait->waited_ms : 0);
   auto position = std::make_shared<QueuePosition>(*this, put.key, id, call.waits_since - waited);
+  if (put.attaches()) position->lease = put.lease();
   by_age_.emplace(std::tuple(std::string_view(position->key), position->since, position->number),
                   position.get());
   by_id_.emplace(std::tuple(std::string_view(position->key), id.client_id, id.number), position.get());
@@ -143,6 +144,13 @@ void KeyWaits::leave(QueuePosition& position) {
 QueuePosition* KeyWaits::first_of(std::string_view key) const {
   const auto first = by_age_.lower_bound({key, TimePoint::min(), 0});
   return first != by_age_.end() && first->second->key == key ? first->second : nullptr;
+}
+
+std::vector<std::pair<std::string_view, LeaseId>> KeyWaits::waiting_puts() const {
+  std::vector<std::pair<std::string_view, LeaseId>> puts;
+  puts.reserve(by_age_.size());
+  for (const auto& [age, position] : by_age_) puts.emplace_back(position->key, position->lease);
+  return puts;
 }
 
 // ---- waking

@@ -42,6 +42,9 @@ class KeyWaits {
   /// Requires a valid wait, and that the call's pages are loaded. `is_locked`: by a transaction.
   Decision decide(ClientCall& call, bool is_locked, TimePoint now);
 
+  /// The key and the lease of each waiting put. The views are valid until a put leaves its queue.
+  std::vector<std::pair<std::string_view, LeaseId>> waiting_puts() const;
+
   /// W2: call it for every event that is appended.
   void on_event(const Event& event) {
     if (admission_.count(WaitReason::change) != 0) wake_for(event);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/execution/lease_operations.hpp"
+#include "actors/key_lease/lease_queries.hpp"
 #include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
@@ -172,6 +174,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     admission_.resume(now, out);
   }
   state_.copy.measures().waiting_requests.set(admission_.count(WaitReason::change));
+  state_.copy.measures().max_lease_bytes.set(state_.lease_memory_limit());
   if (is_serving() && state_.shard->store == StoreKind::memory)
     state_.copy.note_replica_room(replicas_.least_room_in_sync());
   if (is_serving()) write_in_background(now, out);
@@ -328,6 +331,8 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
       return std::nullopt;
     }
   }
+  if (request.maintenance && request.maintenance->service == rpc::Service::leases)
+    return reply_later(call, answer_lease_query(request, now, out));
   if (request.maintenance) return reply_later(call, verify_range(state_, request, call.disk));
   if (transactions_.locks().empty()) {
     const Seq before = state_.head.seq;
@@ -429,6 +434,11 @@ void PrimaryActor::handle(peer::KeyLeaseNews& message, const Address&, TimePoint
 bool PrimaryActor::accepts_renewals(TimePoint now) const {
   return now < lease_until_ && moves(now) && !handing_over_ && !migration_source_.is_holding() &&
          !state_.lacks_copies() && !is_overloaded() && !commits_.backpressure();
+}
+
+Response PrimaryActor::answer_lease_query(const rpc::Request& request, TimePoint now, Effects& out) {
+  const auto waiting = waits_.waiting_puts();
+  return LeaseQueries(state_, executor_.begin(now), *this, waiting).answer(request, out);
 }
 
 // ---- the log and the store
@@ -591,7 +601,8 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   }
   if (is_serving()) {
     report_availability(status);
-    for (const std::string& paused : {migrator_.problem(now), migration_source_.problem()}) {
+    for (const std::string& paused :
+         {migrator_.problem(now), migration_source_.problem(), lease_memory_problem(state_)}) {
       if (!paused.empty()) status.problem += (status.problem.empty() ? "" : "; ") + paused;
     }
   }

@@ -155,6 +155,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void recover_transactions(TimePoint now, Effects& out);
 
   bool accepts_renewals(TimePoint now) const;
+  Response answer_lease_query(const rpc::Request& request, TimePoint now, Effects& out);
 
   void write_in_background(TimePoint now, Effects& out);
   bool needs_sealed_head() const;

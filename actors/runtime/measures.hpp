@@ -85,6 +85,8 @@ struct ShardMeasures {
   Tally leases;  // see KeyLeaseStatus
   Tally attached_keys;
   Tally leases_expired;
+  Tally lease_bytes;       // the memory of leases and attached keys
+  Tally max_lease_bytes;   // its limit, set by the primary
   Tally waiting_requests;  // parked until a key changes
   Tally reads;             // operations and scan pages that this copy has run
   Tally writes;            // operations in requests that write

@@ -434,6 +434,7 @@ void ShardCopy::end_turn(Seq commit, TimePoint now, Effects& out, bool now_pleas
   measures().memory_bytes.set(unwritten_bytes());
   measures().leases.set(leases().leases());
   measures().attached_keys.set(leases().markers());
+  measures().lease_bytes.set(leases().bytes());
   if (now >= reloads_at_ && !health().is_damaged()) {
     reloads_at_ = now + kLookInterval;
     if (!knows_moves()) load_summary();

@@ -2,10 +2,16 @@
 
 namespace dkv {
 
-std::string encode_lease_owner(std::uint64_t owner) {
+std::string encode(const LeaseValue& lease) {
   std::string value;
-  append_big_endian(value, owner, sizeof owner);
+  append_big_endian(value, lease.owner, sizeof lease.owner);
+  if (lease.is_revoked) value.push_back('r');
   return value;
+}
+
+LeaseValue decode_lease_value(std::string_view value) {
+  constexpr std::size_t kOwnerBytes = sizeof(LeaseValue::owner);
+  return {read_big_endian(value.substr(0, kOwnerBytes)), value.size() > kOwnerBytes};
 }
 
 std::string marker_key(std::uint16_t slot, std::string_view key) {

@@ -1,6 +1,6 @@
 // The reserved records of leases. `id` is the text of a LeaseId.
 //
-//   prefix zero:2 ff:8 'l' 'e' id                            a lease; value: owner:8. It expires
+//   prefix zero:2 ff:8 'l' 'e' id                            a lease; value: owner:8 ['r']. It expires
 //   prefix zero:2 ff:8 'l' 'm' slot:2 XXH3-128(user key):16  a marker; value: id ' ' user key
 //
 // A marker attaches a user record to a lease. It is logged directly after that record, in the same frame.
@@ -18,8 +18,14 @@
 
 namespace dkv {
 
-std::string encode_lease_owner(std::uint64_t owner);
-inline std::uint64_t decode_lease_owner(std::string_view value) { return read_big_endian(value); }
+struct LeaseValue {
+  std::uint64_t owner = 0;  // 0: it was created without credentials
+  /// By an admin (L7). Requires Topology::resilience, because 0.2.0 would read another owner.
+  bool is_revoked = false;
+};
+
+std::string encode(const LeaseValue& lease);
+LeaseValue decode_lease_value(std::string_view value);
 
 struct Marker {
   LeaseId lease;

@@ -185,12 +185,15 @@ void LeaseClient::trust(TimePoint sent) {
   renew_at_ = sent + ttl / 5;
 }
 
-void LeaseClient::renew(const LeaseHistory::Grant* grant) {
+void LeaseClient::renew(LeaseHistory::Grant* grant) {
   if (grant != grant_) return;
   after(kRenewalRetry, [this, grant] { renew(grant); });
   const TimePoint sent = world_.now();
   if (sent < renew_at_) return;
-  ask(batch_of({{OpCode::lease_renew, keep(lease_key(grant->id)), {}}}), {},
+  const auto at_node = [grant, sent](const OperationResult& result) {
+    if (result.code == Errc::ok) grant->renewed_from = std::max(grant->renewed_from, sent);
+  };
+  ask(batch_of({{OpCode::lease_renew, keep(lease_key(grant->id)), {}}}), at_node,
       [this, grant, sent](const rpc::Reply& reply) {
         const Errc code = single_result(reply).code;
         if (grant == grant_ && code == Errc::ok) trust(sent);

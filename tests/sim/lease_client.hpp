@@ -55,6 +55,8 @@ class LeaseClient {
   // Faults. Destroying it is a crash.
 
   void pause(Duration time);
+  /// Requires has_lease().
+  void be_revoked() { history_.revoke_as_admin(*grant_); }
   std::uint64_t lost_per_million = 0;  ///< of requests, and of answers
   Duration answer_delay{};
 
@@ -81,7 +83,7 @@ class LeaseClient {
            std::function<void(const rpc::Reply&)> then);
   std::function<void(const OperationResult&)> record_wait(const Call& call);
   void on_reply(const CallPtr& call, std::size_t send_number, const rpc::Reply& reply);
-  void renew(const LeaseHistory::Grant* grant);
+  void renew(LeaseHistory::Grant* grant);
   void trust(TimePoint sent);
   void stop_renewing();
   Duration in_true_time(Duration time) const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "messages/lease_admin.hpp"
 #include "messages/reserved/leases.hpp"
 #include "tests/sim/failover_cluster.hpp"
 
@@ -25,6 +26,21 @@ Duration ttl_of(const LeaseId& lease) { return std::chrono::milliseconds(lease.t
 void LeaseHistory::start() {
   if (std::exchange(is_started_, true)) return;
   cluster_.world().on_publish([this](const FrameView& frame) { note_times(frame); });
+}
+
+void LeaseHistory::revoke_as_admin(Grant& grant) {
+  SimWorld& world = cluster_.world();
+  const ShardInfo shard = cluster_.newest_of(cluster_.newest()->slots[grant.id.slot.value]);
+  rpc::Request request;
+  request.type = rpc::Type::maintenance;
+  request.maintenance = std::make_shared<const rpc::Maintenance>(rpc::Maintenance{
+      shard.id, rpc::Service::leases, encode(lease_admin::Query{lease_admin::Step::revoke, {grant.id}})});
+  Span& span = grant.admin_revokes;
+  span.from = std::min(span.from, world.now());
+  world.ask(shard.primary, std::move(request), [&span, &world](const rpc::Reply& reply) {
+    if (std::holds_alternative<rpc::MaintenanceReply>(reply.body))
+      span.until = std::min(span.until, world.now());
+  });
 }
 
 void LeaseHistory::note_times(const FrameView& frame) {
@@ -98,6 +114,11 @@ TimePoint LeaseHistory::end_of(const LeaseId& lease) {
   return end == changes->second.end() ? kNever : end->at;
 }
 
+LeaseHistory::Span LeaseHistory::admin_revocation_of(const LeaseId& lease) const {
+  const auto grant = std::ranges::find(grants, lease, &Grant::id);
+  return grant == grants.end() ? Span{kNever} : grant->admin_revokes;
+}
+
 TimePoint LeaseHistory::last_upset_before(TimePoint time) const {
   const auto next = std::ranges::upper_bound(upsets_, time);
   return next == upsets_.begin() ? TimePoint{} : *std::prev(next);
@@ -107,6 +128,8 @@ void LeaseHistory::check_grant(const Grant& grant) {
   const std::string name = "the lease " + to_string(grant.id);
   const Changes& changes = changes_[lease_key(grant.id)];
   if (changes.empty()) return cluster_.violated(name + " was granted, but never committed");
+  if (grant.renewed_from > grant.admin_revokes.until)
+    violated(name + " is renewed after an admin has revoked it", grant.renewed_from);
   const TimePoint end = end_of(grant.id);
   if (end == kNever) return;
   if (changes.back().at > end) return violated(name + " lives again after its end", end);
@@ -114,8 +137,9 @@ void LeaseHistory::check_grant(const Grant& grant) {
   ++cluster_.result().expired_leases;
   if (end < grant.trusted_until) violated(name + " expires while its holder trusts it", end);
   const Duration ttl = ttl_of(grant.id);
-  if (std::ranges::any_of(grant.renewing,
-                          [&](Span span) { return span.from + ttl <= end && end <= span.until; }))
+  if (end < grant.admin_revokes.from && std::ranges::any_of(grant.renewing, [&](Span span) {
+        return span.from + ttl <= end && end <= span.until;
+      }))
     violated("a healthy holder loses " + name, end);
   const TimePoint due = changes.at(changes.size() - 2).at + ttl;
   if (due >= calm_from_ && end > std::max(due, last_upset_before(end) + kEpochGrace) + kEndsWithin)
@@ -143,6 +167,8 @@ void LeaseHistory::check_key(const std::string& key, const Changes& changes) {
     const bool has_waited = i > 0 && !changes[i - 1].value;
     if (put.lease && end_of(put.lease) < std::max(put.invoked, has_waited ? changes[i - 1].at : TimePoint{}))
       violated("a put of " + key + " succeeds with a lease that had ended", change.at);
+    if (put.invoked > admin_revocation_of(put.lease).until)
+      violated("a put of " + key + " succeeds with a lease that an admin had revoked", change.at);
     if (i + 1 < changes.size()) check_attached(put, change, changes[i + 1]);
   }
 }
@@ -175,7 +201,8 @@ void LeaseHistory::check_answer(const Put& put) {
   const std::string name = "a put of " + put.key + " is answered " + std::string(name_of(put.result->code));
   if ((put.result->code == Errc::ok) != (applied != applied_.end()))
     return violated(name + ", but the log says otherwise", put.returned);
-  if (put.result->code == Errc::lease_ended && end_of(put.lease) > put.returned)
+  if (put.result->code == Errc::lease_ended &&
+      std::min(end_of(put.lease), admin_revocation_of(put.lease).from) > put.returned)
     violated(name + ", although its lease lives", put.returned);
   const Position holder = put.result->version;
   if (put.result->code == Errc::condition_failed &&

@@ -44,6 +44,8 @@ class LeaseHistory {
     TimePoint trusted_until{};
     TimePoint revoked_at = kNever;  // when its holder began to revoke it
     std::vector<Span> renewing{};   // its holder ran, and renewed it
+    TimePoint renewed_from{};       // when the last renewal that succeeded was sent
+    Span admin_revokes{kNever};     // from the first request of an admin to the first confirmation
   };
   /// Its value is its index in `puts`.
   struct Put {
@@ -70,6 +72,8 @@ class LeaseHistory {
 
   /// Every client calls it before its first request.
   void start();
+  /// L7: sends an admin's revocation, once.
+  void revoke_as_admin(Grant& grant);
   /// There are no faults from then on, so the checks also demand that everything happens on time.
   void expect_calm(TimePoint from) { calm_from_ = from; }
   /// Once the clients have stopped and the cluster has healed. `ends`: the last event of each shard.
@@ -101,6 +105,7 @@ class LeaseHistory {
   void check_poll(const Poll& poll);
   bool was_current(const std::string& key, Position version, Span span);
   TimePoint end_of(const LeaseId& lease);
+  Span admin_revocation_of(const LeaseId& lease) const;
   TimePoint last_upset_before(TimePoint time) const;
   void violated(const std::string& what, TimePoint when);
 

@@ -246,6 +246,75 @@ void holder_dies_before_a_failover(LeaseStage& stage) {
   stage.expect_calm();
 }
 
+/// The holder looks for the lease's new shard for longer than its TTL.
+void holder_finds_the_new_shard_late(LeaseStage& stage) {
+  const auto holder = stage.holder(kShortTtl);
+  const std::string lease = lease_key(stage.cluster.leases().grants.back().id);
+  stage.outlast_grace();
+  stage.move(lease, kRight);
+  holder->lost_per_million = kAlways;
+  stage.cluster.run_for(2300ms);
+  holder->lost_per_million = 0;
+  stage.cluster.run_for(3s);
+}
+
+/// As a new shard gets its slots from one shard after another.
+void slots_arrive_beside_a_dead_holder(LeaseStage& stage) {
+  stage.outlast_grace();
+  auto holder = stage.holder(kShortTtl);
+  const auto next = stage.waiter(kLongTtl);
+  holder.reset();
+  for (const TimePoint end = stage.world.now() + kShortTtl + 1s; stage.world.now() < end;) {
+    stage.move(stage.new_key(kRight), kHome);
+    stage.cluster.run_for(500ms);
+  }
+  if (!next->has_token()) stage.cluster.violated("a dead holder keeps its lock while other slots arrive");
+}
+
+// ---- L7: an admin revokes a lease
+
+void fail_over_lease(LeaseStage& stage, const LeaseId&) { stage.fail_over(kHome); }
+void move_lease(LeaseStage& stage, const LeaseId& lease) { stage.move(lease_key(lease), kRight); }
+void restart_shard_of_lease(LeaseStage& stage, const LeaseId&) {
+  for (const NodeId node : stage.copies_of(kHome)) stage.cluster.crash(node);
+  stage.world.start_all();
+  stage.cluster.run_until("the shard has a primary", 10s,
+                          [&] { return stage.cluster.leader(kHome) != NodeId{}; });
+}
+
+/// The holder reaches the cluster again only after the fault.
+template <auto kFault>
+void revoked_lease_meets(LeaseStage& stage) {
+  constexpr Duration kTtl = 20s;
+  const auto holder = stage.holder(kTtl);
+  const LeaseHistory::Grant& grant = stage.cluster.leases().grants.back();
+  const auto next = stage.waiter(kTtl);
+  holder->lost_per_million = kAlways;
+  holder->be_revoked();
+  stage.cluster.run_until("the revocation is confirmed", kPastCleanup,
+                          [&] { return grant.admin_revokes.until != kNever; });
+  kFault(stage, grant.id);
+  holder->lost_per_million = 0;
+  stage.cluster.run_until("the holder is refused", kTtl / 4, [&] { return !holder->has_lease(); });
+  stage.await_lock(next, kTtl);
+}
+
+void revocation_by_an_admin_is_lost(LeaseStage& stage) {
+  const auto holder = stage.holder(kLongTtl);
+  stage.stop_commits(kHome);
+  holder->be_revoked();
+  stage.cluster.run_for(kMoment);
+  stage.fail_over(kHome);
+  stage.cluster.run_for(2s);
+}
+
+template <auto kScript>
+Scenario with_resilience(const char* name) {
+  Scenario scenario = staged<kScript, LeaseStage>(name);
+  scenario.resilience = true;
+  return scenario;
+}
+
 // ---- K1 and K2: tokens, and lost answers
 
 void paused_holder_returns(LeaseStage& stage) {
@@ -366,6 +435,12 @@ const std::vector<Scenario>& lease_scenarios() {
       staged<disk_of_a_lease_is_full, LeaseStage>("disk-of-a-lease-is-full"),
       staged<lease_moves_with_its_slot, LeaseStage>("lease-moves-with-its-slot"),
       staged<holder_dies_before_a_failover, LeaseStage>("holder-dies-before-a-failover"),
+      staged<holder_finds_the_new_shard_late, LeaseStage>("holder-finds-the-new-shard-late"),
+      staged<slots_arrive_beside_a_dead_holder, LeaseStage>("slots-arrive-beside-a-dead-holder"),
+      with_resilience<revoked_lease_meets<fail_over_lease>>("revoked-lease-fails-over"),
+      with_resilience<revoked_lease_meets<move_lease>>("revoked-lease-moves"),
+      with_resilience<revoked_lease_meets<restart_shard_of_lease>>("revoked-lease-restarts"),
+      with_resilience<revocation_by_an_admin_is_lost>("revocation-by-an-admin-is-lost"),
       staged<paused_holder_returns, LeaseStage>("paused-holder-returns"),
       staged<answer_to_a_waiter_is_lost, LeaseStage>("answer-to-a-waiter-is-lost"),
       staged<waiter_gives_up_too_late, LeaseStage>("waiter-gives-up-too-late"),

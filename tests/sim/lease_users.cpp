@@ -44,6 +44,7 @@ void LeaseUsers::disturb() {
   world.at(world.now() + up_to(longest_calm_), [this] { disturb(); });
   const std::size_t user = random_.below(clients_.size());
   LeaseClient& client = *clients_[user];
+  if (client.has_lease() && one_in(4)) return client.be_revoked();
   if (one_in(3)) return restart(user);
   // It may be paused just now, and then it gives up afterwards.
   if (one_in(2))

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "messages/backup.hpp"
+#include "messages/lease_admin.hpp"
 #include "messages/verify.hpp"
 
 namespace dkv {
@@ -214,6 +215,15 @@ void AccessControl::log_maintenance(const Caller& caller, std::string_view addre
       break;
     case rpc::Service::compact:  // a run repeats the same query until it is done
       sent(std::hash<std::string>{}(request.query), "compact " + quoted_for_log(shard));
+      break;
+    case rpc::Service::leases:
+      if (const auto query = lease_admin::decode_query(request.query);
+          query && query->step >= lease_admin::Step::revoke) {
+        std::string command = "lease revoke --admin";
+        if (query->step == lease_admin::Step::revoke_now) command += " --now";
+        for (const LeaseId& lease : query->leases) command += ' ' + to_string(lease);
+        log_(false, audit_line_of(caller, address, command));
+      }
       break;
   }
 }

@@ -71,7 +71,8 @@ class AccessControl {
   /// These take only authorized requests, and log each.
   void log_command(const Caller& caller, std::string_view address, const rpc::Control& command);
   void log_range_delete(const Caller& caller, std::string_view address, const KeyRange& range);
-  /// Logs the first request of each backup, repair and compaction. `shard` is its name.
+  /// Logs the first request of each backup, repair and compaction, and each revocation of leases.
+  /// `shard` is its name.
   void log_maintenance(const Caller& caller, std::string_view address, const rpc::Maintenance& request,
                        std::string_view shard);
 

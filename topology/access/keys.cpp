@@ -41,6 +41,14 @@ KeyPair key_of_bytes(const std::string& secret) {
   return std::move(*key);
 }
 
+std::uint64_t scoped_id(std::string_view user, std::uint64_t id) {
+  const std::string digest = sha256(std::string(user) + ':' + std::to_string(id));
+  std::uint64_t scoped = 0;
+  for (std::size_t i = 0; i < sizeof scoped; ++i)
+    scoped = scoped << 8 | static_cast<unsigned char>(digest[i]);
+  return scoped | 1;
+}
+
 }  // namespace
 
 std::string new_token() { return std::string(kTokenPrefix) + to_hex(random_key_bytes()); }
@@ -96,16 +104,14 @@ Result<KeyPair> key_of_secret(std::string_view secret_key) {
 
 std::uint64_t scoped_client_id(const Caller& caller, std::uint64_t client_id) {
   if (client_id == 0 || caller == nullptr || is_node(caller)) return client_id;
-  const std::string digest = sha256(caller->name + ':' + std::to_string(client_id));
-  std::uint64_t scoped = 0;
-  for (std::size_t i = 0; i < sizeof scoped; ++i)
-    scoped = scoped << 8 | static_cast<unsigned char>(digest[i]);
-  return scoped | 1;
+  return scoped_id(caller->name, client_id);
 }
+
+std::uint64_t lease_owner_of(std::string_view user) { return scoped_id(user, 1); }
 
 void scope_lease(const Caller& caller, Operation& operation) {
   if (operation.uses_lease() && caller != nullptr && !is_node(caller))
-    operation.set_lease_owner(scoped_client_id(caller, 1));
+    operation.set_lease_owner(lease_owner_of(caller->name));
 }
 
 std::string to_hex(std::string_view bytes) {

@@ -46,7 +46,9 @@ inline bool is_node(const Caller& caller) { return caller != nullptr && caller->
 /// The client id under which the outcomes of the caller's idempotent writes are stored. No user can choose
 /// another's. Apply it once, where a request enters the cluster. Unchanged for 0, nodes and open ports.
 std::uint64_t scoped_client_id(const Caller& caller, std::uint64_t client_id);
-/// The same for a lease: if the operation uses one, it must be the caller's.
+/// What stands for this user in a lease's record. Never 0.
+std::uint64_t lease_owner_of(std::string_view user);
+/// Like scoped_client_id(), for a lease: if the operation uses one, it must be the caller's.
 void scope_lease(const Caller& caller, Operation& operation);
 
 std::string to_hex(std::string_view bytes);

@@ -26,7 +26,7 @@ void LeaseIndex::apply(const Event& event, Position version) {
   if (is_marker_key(event.key)) return apply_marker(event, version);
   const auto lease = lease_in(event.key);
   if (lease && event.type == EventType::put) {
-    leases_[*lease] = {decode_lease_owner(event.value), event.expires_ms};
+    leases_[*lease] = {decode_lease_value(event.value), event.expires_ms};
   } else if (lease) {
     leases_.erase(*lease);
   }
@@ -59,6 +59,11 @@ const LeaseIndex::Lease* LeaseIndex::find(const LeaseId& lease) const {
 const LeaseIndex::Attachment* LeaseIndex::find(std::string_view key) const {
   const auto found = markers_.find(hash_of_key(key));
   return found == markers_.end() ? nullptr : &found->second;
+}
+
+void LeaseIndex::visit_leases(const LeaseId& after, const std::function<bool(const LeaseId&)>& visit) const {
+  auto at = leases_.upper_bound(after);
+  while (at != leases_.end() && visit(at->first)) ++at;
 }
 
 std::vector<LeaseId> LeaseIndex::marked_leases() const {

@@ -22,7 +22,7 @@ namespace dkv {
 class LeaseIndex {
  public:
   struct Lease {
-    std::uint64_t owner = 0;
+    LeaseValue value;
     std::uint64_t expires_ms = 0;
   };
   /// A marker. It is void unless is_marker_of() its key's record.
@@ -55,6 +55,8 @@ class LeaseIndex {
     const Attachment* marker = marker_of(key);
     return marker != nullptr && is_marker_of(marker->version, version) ? marker->lease : LeaseId{};
   }
+  /// Visits the leases after `after` in the order of their ids, until `visit` returns false.
+  void visit_leases(const LeaseId& after, const std::function<bool(const LeaseId&)>& visit) const;
   /// The leases that markers name, each once.
   std::vector<LeaseId> marked_leases() const;
   /// Visits the lease's markers in key order, until `visit` returns false.

@@ -1,4 +1,5 @@
 // Leases (actors/key_lease) on three primaries.
+#include "messages/lease_admin.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "tests/actors/transaction/three_shards.hpp"
 
@@ -39,6 +40,18 @@ class KeyLease : public ThreeShards {
     return primary(shard_of(key)).copy().look_up(key, Store::Check::header)->version.has_value();
   }
   const LeaseIndex& index(std::size_t shard) { return primary(shard).copy().leases(); }
+
+  std::uint64_t send(std::size_t shard, const lease_admin::Query& query) {
+    rpc::Request request;
+    request.type = rpc::Type::maintenance;
+    request.maintenance = std::make_shared<const rpc::Maintenance>(
+        rpc::Maintenance{topology_.shards[shard].id, rpc::Service::leases, encode(query)});
+    return ask(shard, std::move(request));
+  }
+  std::vector<lease_admin::Entry> entries(std::size_t shard, const lease_admin::Query& query) {
+    const rpc::Reply& reply = replies_.at(send(shard, query));
+    return lease_admin::decode_answer(std::get<rpc::MaintenanceReply>(reply.body).answer).value().entries;
+  }
 
   /// The events of the shard's last frame, without outcomes: 'p' or 'd', in upper case for a reserved record.
   std::string last_frame(std::size_t shard) {
@@ -155,6 +168,63 @@ TEST_F(KeyLease, AnEndedLeaseStaysEndedAndFailsItsWrites) {  // L2, L5
   EXPECT_EQ(all.at(1).code, Errc::lease_ended);
   EXPECT_FALSE(exists("b") || exists("c"));
   expect_nothing_stays();
+}
+
+TEST_F(KeyLease, ALeaseWithoutAnOwnerBelongsToTheFirstUserWhoRenewsIt) {
+  Operation renewal = on(grant("a"), OpCode::lease_renew);
+  for (const auto& [owner, expected] :
+       {std::pair{41U, Errc::ok}, {43U, Errc::lease_ended}, {0U, Errc::ok}, {43U, Errc::lease_ended}}) {
+    renewal.set_lease_owner(owner);
+    EXPECT_EQ(code(send(renewal)), expected) << owner;
+  }
+}
+
+TEST_F(KeyLease, AnAdminRevokesItOnlyWithResilienceAndItsKeysStayUntilItsTtlEnds) {  // L7
+  const LeaseId lease = grant("a");
+  attach("b", lease);
+  const lease_admin::Query revocation{lease_admin::Step::revoke, {lease}};
+  topology_.resilience = false;
+  announce();
+  EXPECT_EQ(code(send(kA, revocation)), Errc::bad_request);
+  topology_.resilience = true;
+  announce();
+  EXPECT_EQ(code(send(kB, revocation)), Errc::unavailable);
+  pass(500ms);
+  for (int repeat = 0; repeat < 2; ++repeat) EXPECT_EQ(entries(kA, revocation).at(0).left_ms, 1500U);
+  EXPECT_EQ(renew(lease), Errc::lease_ended);
+  for (const char* key : {"a", "c"}) EXPECT_EQ(code(send(attaching(key, lease))), Errc::lease_ended);
+  pass(1400ms);
+  EXPECT_TRUE(exists("b"));
+  pass(400ms);
+  EXPECT_FALSE(exists("b"));
+  EXPECT_EQ(entries(kA, revocation).at(0).left_ms, 0U);
+}
+
+TEST_F(KeyLease, ItsHolderOrTheAdminCanEndARevokedLeaseEarly) {
+  topology_.resilience = true;
+  announce();
+  const std::vector<LeaseId> leases{grant("a", 60'000), grant("a", 60'000)};
+  attach("b", leases[0]);
+  attach("c", leases[1]);
+  EXPECT_EQ(entries(kA, {lease_admin::Step::revoke, leases}).size(), 2U);
+  EXPECT_EQ(revoke(leases[0]), Errc::ok);
+  EXPECT_EQ(entries(kA, {lease_admin::Step::revoke_now, {leases[1]}}).size(), 1U);
+  pass(300ms);
+  EXPECT_FALSE(exists("b") || exists("c"));
+}
+
+TEST_F(KeyLease, AListIsPagedAndADescriptionIsBounded) {
+  std::vector<LeaseId> leases{grant("a"), grant("a"), grant("a")};
+  std::ranges::sort(leases);
+  EXPECT_EQ(entries(kA, {.limit = 2}).size(), 2U);
+  EXPECT_EQ(entries(kA, {.after = leases[1], .limit = 2}).at(0).id, leases[2]);
+  for (int i = 0; i < 101; ++i) attach(keys_.emplace_back("{a}" + std::to_string(i)), leases[0]);
+  const lease_admin::Entry alone = entries(kA, {lease_admin::Step::describe, {leases[0]}, {}, 7}).at(0);
+  EXPECT_EQ(std::tuple(alone.key_count, alone.has_more_keys, alone.keys.size()), std::tuple(101U, false, 7U));
+  leases = std::vector(lease_admin::kMaxLeases, leases.front());
+  const lease_admin::Entry shared = entries(kA, {lease_admin::Step::describe, leases, {}, 7}).at(0);
+  EXPECT_EQ(std::tuple(shared.key_count, shared.has_more_keys, shared.keys.size()),
+            std::tuple(100U, true, 5U));
 }
 
 TEST_F(KeyLease, OnlyItsOwnerCanUseIt) {
@@ -392,11 +462,16 @@ TEST_F(StoredKeyLease, ExpiresThoughAnOutcomeEndsInTheSameMillisecond) {
 }
 
 TEST_F(KeyLease, BeyondTheirMemoryOnlyNewLeasesAndKeysAreRefused) {
-  const LeaseId lease = grant("a");
+  const LeaseId lease = grant("a", 61'000);
   for (int i = 0; i < 100; ++i) attach(keys_.emplace_back("{a}" + std::to_string(i)), lease);
+  EXPECT_EQ(primary(kA).status(now_).problem, "");
   nodes_[kA].copy.share->waiting.set(index(kA).bytes());
-  EXPECT_EQ(code(send(granting("a", 2000))), Errc::overloaded);
+  EXPECT_NE(primary(kA).status(now_).problem.find("distrikv lease list"), std::string::npos);
+  EXPECT_EQ(code(send(granting("a", 61'000))), Errc::overloaded);
   EXPECT_EQ(code(send(attaching("a", lease))), Errc::overloaded);
+  attach("a", grant("a", 60'000));  // short leases have a reserve
+  nodes_[kA].copy.share->waiting.set(index(kA).bytes() * 4 / 5);
+  EXPECT_EQ(code(send(granting("a", 2000))), Errc::overloaded);
   EXPECT_EQ(code(send(attaching("{a}7", lease))), Errc::ok);
   EXPECT_EQ(renew(lease), Errc::ok);
   EXPECT_EQ(revoke(lease), Errc::ok);
