@@ -1,5 +1,5 @@
 find_package(ZLIB REQUIRED)
-set(libraries dkv_client dkv_diagnosis dkv_http dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
+set(libraries dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
   dkv_utf8 nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
@@ -8,6 +8,7 @@ add_library(dkv_cli_control OBJECT console.cpp global_options.cpp main.cpp parse
   cluster/rebuild_keepers_command.cpp cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
   cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp
   cluster/check_command.cpp cluster/offline_report.cpp cluster/slow_command.cpp cluster/salvage_command.cpp
+  lock/lease_report.cpp
   access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp

@@ -84,6 +84,21 @@ Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
   return backend_.scan(options);
 }
 
+Result<LeasePage> AuthorizedBackend::list_leases(const LeaseListing& listing) const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  return backend_.list_leases(listing);
+}
+
+Result<lease_admin::Entry> AuthorizedBackend::revoke_lease(const LeaseId& lease, bool ends_now) const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  if (access_ != nullptr) {
+    const lease_admin::Query query{ends_now ? lease_admin::Step::revoke_now : lease_admin::Step::revoke,
+                                   {lease}};
+    access_->log_maintenance(caller_, address_, {ShardId{}, rpc::Service::leases, encode(query)}, {});
+  }
+  return backend_.revoke_lease(lease, ends_now);
+}
+
 Result<std::string> AuthorizedBackend::metrics() const {
   if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
   return backend_.metrics();

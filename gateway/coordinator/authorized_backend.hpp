@@ -41,6 +41,9 @@ class AuthorizedBackend {
                                    const std::shared_ptr<Session>& session,
                                    std::chrono::milliseconds timeout) const;
   Result<ScanResult> scan(const ScanOptions& options) const;
+  /// Both are for admins. A revocation is logged.
+  Result<LeasePage> list_leases(const LeaseListing& listing) const;
+  Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) const;
   Result<std::string> metrics() const;
   Result<std::string> cluster_report() const;
   /// With keys only for an admin.

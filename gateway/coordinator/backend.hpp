@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/coordinator/lease_operator.hpp"
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
 #include "messages/watch.hpp"
@@ -55,6 +56,9 @@ class Backend {
 
   /// A page of the whole cluster's records. Errors: those of Client::scan(); overloaded.
   virtual Result<ScanResult> scan(const ScanOptions& options) = 0;
+  /// Errors of both: those of LeaseOperator; overloaded.
+  virtual Result<LeasePage> list_leases(const LeaseListing& listing) = 0;
+  virtual Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) = 0;
   /// The node's metrics in Prometheus' text format.
   virtual std::string metrics() = 0;
   /// The whole cluster's state and diagnosis as JSON. Errors: unavailable, overloaded.

@@ -54,6 +54,22 @@ Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
   });
 }
 
+Result<LeasePage> ClientPool::list_leases(const LeaseListing& listing) {
+  return with_client([&](Client& client) -> Result<LeasePage> {
+    if (const auto topology = client.topology_of(options_.seeds.front()); !topology) return topology.error();
+    return LeaseOperator(client).list(listing);
+  });
+}
+
+Result<lease_admin::Entry> ClientPool::revoke_lease(const LeaseId& lease, bool ends_now) {
+  return with_client([&](Client& client) -> Result<lease_admin::Entry> {
+    if (const auto topology = client.topology_of(options_.seeds.front()); !topology) return topology.error();
+    const auto entries = LeaseOperator(client).revoke({&lease, 1}, ends_now);
+    if (!entries) return entries.error();
+    return entries->front();
+  });
+}
+
 std::optional<Client> ClientPool::take() {
   std::unique_lock lock(mutex_);
   if (free_.empty() && made_ == most_) {

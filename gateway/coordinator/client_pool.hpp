@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gateway/client/client.hpp"
+#include "gateway/coordinator/lease_operator.hpp"
 
 namespace dkv {
 
@@ -21,6 +22,9 @@ class ClientPool {
   Result<ScanResult> scan(const ScanOptions& options);
   /// Sends a handover to the primary of its shard. Errors: those of Client::control(); overloaded.
   Result<std::string> hand_over(const rpc::Control& command);
+  /// Errors of both: those of LeaseOperator; overloaded.
+  Result<LeasePage> list_leases(const LeaseListing& listing);
+  Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now);
   /// Nobody waits for a client any more.
   void stop();
 

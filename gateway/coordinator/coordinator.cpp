@@ -45,6 +45,14 @@ RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& n
           .on_replies = node.on_replies};
 }
 
+template <class Value>
+Result<Value> blaming_node_key(Result<Value> result) {
+  if (result) return result;
+  Error error = result.error();
+  blame_node_key(error.code, error.message);
+  return error;
+}
+
 }  // namespace
 
 Coordinator::Coordinator(ZmqWorld& world, const Options& options)
@@ -103,11 +111,15 @@ void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
 }
 
 Result<ScanResult> Coordinator::scan(const ScanOptions& options) {
-  auto page = clients_.scan(options);
-  if (page) return page;
-  Error error = page.error();
-  blame_node_key(error.code, error.message);
-  return error;
+  return blaming_node_key(clients_.scan(options));
+}
+
+Result<LeasePage> Coordinator::list_leases(const LeaseListing& listing) {
+  return blaming_node_key(clients_.list_leases(listing));
+}
+
+Result<lease_admin::Entry> Coordinator::revoke_lease(const LeaseId& lease, bool ends_now) {
+  return blaming_node_key(clients_.revoke_lease(lease, ends_now));
 }
 
 void Coordinator::tell_watcher(WatchCommand command) {

@@ -39,6 +39,8 @@ class Coordinator final : public Backend {
   void submit_to_cluster(std::vector<ClusterRequest> requests) override;
   void cancel_waits(std::vector<std::uint64_t> request_ids) override { waits_.cancel(request_ids); }
   Result<ScanResult> scan(const ScanOptions& options) override;
+  Result<LeasePage> list_leases(const LeaseListing& listing) override;
+  Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) override;
   std::string metrics() override { return options_.metrics(); }
   Result<std::string> cluster_report() override { return options_.cluster_report(); }
   Result<std::string> slow_requests(bool with_keys) override { return options_.slow_requests(with_keys); }

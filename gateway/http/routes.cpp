@@ -6,6 +6,7 @@
 #include "gateway/http/admin/dashboard.hpp"
 #include "gateway/http/admin/handlers.hpp"
 #include "gateway/http/admin/layout.hpp"
+#include "gateway/http/admin/leases.hpp"
 #include "gateway/http/admin/users.hpp"
 #include "gateway/http/files/file_api.hpp"
 #include "gateway/http/files/terraform.hpp"
@@ -78,6 +79,9 @@ const std::vector<Route>& routes() {
       {"/", {"GET", "HEAD"}, kUsers, handle_index},
       {"/ui", {"GET", "HEAD"}, kAnyone, handle_dashboard_redirect, ThreadKind::monitor},
       {kDashboardPrefix, {"GET", "HEAD"}, kAnyone, handle_dashboard_file, ThreadKind::monitor},
+      {kLeasesPath, {"GET", "HEAD"}, kAdmins, handle_list_leases},
+      {kLeaseIdPrefix, {"GET", "HEAD"}, kAdmins, handle_show_lease},
+      {kRevokeLeasePrefix, {"POST"}, kAdmins, handle_revoke_lease},
       {kFailoverPrefix, {"POST"}, kAdmins, handle_failover},
       {kNodesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
       {kCopiesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},

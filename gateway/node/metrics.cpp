@@ -149,6 +149,10 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_leases", "gauge", "Leases of clients that the shard stores.", &ShardMeasures::leases);
   family("distrikv_lease_keys", "gauge", "Keys of the shard that are attached to a lease.",
          &ShardMeasures::attached_keys);
+  family("distrikv_lease_bytes", "gauge", "Memory of the shard's leases and attached keys.",
+         &ShardMeasures::lease_bytes);
+  family("distrikv_lease_limit_bytes", "gauge",
+         "Limit of that memory. 0 until this copy has been the primary.", &ShardMeasures::max_lease_bytes);
   family("distrikv_leases_expired_total", "counter", "Leases that ended because nobody renewed them.",
          &ShardMeasures::leases_expired);
   family("distrikv_memtable_bytes", "gauge", "Size of the records in memory that await a checkpoint.",

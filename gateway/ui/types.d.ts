@@ -127,6 +127,26 @@ interface Topology {
   shards: { name: string; slot_count: number; slots: [number, number][] }[];
 }
 
+interface ListedLease {
+  lease: string;
+  owner?: string;
+  ttl_ms: number;
+  left_ms: number;
+  revoked: boolean;
+  key_count: number;
+  key_count_is_exact: boolean;
+  keys: { key?: string; key_b64?: string }[];
+  waiters: number;
+  waits_for?: string;
+  waits_for_b64?: string;
+}
+
+interface LeasePage {
+  leases: ListedLease[];
+  unavailable_shards: string[];
+  cursor?: string;
+}
+
 /** A page of the dashboard. */
 interface View {
   element: HTMLElement;

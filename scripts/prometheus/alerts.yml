@@ -62,6 +62,13 @@ groups:
         annotations:
           summary: "Transactions keep {{ $value }} keys locked until shard {{ $labels.home }} answers. Run distrikv status."
 
+      - alert: DistrikvLeasesNearLimit
+        expr: max by (job, shard) (distrikv_lease_bytes / (distrikv_lease_limit_bytes > 0)) > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leases of shard {{ $labels.shard }} use over 80% of their memory. Run distrikv lease list."
+
       # Most samples must be slow, so one long stall does not fire these two.
       - alert: DistrikvSlowDisk
         expr: histogram_quantile(0.5, sum by (job, instance, le) (rate(distrikv_log_sync_duration_seconds_bucket[5m]))) > 0.1

@@ -138,6 +138,8 @@ class Silent final : public Backend {
   void submit_to_cluster(std::vector<ClusterRequest>) override {}
   void cancel_waits(std::vector<std::uint64_t>) override {}
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
+  Result<LeasePage> list_leases(const LeaseListing&) override { return Error{}; }
+  Result<lease_admin::Entry> revoke_lease(const LeaseId&, bool) override { return Error{}; }
   std::string metrics() override { return {}; }
   Result<std::string> cluster_report() override { return Error{}; }
   Result<std::string> slow_requests(bool) override { return Error{}; }

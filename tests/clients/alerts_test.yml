@@ -239,3 +239,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: distrikv, replica: c, severity: warning}
             exp_annotations: {summary: "Writes wait over 250 ms for the replicas on node c. Run distrikv status."}
+
+  - name: leases near their limit, by the copies that know it
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_lease_bytes{job="distrikv", instance="a", shard="leaky"}', values: 0+10x10}
+      - {series: 'distrikv_lease_limit_bytes{job="distrikv", instance="a", shard="leaky"}', values: 100x10}
+      - {series: 'distrikv_lease_bytes{job="distrikv", instance="a", shard="replica"}', values: 10x10}
+      - {series: 'distrikv_lease_limit_bytes{job="distrikv", instance="a", shard="replica"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: DistrikvLeasesNearLimit, eval_time: 8m, exp_alerts: []}
+      - alertname: DistrikvLeasesNearLimit
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: leaky, severity: warning}
+            exp_annotations: {summary: "The leases of shard leaky use over 80% of their memory. Run distrikv lease list."}

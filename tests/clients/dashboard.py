@@ -324,6 +324,18 @@ class Dashboard(unittest.TestCase):
         self.page.see("1 commit,", "#transactions")
         self.assertIn("3 keys locked by s2", self.page.run(SHARDS_WITH_A_LOCK))
 
+    def test_leases_are_listed_and_can_be_revoked(self) -> None:
+        lease = nodes.eventually(lambda: (made := self.cluster.http("a", "POST", "/v1/leases?ttl=1h")).status == 201
+                                 and made.body.decode(), "a lease is granted")
+        self.addCleanup(self.cluster.http, "a", "DELETE", f"/v1/leases/{lease}")
+        self.ask("PUT", b"held/<b>", b"me", f"lease={lease}")
+        self.visit("leases")
+        self.page.see("held/<b>", f"[data-id='{lease}']")
+        self.page.press(f"Revoke {lease}")
+        self.page.confirm("Revoke")
+        self.page.see("Revoked", f"[data-id='{lease}']")
+        self.assertEqual(self.cluster.http("a", "POST", f"/v1/leases/{lease}").status, 410)
+
     def test_failovers(self) -> None:
         self.visit("cluster")
         self.page.see("Healthy", "#health")

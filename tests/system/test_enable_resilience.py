@@ -82,6 +82,10 @@ class Upgrade(TransactionTest):
         with client.lock("lock", ttl=30) as lock:
             for step in "a", "b", "c", "enable":
                 self.enable() if step == "enable" else self.restart(step)
+                if step != "enable":  # 0.2.0 would misread a revoked lease
+                    self.assertEqual(self.nodes.cli("lease", "revoke", "--admin", lease).returncode, 2)
+                listed = self.nodes.cli("lease", "list")
+                self.assertIn("before 0.3.0" if listed.returncode else lease, listed.stdout + listed.stderr)
                 self.released_cli("lease", "renew", lease)
                 self.expect(200, *(put(key, step) for key in self.keys("plain")), once=step)
                 client.execute_atomically([lock.check()])

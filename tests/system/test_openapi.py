@@ -148,6 +148,9 @@ class OpenApiTest(SystemTest):
         self.expect(201, "PUT", f"/v1/kv/leased?lease={lease}", b"1")
         self.expect(200, "GET", "/v1/kv/leased")
         self.batch(200, {"op": "touch", "key": "leased", "lease": lease}, {"op": "get", "key": "leased"})
+        for target in "/v1/leases?limit=1", f"/v1/leases/{lease}":
+            self.expect(200, "GET", target)
+        self.expect(200, "POST", "/v1/revoke-lease/" + self.expect(201, "POST", "/v1/leases?ttl=2s").body.decode())
         for status, method in (204, "POST"), (204, "DELETE"), (410, "POST"):
             self.expect(status, method, f"/v1/leases/{lease}")
         self.expect(410, "PUT", f"/v1/kv/leased?lease={lease}", b"1")

@@ -1,15 +1,20 @@
-// `distrikv lease create`, `renew` and `revoke`.
+// `distrikv lease create`, `renew`, `revoke`, `list` and `show`.
+#include <algorithm>
+#include <span>
+
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/durations.hpp"
+#include "gateway/cli/lock/lease_report.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/http/admin/leases.hpp"
 #include "gateway/lease_text.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
-constexpr CommandGroup kLeaseGroup{"lease", "Create, renew or revoke a lease, which keeps keys alive"};
+constexpr CommandGroup kLeaseGroup{"lease", "Create, list or revoke leases, which keep keys alive"};
 
 class LeaseCommand : public Command {
  public:
@@ -21,13 +26,7 @@ class LeaseCommand : public Command {
     auto settings = client_options(options);
     if (!settings) return settings.error();
     Client client(std::move(*settings));
-    if (const auto done = send(client); !done) return done.error();
-    if (options.json) {
-      print({{"lease", to_string(lease_)}, {"ttl_ms", lease_.ttl_ms}});
-    } else if (prints_id()) {
-      print_escaped(to_string(lease_));
-    }
-    return kOk;
+    return send(client, options.json);
   }
 
  protected:
@@ -41,11 +40,16 @@ class LeaseCommand : public Command {
                 "outcome unknown"};
   }
 
+  Result<int> finish(const Result<void>& done, bool json) const {
+    if (!done) return done.error();
+    if (json) print({{"lease", to_string(lease_)}, {"ttl_ms", lease_.ttl_ms}});
+    return kOk;
+  }
+
   LeaseId lease_;
 
  private:
-  virtual Result<void> send(Client& client) = 0;
-  virtual bool prints_id() const { return false; }
+  virtual Result<int> send(Client& client, bool json) = 0;
 };
 
 class CreateLeaseCommand final : public LeaseCommand {
@@ -59,14 +63,13 @@ class CreateLeaseCommand final : public LeaseCommand {
     usage.duration("TTL", ttl_, kLeaseTtlRange, "How long it lasts without a renewal: 2s to 24h").required();
   }
 
-  Result<void> send(Client& client) override {
+  Result<int> send(Client& client, bool json) override {
     const auto lease = client.grant_lease(ttl_);
     if (!lease) return lease.error();
     lease_ = *lease;
-    return {};
+    if (!json) print_escaped(to_string(lease_));
+    return finish({}, json);
   }
-
-  bool prints_id() const override { return true; }
 
   std::chrono::milliseconds ttl_{};
 };
@@ -77,21 +80,148 @@ class RenewLeaseCommand final : public LeaseCommand {
                    "while distrikv lease renew \"$lease\"; do sleep 3; done\n");
   }
 
-  Result<void> send(Client& client) override { return client.renew_lease(lease_); }
+  Result<int> send(Client& client, bool json) override { return finish(client.renew_lease(lease_), json); }
 };
 
 class RevokeLeaseCommand final : public LeaseCommand {
   Help help() const override {
-    return help_of("revoke", "End a lease and delete its keys", "distrikv lease revoke \"$lease\"\n");
+    return help_of("revoke", "End a lease and delete its keys",
+                   "distrikv lease revoke \"$lease\"\n"
+                   "distrikv lease revoke --admin 312-7-1042-15000\n");
   }
 
-  Result<void> send(Client& client) override { return client.revoke_lease(lease_); }
+  void declare(Usage& usage) override {
+    usage.argument("LEASE", ids_, "The id that lease create printed; with --admin, one or more");
+    usage.flag("--admin", as_admin_,
+               "Revoke another holder's lease. Renewals fail at once, and its keys go when its TTL ends");
+    usage.flag("--now", ends_now_,
+               "With --admin: delete the keys at once. A holder that still runs may not notice in time");
+  }
+
+  Result<int> send(Client& client, bool json) override {
+    std::vector<LeaseId> leases;
+    for (const std::string& id : ids_) {
+      const auto lease = read_lease_id(id);
+      if (!lease) return lease.error();
+      leases.push_back(*lease);
+    }
+    if (as_admin_) return revoke_as_admin(client, leases, json);
+    if (ends_now_ || leases.size() != 1)
+      return Error{Errc::bad_request, "--now, or more than one lease, needs --admin"};
+    lease_ = leases.front();
+    return finish(client.revoke_lease(lease_), json);
+  }
+
+  Result<int> revoke_as_admin(Client& client, std::span<const LeaseId> leases, bool json) const {
+    LeaseOperator admin(client);
+    Json revoked = Json::array();
+    int exit_code = kOk;
+    while (!leases.empty()) {
+      const auto some = leases.first(std::min(leases.size(), lease_admin::kMaxLeases));
+      leases = leases.subspan(some.size());
+      const auto entries = admin.revoke(some, ends_now_);
+      if (!entries) return entries.error();
+      for (const lease_admin::Entry& entry : *entries) {
+        if (entry.left_ms == 0) {
+          exit_code = report({Errc::lease_ended, "lease " + to_string(entry.id) + " has ended"}, false);
+        } else if (json) {
+          revoked.push_back(http::revoked_lease_json(entry));
+        } else {
+          print_revoked_lease(entry);
+        }
+      }
+    }
+    if (json) print({{"revoked", revoked}});
+    return exit_code;
+  }
+
+  std::vector<std::string> ids_;
+  bool as_admin_ = false;
+  bool ends_now_ = false;
+};
+
+/// A page that lacks shards is printed, but is no success.
+int exit_code_of_leases(const LeasePage& page) {
+  for (const std::string& shard : page.unavailable_shards)
+    warn("shard " + shard + " does not answer, so its leases and keys are missing");
+  return page.unavailable_shards.empty() ? kOk : kUnavailable;
+}
+
+class ListLeasesCommand final : public LeaseCommand {
+  Help help() const override {
+    return help_of("list", "List leases with their owners, time left, keys and waiters",
+                   "distrikv lease list\n"
+                   "distrikv lease list --owner shop --ttl 24h --ids --limit 100000 |\n"
+                   "  xargs -r distrikv lease revoke --admin\n");
+  }
+
+  void declare(Usage& usage) override {
+    usage.option("--limit", "N", limit_, "List at most N leases (default 100)").range(1, kMaxListedLeases);
+    usage.parsed("--after", "LEASE", lease_, read_lease_id, "Continue a list after this lease");
+    usage.option("--owner", "USER", owner_, "Only the leases of this user").not_empty();
+    usage.duration("--ttl", ttl_, kLeaseTtlRange, "Only the leases that were created with this TTL");
+    usage.flag("--ids", prints_ids_, "Print only the ids");
+  }
+
+  Result<int> send(Client& client, bool json) override {
+    LeaseOperator admin(client);
+    LeasePage all;
+    all.next = lease_;
+    do {
+      auto page = admin.list({.after = all.next, .limit = lease_admin::kMaxLeases});
+      if (!page) return page.error();
+      add_matches(std::move(*page), all);
+    } while (all.next && all.leases.size() < limit_ && all.unavailable_shards.empty());
+    if (json) {
+      print(http::lease_page_json(all));
+    } else if (prints_ids_) {
+      for (const ListedLease& lease : all.leases) print_escaped(to_string(lease.id));
+    } else {
+      print_lease_table(all.leases);
+    }
+    if (all.next && !json) print_escaped("To continue, add: --after " + to_string(all.next), stderr);
+    return exit_code_of_leases(all);
+  }
+
+  void add_matches(LeasePage page, LeasePage& all) const {
+    all.next = page.next;
+    all.unavailable_shards = std::move(page.unavailable_shards);
+    for (ListedLease& lease : page.leases) {
+      if (!owner_.empty() && lease.owner_name != owner_) continue;
+      if (ttl_.count() != 0 && std::chrono::milliseconds(lease.id.ttl_ms) != ttl_) continue;
+      if (all.leases.size() == limit_) {
+        all.next = all.leases.back().id;
+        return;
+      }
+      all.leases.push_back(std::move(lease));
+    }
+  }
+
+  static constexpr std::int64_t kMaxListedLeases = 1'000'000;  // the list is held in memory
+  std::uint64_t limit_ = kDefaultLeasePage;
+  std::string owner_;
+  std::chrono::milliseconds ttl_{};
+  bool prints_ids_ = false;
+};
+
+class ShowLeaseCommand final : public LeaseCommand {
+  Help help() const override {
+    return help_of("show", "Show one lease and up to 1,000 of its keys", "distrikv lease show \"$lease\"\n");
+  }
+
+  Result<int> send(Client& client, bool json) override {
+    const auto page = LeaseOperator(client).list({.only = lease_});
+    if (!page) return page.error();
+    json ? print(http::lease_page_json(*page)) : print_lease(page->leases.front());
+    return exit_code_of_leases(*page);
+  }
 };
 
 }  // namespace
 
 void add_lease_commands(Commands& commands) {
-  add<CreateLeaseCommand, RenewLeaseCommand, RevokeLeaseCommand>(commands);
+  add<CreateLeaseCommand, RenewLeaseCommand, RevokeLeaseCommand, ListLeasesCommand, ShowLeaseCommand>(
+      commands);
 }
 
 }  // namespace dkv::cli

@@ -50,6 +50,8 @@ Leases
   curl -X POST 'HOST/v1/leases?ttl=15s'                  create a lease and get its id
   curl -X PUT -d up 'HOST/v1/kv/web/a?lease=ID'          store a key that ends with the lease
   curl -X POST HOST/v1/leases/ID                         renew it; -X DELETE revokes it
+  curl HOST/v1/leases                                    list all leases; /v1/leases/ID shows one
+  curl -X POST HOST/v1/revoke-lease/ID                   revoke another holder's lease
 
 Cluster
   curl HOST/v1/cluster                                   health of all nodes, and how to fix problems

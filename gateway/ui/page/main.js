@@ -5,6 +5,7 @@ import { ClusterView } from "./cluster/view.js";
 import { confirmAction } from "./dialog.js";
 import { find, h } from "./dom.js";
 import { KeysView } from "./keys/view.js";
+import { LeasesView } from "./leases/view.js";
 import { logIn } from "./login.js";
 import { parseRoute } from "./route.js";
 import { startTheme } from "./theme.js";
@@ -19,6 +20,7 @@ function signOut() {
 function showAccount(account) {
   find("nav").hidden = false;
   find("#to-cluster").hidden = account.role === "user";
+  find("#to-leases").hidden = account.role !== "admin";
   if (!account.name) return;
   find("#account").textContent = account.name === account.role ? account.name : `${account.name} (${account.role})`;
   find("#sign-out").hidden = false;
@@ -70,6 +72,7 @@ async function start() {
   const views = new Map();
   if (account.role !== "user") views.set("cluster", new ClusterView(account));
   views.set("keys", new KeysView(account));
+  if (account.role === "admin") views.set("leases", new LeasesView());
   followUrl(main, views);
 }
 

@@ -44,6 +44,9 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/files/") return {on_keys(method != "GET" && method != "HEAD", path + "ttl=1h/" + key)};
     if (path == "/get" || path == "/delete") return {on_keys(path != "/get", path + "?key=" + key)};
     if (path == "/set") return {on_keys(true, "/set?value=1&key=" + key)};
+    if (path == "/v1/revoke-lease/" ||
+        (path.starts_with("/v1/leases") && (method == "GET" || method == "HEAD")))
+      return {{route.is_prefix() ? path + "1-1-1-15000" : path, "admin", "operator"}};
     if (path == "/v1/leases") return {{path + "?ttl=15s", "writer", "reader"}};
     if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};

@@ -144,6 +144,19 @@ Result<std::string> FakeBackend::cluster_report() {
   return std::string(R"({"cluster":"test","problems":[]})");
 }
 
+Result<LeasePage> FakeBackend::list_leases(const LeaseListing& listing) {
+  const auto entry = revoke_lease(listing.only ? listing.only : LeaseId{{}, {}, kMinLeaseMs}, false);
+  if (!entry) return entry.error();
+  return LeasePage{{{*entry, "delhi", "ada"}}, entry->id, {"mumbai"}};
+}
+
+Result<lease_admin::Entry> FakeBackend::revoke_lease(const LeaseId& lease, bool) {
+  if (answers_all && answers_all->code != Errc::ok && answers_all->code != Errc::too_large)
+    return Error{answers_all->code, answers_all->message};
+  return lease_admin::Entry{
+      .id = lease, .left_ms = 9, .key_count = 2, .keys = {"a", "\xff"}, .waits_for = "\xff"};
+}
+
 Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {
   const auto lock = await_release();
   last_scan = options;

@@ -27,6 +27,8 @@ class FakeBackend : public Backend {
   /// Refuses those that are held.
   void cancel_waits(std::vector<std::uint64_t> request_ids) override;
   Result<ScanResult> scan(const ScanOptions& options) override;
+  Result<LeasePage> list_leases(const LeaseListing& listing) override;
+  Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) override;
   std::string metrics() override { return "up 1\n"; }
   Result<std::string> cluster_report() override;
   Result<std::string> slow_requests(bool with_keys) override {

@@ -30,6 +30,10 @@ TEST_F(HttpLeases, MistakesNameTheirCauseAndReachNoShard) {
       {"POST", "/v1/leases/", "id is empty"},
       {"POST", "/v1/leases/1-1-1-2000?ttl=5s", "parameter"},
       {"DELETE", "/v1/leases/nonsense", "malformed"},
+      {"GET", "/v1/leases?limit=501", "from 1 to 500"},
+      {"GET", "/v1/leases?cursor=x", "malformed"},
+      {"GET", "/v1/leases/", "id is empty"},
+      {"POST", "/v1/revoke-lease/1-1-1-2000?now=", "true or false"},
       {"PUT", "/v1/kv/k?lease=", "id is empty"},
       {"PUT", "/v1/kv/k?lease=1-1-1-2000&ttl=5s", "only one"},
       {"POST", "/v1/kv/k/incr?lease=1-1-1-2000", "parameter"}};
