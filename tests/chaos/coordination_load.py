@@ -21,6 +21,8 @@ from workload import FIXED
 LEASED, SIGNAL = "live/coordination/leased/", "live/coordination/signal"
 STEADY = [f"{LEASED}steady/{number}" for number in range(8)]
 STEADY_TTL_S, SHORT_TTL_S, WAIT_S = 20, 2, 3
+REVOKED_TTL_S, TRUSTED_SHARE = 6, 0.6
+BEFORE_RESILIENCE = ("bad_request", "unknown_path", "method_not_allowed")  # an admin's request, during an upgrade
 COPIED = ["live/coordination/", LEASED, "live/account/", "fixed/1/"]  # two overlap, and the last never changes
 Wait = Callable[[Any], tuple[int, Any]]  # from the version or ETag that it knows, to the signal's value and the new one
 
@@ -68,6 +70,7 @@ class CoordinationLoad:
             "http": lambda etag: self._wait_over_http(f"/v1/kv/{SIGNAL}?", etag),
             "http prefix": lambda etag: self._wait_over_http(f"/v1/kv?prefix={SIGNAL}&", etag)}
         self._threads = [self._repeat(self._signal, 0.7), self._repeat(self._rent, 0.2),
+                         self._repeat(self._revoke_as_admin, 0.5), self._repeat(self._list_leases, 1),
                          *(self._repeat(lambda name=name: self._read(name), 0.1) for name in self._waits)]
         query = "initial=true&" + "&".join(f"prefix={prefix}" for prefix in COPIED)
         self._copies = [LocalCopy("http", watchers.http_events(hosts, random.Random(f"{seed} copy"), self._stop, query), journal),
@@ -95,11 +98,11 @@ class CoordinationLoad:
 
     # ---- leases
 
-    def _succeeds(self, method: str, target: str, unless: str) -> bool:
+    def _succeeds(self, method: str, target: str, *unless: str) -> bool:
         try:
             return bool(self._curl(method, target))
         except Failed as failure:
-            if failure.code != unless:
+            if failure.code not in unless:
                 raise
             return False
 
@@ -122,6 +125,36 @@ class CoordinationLoad:
         self._journal.count("leases")
         if self._choice.random() < 0.5:
             self._succeeds("DELETE", f"/v1/leases/{lease}", "lease_ended")
+
+    def _revoke_as_admin(self) -> None:
+        """Its holder tries to go on until the TTL is over."""
+        granted = time.monotonic()
+        lease = self._curl("POST", f"/v1/leases?ttl={REVOKED_TTL_S}s").body.decode()
+        key = f"{LEASED}{next(self._numbers)}"
+        if not (self._succeeds("PUT", f"/v1/kv/{key}?lease={lease}", "lease_ended")
+                and self._succeeds("POST", f"/v1/revoke-lease/{lease}", "lease_ended", *BEFORE_RESILIENCE)):
+            return
+        self._journal.count("revocations")
+        while time.monotonic() < granted + REVOKED_TTL_S and not self._stop.wait(0.4):
+            if self._attempt(lambda: self._succeeds("POST", f"/v1/leases/{lease}", "lease_ended")) == [True]:
+                self._journal.violation("lease", f"{lease} was renewed after an admin had revoked it")
+            is_gone = self._attempt(lambda: self._succeeds("GET", f"/v1/kv/{key}?forward=true", "not_found")) == [False]
+            if is_gone and time.monotonic() < granted + TRUSTED_SHARE * REVOKED_TTL_S:
+                self._journal.violation("lease", f"{key} went while the holder of the revoked {lease} could trust it")
+
+    def _list_leases(self) -> None:
+        """Pages that lack no shard have the steady lease once, with all its keys."""
+        pages: list[Any] = []
+        try:
+            while not pages or "cursor" in pages[-1]:
+                pages.append(self._curl("GET", "/v1/leases?limit=3" + (f"&cursor={pages[-1]['cursor']}" if pages else "")).json())
+        except Failed as failure:
+            if failure.code in BEFORE_RESILIENCE:
+                return
+            raise
+        counts = [one["key_count"] for page in pages for one in page["leases"] if one["lease"] == self._steady.id]
+        if counts != [len(STEADY)] and not any(page["unavailable_shards"] for page in pages):
+            self._journal.violation("lease", f"a list has the steady lease with these numbers of keys: {counts}")
 
     # ---- waiting reads
 

@@ -8,8 +8,8 @@ import traceback
 from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
-TOTALS = ("operations", "transactions", "leases", "locked updates", "fenced out", "waits", "scans", "events", "gaps", "commands", "faults",
-          "damaged files", "takeovers", "progress checks", "missing volumes", "restores")
+TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates", "fenced out", "waits", "scans", "events", "gaps",
+          "commands", "faults", "damaged files", "takeovers", "progress checks", "missing volumes", "restores")
 
 
 class Journal:
