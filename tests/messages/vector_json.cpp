@@ -330,7 +330,8 @@ peer::Body body_of(const json& meaning) {
   }
   if (meaning.contains("replica_room")) {
     const json& room = meaning.at("replica_room");
-    return peer::ReplicaRoom{ShardId{room.at("shard")}, room.at("bytes")};
+    return peer::ReplicaRoom{ShardId{room.at("shard")}, room.at("bytes"),
+                             {room.value("now", UINT64_MAX), room.value("later", UINT64_MAX)}};
   }
   if (meaning.contains("damage_report")) {
     const json& report = meaning.at("damage_report");
