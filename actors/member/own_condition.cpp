@@ -15,9 +15,9 @@ constexpr Duration kLastingShortage = 1s;
 constexpr std::uint64_t kLowRoomInReserves = 4;
 
 /// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
-bool has_little_room(ShardCopy& copy) {
+bool has_little_room(const ShardCopy& copy) {
   const std::uint64_t room = copy.disk().room();
-  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.store().disk_level().reserve;
+  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.disk().reserve();
 }
 }  // namespace
 

@@ -1,7 +1,7 @@
 dkv_library(dkv_store
   SOURCES shard_copy.cpp expiry_scan.cpp prefetcher.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
-          reader_actor.cpp read_set.cpp shard_copy_memory.cpp shard_copy_disk.cpp disk_budget.cpp
+          reader_actor.cpp read_set.cpp shard_copy_memory.cpp shard_copy_disk.cpp disk_budget.cpp checkpoint_turn.cpp
           reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp
           checkpoint/checkpoint_actor.cpp checkpoint/compactor.cpp checkpoint/scrubber.cpp
           lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/map.cpp lmdb/pages.cpp lmdb/prefetch.cpp lmdb/store_format.cpp
@@ -9,5 +9,6 @@ dkv_library(dkv_store
           lmdb/trees.cpp lmdb/free_pages.cpp lmdb/live_bytes.cpp lmdb/rewrite.cpp lmdb/space.cpp lmdb/outcomes.cpp lmdb/layout.cpp
           lmdb/tree_checker.cpp lmdb/tree_path.cpp lmdb/lookup_guard.cpp lmdb/write_guard.cpp
           lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/foreign_format.cpp lmdb/scrub.cpp
+          lmdb/free_list_check.cpp lmdb/repacker.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash)

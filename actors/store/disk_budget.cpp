@@ -1,6 +1,7 @@
 #include "actors/store/disk_budget.hpp"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 namespace dkv {
@@ -138,8 +139,14 @@ std::optional<Error> DiskBudget::refusal(std::uint64_t bytes) const {
   if (needed < left.now) return std::nullopt;
   if (needed < left.later)
     return Error{Errc::overloaded, "the disk is nearly full, and space is being reclaimed; retry shortly"};
-  return Error{Errc::disk_full, is_full_ ? "the disk is full: only deletes are accepted until space is freed"
-                                         : "the disk is full: a write of this size does not fit"};
+  std::string message = is_full_ ? "the disk is full: only deletes are accepted until space is freed"
+                                 : "the disk is full: a write of this size does not fit";
+  if (!level_.can_punch) {
+    message +=
+        ". Its file system cannot punch holes, so deletes make room only in their own shard, and "
+        "large values may need more disk space";
+  }
+  return Error{Errc::disk_full, std::move(message)};
 }
 
 bool DiskBudget::fits_reserve(std::uint64_t bytes) const {

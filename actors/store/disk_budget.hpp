@@ -66,7 +66,9 @@ class DiskBudget {
 
   /// Store::room(), as last measured.
   std::uint64_t room() const { return level_.room; }
-  /// The same without the claims of the node's other copies.
+  /// DiskLevel::reserve, as last measured.
+  std::uint64_t reserve() const { return level_.reserve; }
+  /// room() without the claims of the node's other copies.
   std::uint64_t own_room() const;
   /// No write may add data, and only deletes or more space can change that.
   bool is_full() const { return is_full_; }

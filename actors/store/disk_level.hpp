@@ -20,6 +20,7 @@ struct DiskLevel {
   std::uint64_t room = UINT64_MAX;    // free space above the reserve
   std::uint64_t usable = UINT64_MAX;  // free space above the untouched part
   std::uint64_t reserve = 0;
+  bool can_punch = true;  // holes, so that deletes return space to the file system
 
   static constexpr DiskLevel of(std::uint64_t free_bytes, std::uint64_t disk_bytes) {
     const std::uint64_t reserve = std::min(kMostReservedBytes, disk_bytes / kReservedShare);

@@ -11,7 +11,8 @@ namespace dkv {
 struct StoreSizes {
   std::uint64_t live = 0;  // an estimate of the file's size after a compaction
   std::uint64_t allocated = 0;
-  bool is_importing = false;  // a snapshot is about to fill the free space
+  bool is_importing = false;       // a snapshot is about to fill the free space
+  bool holds_scarce_room = false;  // the disk is low, and only a compaction returns the free pages
 };
 
 class StoreSpace {
@@ -33,8 +34,12 @@ class StoreSpace {
   /// How much the running compaction has written. Any thread.
   virtual std::uint64_t compacted_bytes() const = 0;
 
-  /// If room is scarce, returns the free pages to the file system. Cheap if there is nothing to do.
-  virtual void release_free_pages() {}
+  /// If room is scarce, returns the free pages to the file system. Cheap if there is nothing to do. Errors:
+  /// corrupt, io_error, unavailable.
+  virtual Result<void> release_free_pages() { return {}; }
+  /// If the disk is full, merges some pages that deletes have left partly empty. True if another call may
+  /// merge more. Errors: as release_free_pages().
+  virtual Result<bool> repack() { return false; }
 
   /// Frees the memory that is kept for large writes. Does nothing during a compaction, which frees it too.
   virtual void release_memory() = 0;

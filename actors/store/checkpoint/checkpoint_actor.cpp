@@ -22,11 +22,17 @@ void CheckpointActor::on_start(TimePoint now, Effects&) {
   scrubber_.on_start(now);
 }
 
+void CheckpointActor::return_space(TimePoint now, Effects& out) {
+  const auto released = store_->space()->release_free_pages();
+  const auto has_more = released ? store_->space()->repack() : released.error();
+  releases_at_ = has_more && *has_more ? now : now + kPageReleaseInterval;
+  if (has_more) return;
+  out.log(LogLevel::error, has_more.error().message);
+  if (has_more.error().code == Errc::corrupt) out.send(member_, StoreDamaged{has_more.error()});
+}
+
 void CheckpointActor::on_turn_end(TimePoint now, Effects& out) {
-  if (compactor_ && now >= releases_at_) {
-    store_->space()->release_free_pages();
-    releases_at_ = now + kPageReleaseInterval;
-  }
+  if (compactor_ && now >= releases_at_) return_space(now, out);
   if (compactor_) compactor_->tick(now, out);
   scrubber_.tick(now, out);
 }

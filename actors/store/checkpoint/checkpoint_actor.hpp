@@ -30,6 +30,7 @@ class CheckpointActor : public Actor {
   /// Tells the compactor of a write to the store. If it has failed, sends `Failed` and returns false.
   template <class Failed>
   bool finish_write(const Result<void>& written, std::size_t bytes, Effects& out);
+  void return_space(TimePoint now, Effects& out);
 
   Address member_;
   std::shared_ptr<Store> store_;

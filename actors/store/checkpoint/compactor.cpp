@@ -42,6 +42,7 @@ void Compactor::measure() {
 
 /// At least 60% is unused. Half would be too little: a few inserts split all packed pages in two.
 bool Compactor::is_wasteful(std::uint64_t least_unused_bytes) const {
+  if (sizes_.holds_scarce_room) least_unused_bytes = std::min(least_unused_bytes, kLeastUnusedWhileIdle);
   return !sizes_.is_importing &&
          sizes_.allocated >= sizes_.live + std::max(sizes_.live + sizes_.live / 2, least_unused_bytes);
 }

@@ -32,6 +32,8 @@ Result<void> CommitView::map_trees(MDB_env* env, const Map& map) {
   if (for_reader() != nullptr &&
       (outline.is_blank() || outline.pages().transaction() != mdb_txn_id(for_reader())))
     outline.add_problem(std::nullopt, "the meta page of the last commit is lost");
+  transaction_ = outline.pages().transaction();
+  free_digest_ = outline.pages().free_digest();
   foreign_pages_ = outline.pages().claimed();
   const std::size_t page_bytes = outline.pages().page_bytes();
   const std::uint64_t pages = std::min<std::uint64_t>(foreign_pages_.size(), outline.pages().last_page() + 1);

@@ -30,6 +30,10 @@ class CommitView {
     return found ? &*found : nullptr;
   }
   const MDB_stat& sizes(Tree tree) const { return sizes_[static_cast<std::size_t>(tree)]; }
+  /// Both show the same commit, but with different free pages. So the disk has changed that list.
+  bool contradicts(const CommitView& other) const {
+    return transaction_ == other.transaction_ && free_digest_ != other.free_digest_;
+  }
 
  private:
   explicit CommitView(MDB_env* env) : for_reader_(env, MDB_RDONLY), for_writer_(env, MDB_RDONLY) {}
@@ -37,6 +41,8 @@ class CommitView {
 
   Transaction for_reader_;
   Transaction for_writer_;
+  std::uint64_t transaction_ = 0;
+  std::uint64_t free_digest_ = 0;
   std::vector<bool> foreign_pages_;
   std::array<std::optional<MappedTree>, kTreeCount> mapped_;
   std::array<MDB_stat, kTreeCount> sizes_{};

@@ -167,6 +167,8 @@ void Environment::close() {
 Result<void> Environment::refresh() {
   auto view = CommitView::of(env_, trees_);
   if (!view) return view.error();
+  if (latest_ && (*view)->contradicts(*latest_))
+    return Error{Errc::corrupt, "store: data.mdb: the list of free pages has changed since it was written"};
   const std::lock_guard lock(mutex_);
   latest_.swap(*view);
   return {};
@@ -178,6 +180,7 @@ Result<void> Environment::reopen() {
   holds_reader_ = true;
   changed_.wait(lock, [&] { return !reading_; });
   close();
+  free_list_ = {};
   auto opened = open_files();
   if (!opened) close();
   holds_reader_ = false;
@@ -227,6 +230,7 @@ bool Environment::exchange(Environment& other) {
 }
 
 Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
+  if (free_list_damage_) return *free_list_damage_;
   // The free list may have been on the disk since the last commit.
   if (auto checked = env_ == nullptr ? reopen() : refresh(); !checked) return checked;
   map_is_full_ = false;
@@ -253,26 +257,46 @@ Error Environment::write_failure(const std::string& what, int code) {
 /// Counts only when the disk is nearly full, because it reads one list per commit that freed pages.
 void Environment::count_free_pages() { free_bytes_ = is_room_scarce() ? FreePages(env_, trees_).bytes() : 0; }
 
+std::uint64_t Environment::free_disk_bytes() const { return disk_room(path_).free; }
+
 bool Environment::is_room_scarce() const { return disk_room(path_).level.room < kScarceRoomBytes; }
 
-void Environment::release_free_pages() {
+Result<void> Environment::check_free_list() {
+  mdb_filehandle_t descriptor = -1;
+  mdb_env_get_fd(env_, &descriptor);
+  auto checked = free_list_.step(descriptor);
+  if (!checked && free_list_.has_shared_page()) free_list_damage_ = checked.error();
+  return checked;
+}
+
+Result<void> Environment::release_free_pages() {
   if (!latest_ || released_.lock() == latest_ || keeps_free_pages_ || !lmdb_layout::is_known(library_) ||
       !is_room_scarce())
-    return;
+    return {};
   // The first round may make the space for the commit, which settles the pages for the second.
   for (const bool is_last : {false, true}) {
-    if (!refresh() || !await_reader()) return;
+    auto checked = refresh();
+    if (checked) checked = check_free_list();
+    if (!checked && checked.error().code == Errc::corrupt) keep_free_pages();
+    if (!checked || !free_list_.is_complete() || !await_reader()) return checked;
     FreePages pages(env_, trees_);
     free_bytes_ = pages.bytes();
-    if (!pages.release()) can_punch_ = false;
+    const auto released = pages.release();
+    if (!released) {  // R2
+      const auto opened = reopen();
+      return opened ? released.error() : opened.error();
+    }
+    if (!*released) can_punch_ = false;
     if (is_last || pages.recent_bytes() < kLeastReleasedPages * page_bytes_) break;
-    if (!commit_nothing()) return;
+    if (auto settled = commit_nothing(); !settled)
+      return settled.error().code == Errc::disk_full ? Result<void>{} : settled;
   }
   released_ = latest_;
+  return {};
 }
 
 /// LMDB skips a commit without writes, so this one rewrites the format. Reopens the environment if it breaks.
-bool Environment::commit_nothing() {
+Result<void> Environment::commit_nothing() {
   const auto rewrite_format = [&]() -> Result<void> {
     Transaction txn(env_, 0);
     MDB_val name = to_val("format");
@@ -282,7 +306,7 @@ bool Environment::commit_nothing() {
     if (code == 0) code = txn.commit();
     return code == 0 ? Result<void>{} : write_failure("cannot commit", code);
   };
-  return attempt(rewrite_format).has_value();
+  return attempt(rewrite_format);
 }
 
 /// False if the reader stays on an earlier commit.
@@ -298,6 +322,7 @@ DiskLevel Environment::disk_level() const {
   if (can_punch_ || disk.free == UINT64_MAX) return disk.level;
   const std::uint64_t all = disk.free + std::min<std::uint64_t>(free_bytes_, disk.level.reserve / 4 * 3);
   disk.level.room = all - std::min(all, disk.level.reserve);
+  disk.level.can_punch = false;
   return disk.level;
 }
 
@@ -308,7 +333,7 @@ std::uint64_t Environment::reusable_bytes() const {
 std::uint64_t Environment::value_room() const {
   const DiskRoom disk = disk_room(path_);
   if (disk.writable == UINT64_MAX) return UINT64_MAX;
-  const std::uint64_t inside = can_punch_ && !keeps_free_pages_ ? 0 : free_bytes_.load();
+  const std::uint64_t inside = can_punch_ && has_sound_free_list() ? 0 : free_bytes_.load();
   return disk.writable - std::min(disk.writable, disk.level.reserve / kLogFloorShare) + inside;
 }
 

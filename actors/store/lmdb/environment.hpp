@@ -9,10 +9,12 @@
 #include <lmdb.h>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "actors/store/disk_level.hpp"
 #include "actors/store/lmdb/commit_view.hpp"
+#include "actors/store/lmdb/free_list_check.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::lmdb {
@@ -70,7 +72,13 @@ class Environment {
   /// Whether the disk has less than kScarceRoomBytes of room, without the free pages.
   bool is_room_scarce() const;
   /// See StoreSpace. Not inside attempt(). It may commit one that changes nothing.
-  void release_free_pages();
+  Result<void> release_free_pages();
+  /// How much disk space is free, with the reserve.
+  std::uint64_t free_disk_bytes() const;
+  /// False once the file system has refused to punch a hole.
+  bool can_punch() const { return can_punch_; }
+  /// The list of free pages has passed its check, and no damage has been found since.
+  bool has_sound_free_list() const { return !keeps_free_pages_ && free_list_.is_complete(); }
   /// The file is damaged, so its list of free pages may be wrong.
   void keep_free_pages() { keeps_free_pages_ = true; }
   std::size_t page_bytes() const { return page_bytes_; }
@@ -89,7 +97,8 @@ class Environment {
   void close();
   bool grow_map();
   void count_free_pages();
-  bool commit_nothing();
+  Result<void> check_free_list();
+  Result<void> commit_nothing();
   bool await_reader();
   Result<const CommitView*> begin_reading();
 
@@ -112,6 +121,8 @@ class Environment {
   std::atomic<bool> can_punch_{lmdb_layout::is_known(library_)};  // until the file system refuses
   std::weak_ptr<const CommitView> released_;                      // whose free pages are holes
   bool keeps_free_pages_ = false;
+  FreeListCheck free_list_;
+  std::optional<Error> free_list_damage_;  // any write could overwrite a live page
 };
 
 }  // namespace dkv::lmdb

@@ -54,7 +54,7 @@ FreePages::FreePages(MDB_env* env, const Trees& trees) {
   }
 }
 
-bool FreePages::release() {
+Result<bool> FreePages::release() {
   // If the numbers do not add up, one of them is damaged, and no page is certain to be free.
   if (kLeadingMetaPages + used_pages_ + recent_pages_ + settled_.size() > all_pages_) return true;
   const auto offset_of = [&](std::uint64_t page) { return static_cast<off_t>(page * page_bytes_); };
@@ -74,8 +74,9 @@ bool FreePages::release() {
       return false;
     }
   }
-  // A journaling file system reuses the blocks only after its next commit. No data depends on this sync.
-  if (has_released) ::fsync(file_);
+  // A journaling file system reuses the blocks only after its next commit.
+  if (has_released && ::fsync(file_) != 0)
+    return Error{Errc::io_error, failure("cannot sync data.mdb", errno).message};
   return true;
 }
 

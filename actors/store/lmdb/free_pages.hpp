@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "actors/store/lmdb/trees.hpp"
+#include "messages/result.hpp"
 
 namespace dkv::lmdb {
 
@@ -23,8 +24,9 @@ class FreePages {
   std::uint64_t recent_bytes() const { return recent_pages_ * page_bytes_; }
 
   /// Also cuts off what a failed commit has left after the last page. Requires that no reader sees an earlier
-  /// commit. False if the file system cannot punch holes.
-  bool release();
+  /// commit, and a complete FreeListCheck. False if the file system cannot punch holes. Errors: io_error, the
+  /// sync has failed.
+  Result<bool> release();
 
  private:
   mdb_filehandle_t file_ = -1;

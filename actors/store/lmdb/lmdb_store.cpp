@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <atomic>
-#include <mutex>
 
+#include "actors/store/checkpoint_turn.hpp"
 #include "actors/store/lmdb/environment.hpp"
 #include "actors/store/lmdb/handles.hpp"
 #include "actors/store/lmdb/lookup_guard.hpp"
@@ -35,6 +35,9 @@ constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
 
 // A smaller checkpoint may take the last bytes of the disk. It lets the log be trimmed.
 constexpr std::size_t kSmallCheckpointBytes = std::size_t{64} << 10;
+
+// Branches, the metadata and the free list, about.
+constexpr std::size_t kPagesPerCommit = 16;
 
 /// Where room is scarce, a checkpoint writes its removals first, and then the records that the store lacks.
 enum class CheckpointPass : std::uint8_t { all, removals, missing };
@@ -427,16 +430,25 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
   return {};
 }
 
-/// A transaction needs new pages before it frees old ones. So the stores of a process, which share a disk,
-/// take turns, and each returns what it has freed.
+/// A transaction needs new pages before it frees old ones. So each pass returns what it has freed.
 Result<void> LmdbStore::Databases::write_sparingly(const Memtable& memtable, Position upto,
                                                    std::size_t bytes) {
-  static std::mutex turn;
-  const std::lock_guard lock(turn);
+  // LMDB reuses pages after two more transactions.
+  const std::uint64_t copied =
+      std::min((2 * memtable.size() + kPagesPerCommit) * env.page_bytes(), 3 * env.transaction_room());
+  const CheckpointTurn turn(memtable.bytes() + copied, [&] { return env.free_disk_bytes(); });
+  const auto release = [&] {
+    // Damage stops checkpoints only if they reach it. The scrub reports it.
+    auto released = space.release_free_pages();
+    return !released && released.error().code == Errc::corrupt ? Result<void>{} : released;
+  };
+  // This also checks the free list before the first write takes pages from it.
+  if (auto released = env.has_sound_free_list() ? Result<void>{} : release(); !released) return released;
   const auto run = [&](CheckpointPass pass) {
     auto written = attempt([&] { return write(memtable, upto, bytes, pass); });
-    if (written || written.error().code == Errc::disk_full) space.release_free_pages();
-    return written;
+    if (!written && written.error().code != Errc::disk_full) return written;
+    auto released = release();
+    return released ? written : released;
   };
   auto removal = memtable.seek();
   while (!removal.at_end() && !removal.record().removed) removal.next();

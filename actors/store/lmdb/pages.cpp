@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <xxhash.h>
 
 #include "messages/codec/little_endian.hpp"
 
@@ -120,6 +121,7 @@ bool LmdbPages::claim(std::uint64_t first, std::uint64_t count, std::uint64_t na
   const auto begin = claimed_.begin() + static_cast<std::ptrdiff_t>(first);
   const auto end = begin + static_cast<std::ptrdiff_t>(count);
   if (std::find(begin, end, true) != end) {
+    has_shared_page_ = true;
     add(named_at, "invalid reference to " + page_text(first) + ", which is free or in use elsewhere");
     return false;
   }
@@ -142,7 +144,8 @@ bool LmdbPages::walk_some(const Tree& tree, const std::string& what, Walked& wal
   } else if (tree.root != kNoPage) {
     walk_page(walk, tree.root, tree.described_at, 1, {});
   }
-  if (!walk.is_paused && walked.is_countable && problems_.count == problems_before) check_counts(walk);
+  if (!walk.is_paused && walked.is_countable && !claims_only_ && problems_.count == problems_before)
+    check_counts(walk);
   return !walk.is_paused;
 }
 
@@ -178,6 +181,10 @@ std::optional<LmdbPages::Page> LmdbPages::read_page(const Tree& tree, const std:
 void LmdbPages::walk_page(Walk& walk, std::uint64_t number, std::uint64_t named_at, std::uint16_t depth,
                           const Range& range) {
   if (!claim(number, 1, named_at)) return;
+  if (claims_only_ && depth == walk.tree.depth && walk.tree.overflow_pages == 0) {
+    walk.has_visited = true;
+    return;
+  }
   const auto page = read_page(walk.tree, walk.what, number, depth, range);
   if (!page) return;
   depth == walk.tree.depth ? walk_leaf(walk, *page) : walk_branch(walk, *page, depth, range);
@@ -193,6 +200,11 @@ void LmdbPages::walk_branch(Walk& walk, const Page& page, std::uint16_t depth, c
     if (!walk.from.empty() && i + 1 < count && *below.high <= walk.from) {
       walk.new_branches = 0;
       continue;
+    }
+    if (claims_only_ && i > 0 && walk.has_visited && bytes_read_ >= walk.ends_at) {
+      walk.walked.next_key = key_of(node);
+      walk.is_paused = true;
+      return;
     }
     walk_page(walk, child_of(node), page.number * page_bytes_, static_cast<std::uint16_t>(depth + 1), below);
   }
@@ -250,7 +262,7 @@ void LmdbPages::visit_value(Walk& walk, const Page& page, std::string_view node)
 
   const std::uint64_t first = u64(inlined, 0);
   const std::uint64_t count = (kPageHeaderBytes + size + page_bytes_ - 1) / page_bytes_;
-  if (!claim(first, count, value.offset)) return;
+  if (!claim(first, count, value.offset) || claims_only_) return;
   const auto bytes = read(first * page_bytes_, kPageHeaderBytes + size);
   if (!bytes) return;
   const std::uint64_t reserved = get_little_endian<std::uint32_t>(*bytes, kLowerAt);
@@ -296,6 +308,7 @@ void LmdbPages::take_free(std::string_view key, const Value& value) {
       count >= room) {
     return add(value.offset, "an entry of the list of free pages is damaged");
   }
+  free_digest_ += XXH3_64bits_withSeed(value.bytes.data(), (count + 1) * sizeof count, u64(key, 0));
   std::uint64_t last = UINT64_MAX;
   for (std::uint64_t i = 1; i <= count; ++i) {
     const std::uint64_t at = i * sizeof(std::uint64_t);

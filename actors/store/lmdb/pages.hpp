@@ -56,6 +56,12 @@ class LmdbPages {
   std::uint64_t bytes_read() const { return bytes_read_; }
   /// For each page of the file: whether it is free, or a walk has come to it.
   const std::vector<bool>& claimed() const { return claimed_; }
+  /// A hash of the list of free pages.
+  std::uint64_t free_digest() const { return free_digest_; }
+  /// A walk has come to a page that is free, or in use elsewhere.
+  bool has_shared_page() const { return has_shared_page_; }
+  /// From now on, walks read only what they need to claim all pages, and skip large values.
+  void claim_only() { claims_only_ = true; }
   /// Calls `visit` with each entry of the tree of named trees, as far as that can be read.
   void walk_names(const Visit& visit) { walk(meta_.names, "the list of databases", visit); }
   /// Calls `visit` with each entry of `tree`, which problems call `what`, as far as that can be read. Each
@@ -110,6 +116,9 @@ class LmdbPages {
   std::vector<bool> claimed_;               // of the pages in the file: what each is used for is known
   std::uint64_t free_beyond_end_ = 0;       // free pages that have never been written
   std::map<std::uint64_t, Page> searched_;  // by contains()
+  std::uint64_t free_digest_ = 0;
+  bool has_shared_page_ = false;
+  bool claims_only_ = false;
 };
 
 }  // namespace dkv

@@ -59,13 +59,14 @@ StoreSizes Space::measure() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
   live_bytes_ = env_.get() == nullptr ? allocated
                                       : std::min(allocated, estimate_live_bytes(env_.get(), *env_.latest()));
-  return {live_bytes_, allocated, import_.has_value()};
+  return {live_bytes_, allocated, import_.has_value(), !env_.can_punch() && env_.is_room_scarce()};
 }
 
 Result<void> Space::check_room() const {
   const std::uint64_t needed = live_bytes_ - std::min<std::uint64_t>(live_bytes_, compacted_bytes_) +
                                std::clamp(live_bytes_, kLeastRoomForClients, kMostRoomForClients);
-  const std::uint64_t room = env_.room();
+  // Without holes, nothing else returns space. So it may borrow most of the reserve.
+  const std::uint64_t room = env_.can_punch() ? env_.room() : env_.free_disk_bytes() / 4 * 3;
   if (needed <= room) return {};
   const std::uint64_t lacking_mib = (needed - room + kSpaceMiB - 1) / kSpaceMiB;
   return Error{Errc::disk_full, "not enough disk space for a copy of the live data: free at least " +
@@ -115,6 +116,7 @@ void Space::on_import() { abandon(import_under_way()); }
 
 /// A failed checkpoint may have written some of its records, and may need the room.
 void Space::on_checkpoint(const Memtable& memtable, const Result<void>& written) {
+  repacker_.on_checkpoint(memtable);
   most_dirty_bytes_ = std::max(most_dirty_bytes_, memtable.bytes() + memtable.size() * env_.page_bytes());
   if (!rewrite_) return;
   if (const auto followed = written ? rewrite_->follow(memtable) : written; !followed)
@@ -169,16 +171,18 @@ bool Space::shrink_old_file() {
   return ::ftruncate(old_file_.get(), rest) != 0 || rest == 0;
 }
 
-void Space::release_free_pages() {
-  if (!is_name_unsynced_) env_.release_free_pages();
+Result<void> Space::release_free_pages() {
+  return is_name_unsynced_ ? Result<void>{} : env_.release_free_pages();
 }
+
+Result<bool> Space::repack() { return is_name_unsynced_ || rewrite_ || import_ ? false : repacker_.step(); }
 
 /// LMDB keeps the memory of dirty pages until the environment is closed. The reader must not wait for that,
 /// so it moves to a second environment on the same file. LMDB allows this only with another lock file.
 void Space::release_memory() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
   if (std::min<std::uint64_t>(most_dirty_bytes_, allocated) <= kKeptDirtyBytes || rewrite_ || import_ ||
-      env_.get() == nullptr || env_.room() < kLeastRoomForClients)
+      env_.get() == nullptr || env_.room() < kLeastRoomForClients || !env_.refresh())
     return;
   ::unlink((env_.folder() + "/lock.mdb").c_str());
   {

@@ -11,6 +11,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/import.hpp"
+#include "actors/store/lmdb/repacker.hpp"
 #include "actors/store/lmdb/rewrite.hpp"
 #include "actors/store/store_space.hpp"
 
@@ -36,7 +37,8 @@ class Space final : public StoreSpace {
   Result<bool> continue_compaction() override;
   void cancel_compaction() override;
   std::uint64_t compacted_bytes() const override { return compacted_bytes_; }
-  void release_free_pages() override;
+  Result<void> release_free_pages() override;
+  Result<bool> repack() override;
   void release_memory() override;
 
  private:
@@ -51,6 +53,7 @@ class Space final : public StoreSpace {
   const RewriteOptions options_;
   const std::string new_folder_;
   std::optional<Rewrite> rewrite_;
+  Repacker repacker_{env_};
   std::optional<Error> failure_;  // not reported yet
   bool is_name_unsynced_ = false;
   Descriptor old_file_;  // replaced, and not empty yet

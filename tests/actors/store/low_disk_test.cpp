@@ -1,0 +1,244 @@
+// An LMDB store on a disk that reports little free space.
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <gtest/gtest.h>
+#include <map>
+#include <optional>
+#include <sstream>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "actors/runtime/posix_disk.hpp"
+#include "actors/store/checkpoint_turn.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
+#include "actors/store/lmdb/store_check.hpp"
+#include "actors/store/store_space.hpp"
+
+namespace {
+constexpr fsblkcnt_t kAmpleMib = 1000;
+constexpr fsblkcnt_t kReserveMib = 64;
+fsblkcnt_t free_mib = kAmpleMib;
+bool next_sync_fails = false;
+}  // namespace
+
+extern "C" {
+
+int statvfs(const char*, struct statvfs* about) noexcept {
+  *about = {};
+  about->f_frsize = 1 << 20;
+  about->f_blocks = 2 * kAmpleMib;
+  about->f_bavail = about->f_bfree = free_mib;
+  return 0;
+}
+
+int fdatasync(int) { return 0; }
+int fsync(int) {
+  errno = EIO;
+  return std::exchange(next_sync_fails, false) ? -1 : 0;
+}
+
+}  // extern "C"
+
+namespace dkv {
+namespace {
+
+class LowDisk : public testing::Test {
+ protected:
+  LowDisk() {
+    if (mkdtemp(folder_.data()) == nullptr) std::abort();
+    free_mib = kAmpleMib;
+    EXPECT_TRUE(open());
+  }
+  ~LowDisk() override {
+    store_.reset();
+    std::filesystem::remove_all(folder_);
+  }
+
+  bool open() {
+    store_.reset();
+    auto opened = LmdbStore::open(folder_, ShardId{1}, {.min_map_bytes = std::size_t{64} << 20});
+    if (opened) store_ = std::move(*opened);
+    return opened.has_value();
+  }
+
+  /// Writes every `step`th of `keys` keys. A size of 0 deletes.
+  Result<void> write(std::size_t keys, std::size_t step, std::size_t size) {
+    Memtable memtable;
+    const Position position{Epoch{1}, Seq{++seq_}};
+    for (std::size_t i = 0; i < keys; i += step) {
+      const std::string key = "key-" + std::to_string(100'000 + i);
+      memtable.set(key,
+                   {position, size == 0, model_[key] = std::string(size, static_cast<char>('a' + i % 26))});
+      if (size == 0) model_.erase(key);
+    }
+    memtable.seal();
+    return store_->write(memtable, position);
+  }
+
+  /// Leaves free pages of several commits between the live ones.
+  void fill_and_thin_out(std::size_t size) {
+    ASSERT_TRUE(write(60, 1, size).has_value());
+    for (const std::size_t step : {7U, 11U, 60U}) ASSERT_TRUE(write(60, step, 0).has_value());
+  }
+
+  std::string path() const { return folder_ + "/data.mdb"; }
+  std::string file() const { return (std::ostringstream() << std::ifstream(path()).rdbuf()).str(); }
+  void overwrite(const std::string& bytes) const { std::fstream(path()) << bytes; }
+  std::int64_t blocks() const {
+    struct stat about {};
+    EXPECT_EQ(::stat(path().c_str(), &about), 0);
+    return about.st_blocks;
+  }
+
+  void expect_model() {
+    std::map<std::string, std::string> found;
+    const auto add = [&](const RecordView& record) { return found.emplace(record.key, record.value).second; };
+    EXPECT_TRUE(static_cast<Store&>(*store_).scan("", add).has_value());
+    store_->end_batch();
+    EXPECT_TRUE(found == model_);
+    PosixDisk disk(folder_);
+    EXPECT_EQ(check_store(disk, [](std::uint64_t) {})->problems.count, 0U);
+  }
+
+  /// Flips low bits of each word in the root of the free list, which is its only page.
+  void flip_free_list(bool is_open) {
+    using namespace lmdb_layout;
+    const std::string sound = file();
+    const std::size_t page_bytes = *known_page_bytes(sound);
+    const Meta meta = std::max(decode_meta(sound), decode_meta(sound.substr(page_bytes)),
+                               [](const Meta& a, const Meta& b) { return a.transaction < b.transaction; });
+    const std::size_t root = meta.free.root * page_bytes;
+    int refusals = 0;
+    for (std::size_t at = root + u16(sound, root + kUpperAt); at < root + page_bytes; at += 8) {
+      for (int bit = 0; bit < 4; ++bit) {
+        std::string damaged = sound;
+        damaged[at] = static_cast<char>(damaged[at] ^ (1 << bit));
+        free_mib = kAmpleMib;
+        overwrite(is_open ? sound : damaged);
+        if (!open()) continue;
+        overwrite(damaged);
+        free_mib = kReserveMib;
+        if (store_->space()->release_free_pages()) {
+          if (open()) expect_model();
+          continue;
+        }
+        ++refusals;
+        EXPECT_TRUE(file() == damaged) << at << ", bit " << bit;
+      }
+    }
+    EXPECT_GT(refusals, 0);
+  }
+
+  std::string folder_ = std::filesystem::temp_directory_path() / "dkv-low-disk-XXXXXX";
+  std::unique_ptr<LmdbStore> store_;
+  std::map<std::string, std::string> model_;
+  std::uint64_t seq_ = 0;
+};
+
+TEST_F(LowDisk, ADamagedFreeListErasesNoLeaf) {
+  fill_and_thin_out(900);
+  flip_free_list(false);
+}
+
+TEST_F(LowDisk, ADamagedFreeListErasesNoPartOfALargeValue) {
+  fill_and_thin_out(10'000);
+  flip_free_list(false);
+}
+
+TEST_F(LowDisk, AFreeListThatChangesWhileTheStoreIsOpenErasesNothing) {
+  fill_and_thin_out(10'000);
+  flip_free_list(true);
+}
+
+TEST_F(LowDisk, AFailedSyncOfHolesIsReported) {
+  fill_and_thin_out(10'000);
+  free_mib = kReserveMib;
+  next_sync_fails = true;
+  const auto released = store_->space()->release_free_pages();
+  ASSERT_FALSE(released.has_value());
+  EXPECT_EQ(released.error().code, Errc::io_error);
+  EXPECT_TRUE(write(60, 5, 100).has_value());
+  expect_model();
+}
+
+TEST_F(LowDisk, RepackingReturnsTheSpaceOfScatteredDeletes) {
+  ASSERT_TRUE(write(20'000, 1, 100).has_value());
+  ASSERT_TRUE(write(20'000, 1000, 10'000).has_value());
+  const std::int64_t before = blocks();
+  free_mib = kReserveMib;
+  ASSERT_TRUE(write(20'000, 3, 0).has_value());
+  EXPECT_GT(blocks(), before * 9 / 10);
+  for (int steps = 0; *store_->space()->repack(); ++steps) ASSERT_LT(steps, 100);
+  ASSERT_TRUE(store_->space()->release_free_pages().has_value());
+  EXPECT_LT(blocks(), before * 3 / 4);
+  EXPECT_FALSE(*store_->space()->repack());
+  expect_model();
+}
+
+TEST_F(LowDisk, RepackingCopiesNoRecordThatItHasMisread) {
+  ASSERT_TRUE(write(2000, 1, 100).has_value());
+  ASSERT_TRUE(write(2000, 1002, 20'000).has_value());
+  free_mib = kReserveMib;
+  ASSERT_TRUE(write(2000, 5, 0).has_value());
+  const std::string sound = file();
+  const std::string zeros(4096, '\0');
+  const std::string lost(zeros.size(), model_.at("key-101002").front());
+  std::size_t at = 0;
+  while (sound.compare(at, lost.size(), lost) != 0) at += lost.size();
+  const auto write_page = [&](const std::string& page) {
+    std::fstream(path()).seekp(static_cast<std::streamoff>(at)) << page;
+  };
+  write_page(zeros);
+  Result<bool> repacked = true;
+  while (repacked && *repacked) repacked = store_->space()->repack();
+  ASSERT_FALSE(repacked.has_value());
+  EXPECT_EQ(repacked.error().code, Errc::corrupt);
+  write_page(lost);
+  expect_model();
+}
+
+TEST_F(LowDisk, TheCheckOfTheFreeListMissesNoPageBetweenItsSteps) {
+  for (const std::size_t largest : {100U, 10'000U}) {
+    ASSERT_TRUE(write(10'000, 1, 100).has_value());
+    ASSERT_TRUE(write(10'000, 1000, largest).has_value());
+    const auto data = PosixDisk(folder_).open("data.mdb", false);
+    const auto ignore = [](std::string_view, const LmdbPages::Value&) {};
+    StoreOutline whole(**data);
+    whole.pages().walk(whole.records(), kRecordsTreeName, ignore);
+    std::vector<bool> claimed(whole.pages().claimed().size());
+    LmdbPages::Walked walked;
+    int steps = 0;
+    for (bool has_ended = false; !has_ended; ++steps) {
+      StoreOutline part(**data);
+      part.pages().claim_only();
+      has_ended = part.pages().walk_some(part.records(), kRecordsTreeName, walked, 12'000, ignore);
+      for (std::size_t page = 0; page < claimed.size(); ++page)
+        claimed[page] = claimed[page] || part.pages().claimed()[page];
+    }
+    EXPECT_GT(steps, 1);
+    EXPECT_TRUE(claimed == whole.pages().claimed());
+  }
+}
+
+TEST(CheckpointTurn, WaitsOnlyIfBothDoNotFit) {
+  const auto free_bytes = [] { return std::uint64_t{100}; };
+  std::optional<CheckpointTurn> slow(std::in_place, 60, free_bytes);
+  { const CheckpointTurn small(30, free_bytes); }
+  bool has_ended = false;
+  std::thread large([&] {
+    const CheckpointTurn turn(50, free_bytes);
+    EXPECT_TRUE(has_ended);
+  });
+  std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  has_ended = true;
+  slow.reset();
+  large.join();
+}
+
+}  // namespace
+}  // namespace dkv
