@@ -380,7 +380,7 @@ Result<void> Log::check_end(const Segment& segment, const Segment* next, Segment
   return check_readable_end(reader);
 }
 
-Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
+Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins, std::size_t room) {
   if (spares_.empty()) spares_.push_back(spare_name("new"));
   Segment segment;
   segment.number = next_number_;
@@ -391,9 +391,10 @@ Result<Log::Segment> Log::begin_segment(Position prev, SegmentBegins begins) {
   if (!file) return file.error();
   segment.file = std::move(*file);
   const std::string header = encode_segment_header(segment.header);
-  auto written = segment.file->write(0, {header});
+  auto written = segment.file->write(0, {header, std::string_view(zeros_).substr(0, room)});
   if (written) written = segment.file->sync();
   if (!written) {
+    if (room > 0 && written.error().code == Errc::disk_full) segment.file->shrink(0);
     // A spare with a bad sector would stop the log after every start.
     if (written.error().code == Errc::io_error && disk_->remove(spares_.back())) spares_.pop_back();
     return written.error();
@@ -512,23 +513,27 @@ void Log::extend_epochs(const std::vector<FrameBytes>& frames, Position last) {
   epochs_.extend(last);
 }
 
-/// Without room for even an empty one it stays as it is.
-Result<void> Log::leave_last_segment() {
+/// It stays as it is unless the disk takes a new one with `room` for turns.
+Result<void> Log::leave_last_segment(std::size_t room) {
   if (auto removed = remove_spares(0); !removed) return removed;
-  auto begun = begin_segment(head_, SegmentBegins::next);
-  if (begun) segments_.push_back(std::move(*begun));
-  return begun || begun.error().code == Errc::disk_full ? Result<void>{} : begun.error();
+  auto begun = begin_segment(head_, SegmentBegins::next, room);
+  if (!begun) return begun.error().code == Errc::disk_full ? Result<void>{} : begun.error();
+  if (room > 0) segments_.back().file->shrink(segments_.back().end);
+  segments_.push_back(std::move(*begun));
+  return {};
 }
 
 Result<void> Log::trim(Seq upto, bool make_room, std::uint64_t tail_bytes) {
   step_bytes_ = zeros_.size();
   if (!make_room || segments_.empty()) return free_segments(upto, options_.retain_bytes, !make_room);
   const std::uint64_t small_segment = tail_bytes / kTailSegments;
-  step_bytes_ = std::min<std::uint64_t>(step_bytes_, std::max(small_segment / kShareLeft, kLeastStepBytes));
+  step_bytes_ = std::min<std::uint64_t>(step_bytes_, std::max(tail_bytes / 2, kLeastStepBytes));
   const Segment& last = segments_.back();
-  last.file->shrink(last.end + step_bytes_);
+  last.file->shrink(last.end + std::max<std::uint64_t>(step_bytes_, tail_bytes));
   if (last.end > kSegmentHeaderBytes + small_segment && (tail_bytes > 0 || head_.seq <= upto)) {
-    if (auto left = leave_last_segment(); !left) return left;
+    // A large segment that is about to be deleted frees more than the room that it holds.
+    const bool holds_room = tail_bytes > 0 && (head_.seq > upto || last.end < kTailSegments * tail_bytes);
+    if (auto left = leave_last_segment(holds_room ? step_bytes_ : 0); !left) return left;
   }
   return free_segments(upto, std::min(whole_segment_bytes(upto, tail_bytes), options_.retain_bytes), false);
 }

@@ -128,6 +128,7 @@ class Log {
   /// nor to be written over, and a last segment that nobody needs is replaced by an empty one. Errors:
   /// io_error; the log goes on.
   /// With `tail_bytes`, making room keeps the newest segments that fit into that size, and keeps them small.
+  /// The log then also holds room for further turns, which no other program can take.
   Result<void> trim(Seq upto, bool make_room = false, std::uint64_t tail_bytes = 0);
   /// The same for a log without writes: it retains at most `retained` bytes, and keeps no spare files.
   Result<void> trim_idle(Seq upto, std::uint64_t retained);
@@ -198,8 +199,8 @@ class Log {
   Result<void> check_reach(const StoreReach& store) const;
   Position begin() const { return segments_.empty() ? head_ : segments_.front().start.after; }
   Result<std::uint64_t> find_end(Segment& segment, Position at);
-  Result<Segment> begin_segment(Position prev, SegmentBegins begins);
-  Result<void> leave_last_segment();
+  Result<Segment> begin_segment(Position prev, SegmentBegins begins, std::size_t room = 0);
+  Result<void> leave_last_segment(std::size_t room = 0);
   std::uint64_t whole_segment_bytes(Seq upto, std::uint64_t most) const;
   Result<void> free_segments(Seq upto, std::uint64_t retained, bool keeps_spares);
   Result<void> free_segment(const Segment& segment, bool keeps_spares);

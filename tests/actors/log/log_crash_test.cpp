@@ -99,9 +99,10 @@ class Life {
     return true;
   }
 
-  void checkpoint_and_trim(Position upto, bool make_room = false) {
+  void checkpoint_and_trim(Position upto, bool make_room = false, std::uint64_t tail_bytes = 0) {
     model_.applied = upto;
-    if (auto trimmed = log_.trim(upto.seq, make_room); !trimmed) violated(trimmed.error().message);
+    if (auto trimmed = log_.trim(upto.seq, make_room, tail_bytes); !trimmed)
+      violated(trimmed.error().message);
   }
 
   void reset(Position at) {
@@ -244,7 +245,14 @@ std::string whole_life(sim::Platter& platter, Model& model) {
   {
     Life life(platter, model, 3);
     life.recover();
+    const Position applied = life.head();
     life.append(1, 30);
+    platter.capacity = platter.size() + kSegmentHeaderBytes;  // a new segment fits, but not its room
+    life.checkpoint_and_trim(applied, true, 40);
+    platter.capacity = SIZE_MAX;
+    life.checkpoint_and_trim(applied, true, 40);  // it leaves a segment that is still needed
+    life.append(1, 5);
+    life.check_reading();
     if (!life.violation().empty()) return life.violation();
   }
   return cutting_life(platter, model, 10);
