@@ -41,7 +41,8 @@ bool SpaceGuard::events_fit(std::size_t bytes) const {
 
 /// Asks the store each time: chunks arrive faster than the copy checks its room.
 bool SpaceGuard::chunk_fits(std::size_t bytes) const {
-  return state_.copy.store().room() >= kSpareRoomBytes + 2 * bytes || fits_free_pages(bytes);
+  return state_.copy.store().room() >= kSpareRoomBytes + 2 * bytes || fits_free_pages(bytes) ||
+         (snapshot_uses_reserve_ && state_.copy.disk().fits_reserve(2 * bytes));
 }
 
 bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
@@ -57,12 +58,43 @@ bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
 }
 
 bool SpaceGuard::pauses_for(const peer::SnapshotReply& reply, TimePoint now) {
+  if (remainder_ && reply.process == state_.options.process && remainder_->awaits(reply.request)) {
+    remainder_->count(reply, now);
+    return true;
+  }
   const bool frees_store = state_.snapshot.waits_for_first() && log_.head() != Position{};
   if (!state_.snapshot.awaits(reply) || reply.records.empty() || frees_store ||
       chunk_fits(reply.records.size()))
     return false;
   chunk_pause_ = Pause{reply.records.size(), now};
+  snapshot_uses_reserve_ = false;
+  if (!state_.is_volatile()) remainder_.emplace(reply, now + kLastingPause);
   return true;
+}
+
+void SpaceGuard::resume_snapshot() {
+  chunk_pause_.reset();
+  remainder_.reset();
+  remainder_due_at_ = kNever;
+  snapshot_uses_reserve_ = false;
+}
+
+/// A full shard reaches into the reserve of its own disks, so it needs that of an equal disk too.
+void SpaceGuard::tick_snapshot(TimePoint now, Effects& out) {
+  if (!state_.snapshot.active()) return resume_snapshot();
+  if (!chunk_pause_) return;
+  if (chunk_fits(chunk_pause_->bytes)) return resume_snapshot();
+  remainder_due_at_ = kNever;
+  if (!remainder_ || !state_.copy.disk().fits_reserve(remainder_->bytes() + chunk_pause_->bytes)) return;
+  if (remainder_->is_complete()) {
+    resume_snapshot();
+    snapshot_uses_reserve_ = true;
+    return;
+  }
+  if (now >= remainder_->due_at())
+    out.send(state_.primary,
+             remainder_->ask(state_.self.shard, state_.options.process, state_.next_request, now));
+  remainder_due_at_ = remainder_->due_at();
 }
 
 void SpaceGuard::resume_log() {
@@ -71,7 +103,7 @@ void SpaceGuard::resume_log() {
 }
 
 void SpaceGuard::tick(bool is_aligned, TimePoint now, Effects& out) {
-  if (chunk_pause_ && (!state_.snapshot.active() || chunk_fits(chunk_pause_->bytes))) chunk_pause_.reset();
+  tick_snapshot(now, out);
   if (!log_pause_ || !backlog_) return;
   if (!is_aligned || events_fit(log_pause_->bytes)) return resume_log();
   if (now >= backlog_->due_at())

@@ -2,12 +2,14 @@
 // disk space" in README.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <string>
 
 #include "actors/replica/backlog.hpp"
 #include "actors/replica/replica_log.hpp"
+#include "actors/replica/snapshot_remainder.hpp"
 
 namespace dkv {
 
@@ -23,12 +25,12 @@ class SpaceGuard {
   bool is_log_paused() const { return log_pause_.has_value(); }
   bool is_snapshot_paused() const { return chunk_pause_.has_value(); }
   void resume_log();
-  void resume_snapshot() { chunk_pause_.reset(); }
+  void resume_snapshot();
 
-  /// Ends the pauses that are no longer needed, and reads ahead during a log pause. `is_aligned`: the replica
+  /// Ends the pauses that are no longer needed, and reads ahead during a pause. `is_aligned`: the replica
   /// follows the newest primary that it knows.
   void tick(bool is_aligned, TimePoint now, Effects& out);
-  TimePoint wake_at() const { return backlog_ ? backlog_->due_at() : kNever; }
+  TimePoint wake_at() const { return std::min(backlog_ ? backlog_->due_at() : kNever, remainder_due_at_); }
   /// The reply answers its read-ahead, and not a pull.
   bool awaits(const peer::PullReply& reply) const;
   /// Takes a successful reply that it awaits. True if only a snapshot can end the pause.
@@ -45,13 +47,17 @@ class SpaceGuard {
   bool is_checkpointed() const { return log_.head() <= state_.copy.store_applied(); }
   bool fits_free_pages(std::size_t bytes) const;
   bool chunk_fits(std::size_t bytes) const;
+  void tick_snapshot(TimePoint now, Effects& out);
 
   ReplicaState& state_;
   const ReplicaLog& log_;
   std::optional<Pause> log_pause_;
   std::optional<Pause> chunk_pause_;
-  std::optional<Backlog> backlog_;  // during a log pause
-  Seq uses_reserve_upto_;           // F5: the events up to here are known to fit into the reserve
+  std::optional<Backlog> backlog_;              // during a log pause
+  Seq uses_reserve_upto_;                       // F5: the events up to here are known to fit into the reserve
+  std::optional<SnapshotRemainder> remainder_;  // during a snapshot pause
+  TimePoint remainder_due_at_ = kNever;
+  bool snapshot_uses_reserve_ = false;  // F5: the rest of it is known to fit
 };
 
 }  // namespace dkv

@@ -23,6 +23,18 @@ from named_machines import system
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 FIBMAP, BLOCK_BYTES = 1, 4096
 Fault = contextlib.AbstractContextManager[None]
+SECCOMP_LAUNCHER = """
+import ctypes, os, struct, sys
+LOAD, JUMP_IF_EQUAL, RETURN, ERROR, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
+call, error = map(int, sys.argv[1:3])
+rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, call), (RETURN, 0, 0, ERROR + error), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
+os.execv(sys.argv[3], sys.argv[3:])
+"""
 
 
 def absence() -> str | None:
@@ -32,6 +44,11 @@ def absence() -> str | None:
     if not (importlib.util.find_spec("fusepy") and all(map(shutil.which, ("mkfs.ext4", "nft", "tc")))):
         return "sick machines need the packages of scripts/install-dependencies --tests"
     return None
+
+
+def without_system_call(number: int, error: int) -> list[str]:
+    """The words before a program for which that system call fails with `error`."""
+    return [sys.executable, "-c", SECCOMP_LAUNCHER, str(number), str(error)]
 
 
 def device_blocks(path: pathlib.Path, offsets: Iterable[int]) -> list[int]:
@@ -44,6 +61,8 @@ def device_blocks(path: pathlib.Path, offsets: Iterable[int]) -> list[int]:
 
 class Disk:
     """An ext4 file system at `folder`, on a loop device whose file comes from disk_server.py. A healthy sync takes `sync_s`."""
+
+    _mounted: set[pathlib.Path] = set()
 
     def __init__(self, folder: pathlib.Path, size_bytes: int, sync_s: float = 0) -> None:
         self.folder = folder
@@ -58,16 +77,20 @@ class Disk:
             ["unshare", "--mount", sys.executable, "-B", pathlib.Path(__file__).with_name("disk_server.py"), image],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, start_new_session=True)
         self._await_server()
+        for other in Disk._mounted:  # its copy of their mounts would keep their caches alive
+            system(f"nsenter --target={self._server.pid} --mount umount -n -l", other)
         device = subprocess.check_output(["nsenter", f"--target={self._server.pid}", "--mount", "losetup", "--find", "--show",
                                           image], text=True).strip()
         try:
             system("mount -n -t ext4 -o noinit_itable", device, folder)
         finally:
             system("losetup --detach", device)  # takes effect once the file system is unmounted
+        Disk._mounted.add(folder)
         self._set(self._healthy)
 
     def close(self) -> None:
         self._set(self._healthy)
+        Disk._mounted.discard(self.folder)
         system("umount -n -l", self.folder)
         self._server.communicate()
 
@@ -119,6 +142,18 @@ class Disk:
         assert offsets, f"{path} lacks {pattern!r}"
         self._bad_blocks += device_blocks(path, offsets)
         self._set({"bad_blocks": self._bad_blocks})
+
+    def break_folder(self, path: pathlib.Path) -> None:
+        """The first block of the folder fails every read until it is written. Stop the node first."""
+        device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.folder], text=True).strip()
+        with open(device, "rb"):  # keeps the loop device while the file system forgets its caches
+            system("umount -n", self.folder)
+            query = f'bmap "{path.relative_to(self.folder)}" 0'
+            block = subprocess.run(["debugfs", "-R", query, device], capture_output=True, check=True).stdout
+            self._bad_blocks.append(int(block))
+            system("blockdev --flushbufs", device)
+            self._set({"bad_blocks": self._bad_blocks})
+            system("mount -n -t ext4 -o noinit_itable", device, self.folder)
 
     def _page_out(self, pid: int) -> None:
         maps = pathlib.Path(f"/proc/{pid}/maps").read_text(encoding="utf-8").splitlines()

@@ -3,9 +3,11 @@
 import concurrent.futures
 import contextlib
 import ctypes
+import errno
 import itertools
 import json
 import os
+import platform
 import random
 import shutil
 import subprocess
@@ -13,6 +15,7 @@ import threading
 import time
 import unittest
 
+import sickness
 from named_machines import CLONE_NEWNS
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, request
 from system_test import SystemTest
@@ -22,6 +25,7 @@ DISK_BYTES = int(os.environ.get("DKV_DISK_MIB", "128")) * MIB
 LARGEST = min(16 * MIB, DISK_BYTES // 64)
 VALUE = random.Random(1).randbytes(16 * MIB)
 ONE_NODE = {"s1": ["a"], "s2": ["a"], "s3": ["a"]}
+FALLOCATE = {"x86_64": 285, "aarch64": 47}.get(platform.machine())
 THREE_NODES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "a"], "s3": ["c", "a", "b"]}
 
 
@@ -49,10 +53,11 @@ class FullDisk(SystemTest):
             self.skipTest(f"cannot mount {kind}")
         self.addCleanup(subprocess.run, ["umount", "-n", "--lazy", folder], check=True)
 
-    def small_cluster(self, shards, kind="tmpfs", programs=None, larger=()):
+    def small_cluster(self, shards, kind="tmpfs", programs=None, larger=(), launcher=()):
         nodes = sorted({node for members in shards.values() for node in members})
         cluster = self.cluster(shards, nodes if len(nodes) == 3 else ["a"], start=False)
         cluster.programs = programs or cluster.programs
+        cluster.launcher = lambda _: list(launcher)
         for node in nodes:
             self.mount(cluster.data(node).parent, kind, DISK_BYTES * (2 if node in larger else 1))
         cluster.start(*nodes)
@@ -119,6 +124,29 @@ class FullDisk(SystemTest):
             for _ in range(DISK_BYTES // MIB + 1):
                 file.write(VALUE[:MIB])
 
+    @contextlib.contextmanager
+    def greedy_program(self, cluster):
+        """Takes all the space that the node gives up."""
+        done = threading.Event()
+
+        def take():
+            while not done.wait(0.005):
+                self.take_last_byte(cluster)
+
+        taker = threading.Thread(target=take)
+        taker.start()
+        try:
+            yield
+        finally:
+            done.set()
+            taker.join()
+            (cluster.data("a").parent / "other").unlink()
+
+    def without_holes(self, shards):
+        if FALLOCATE is None:
+            self.skipTest("the number of fallocate is unknown")
+        return self.small_cluster(shards, launcher=sickness.without_system_call(FALLOCATE, errno.EOPNOTSUPP))
+
     def fill_and_free(self, kind):
         cluster = self.small_cluster(ONE_NODE, kind)
         with self.held_locks(cluster):
@@ -152,6 +180,69 @@ class FullDisk(SystemTest):
             self.succeeds(cluster.cli("del-all", prefix))
         eventually(lambda: self.put(cluster, MIB) == 201, "a large value fits")
         self.assertNotIn("No space left", cluster.log("a"))
+
+    def test_scattered_deletes_of_small_values_end_a_full_disk(self):
+        cluster = self.small_cluster(ONE_NODE)
+        (cluster.data("a").parent / "other").write_bytes(bytes(DISK_BYTES - DISK_BYTES // 16 - 24 * MIB))
+
+        def is_refused():
+            records = ({"key": f"k{next(self.numbers):07}", "value": "v" * 400} for _ in range(3000))
+            return "disk is full" in cluster.cli("import", "-", text="\n".join(map(json.dumps, records))).stderr
+
+        def stored():
+            return [json.loads(line)["key"] for line in self.succeeds(cluster.cli("export")).splitlines()]
+
+        eventually(is_refused, "the disk is full", 3 * PATIENCE_S)
+        keys = stored()
+        for first in range(0, len(keys), 3000):
+            batch = json.dumps({"operations": [{"op": "delete", "key": key} for key in keys[first:first + 3000:3]]}).encode()
+            eventually(lambda batch=batch: cluster.http("a", "POST", "/v1/batch", batch, {"Content-Type": "application/json"}).status == 200,
+                       "every third key is deleted")
+        del keys[::3]
+        self.assertEqual(stored(), keys)
+        for _ in range(4):
+            eventually(lambda: self.put(cluster, MIB) == 201, "a large value fits")
+        self.assertEqual([key for key in stored() if key not in self.sizes], keys)
+        cluster.kill("a")
+        self.succeeds(cluster.cli("check", str(cluster.data("a"))))
+
+    def test_an_emptied_shard_is_compacted_in_the_reserve_without_holes(self):
+        cluster = self.without_holes({"s1": ["a"]})
+        self.fill(cluster)
+        eventually(lambda: self.put(cluster, LARGEST // 8) == 507 and "cannot punch holes" in cluster.cli("status").stdout,
+                   "status names the file system")
+        for key in sorted(self.sizes, key=self.sizes.get)[2:]:
+            eventually(lambda key=key: cluster.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
+            del self.sizes[key]
+        eventually(lambda: shutil.disk_usage(cluster.data("a")).free > DISK_BYTES // 3, "the store is compacted")
+        self.expect_writes(cluster)
+        self.expect_values(cluster)
+
+    def test_a_wiped_node_rejoins_a_full_cluster(self):
+        cluster = self.small_cluster(THREE_NODES)
+        with self.held_locks(cluster):
+            self.fill(cluster)
+            cluster.stop("c")
+            cluster.wipe("c")
+            cluster.start("c")
+            cluster.wait_ready("c")
+        self.assertNotIn("No space left", cluster.log("c"))
+
+    def test_deletes_and_locks_go_on_while_another_program_takes_all_space(self):
+        cluster = self.small_cluster(ONE_NODE)
+        with self.held_locks(cluster):
+            for _ in range(300):
+                self.assertEqual(self.put(cluster, 100), 201)
+            self.assertEqual(cluster.http("a", "PUT", "/v1/kv/brief?ttl=2s", b"1").status, 201)
+            with self.greedy_program(cluster):
+                eventually(lambda: (cluster.data("a") / "lock").stat().st_blocks * 512 < 65536, "the node has given up its ballast")
+                for key in list(self.sizes)[:250]:
+                    self.assertEqual(request(f"{cluster.hosts['a']}:8080", "DELETE", f"/v1/kv/{key}", timeout_s=10).status, 204)
+                    del self.sizes[key]
+                    time.sleep(0.01)  # so that the logs are trimmed meanwhile
+                eventually(lambda: cluster.http("a", "GET", "/v1/kv/brief").status == 404, "the key has expired")
+        self.expect_writes(cluster)
+        self.expect_values(cluster)
 
     def test_full_nodes_stay_ready_and_rejoin_without_a_snapshot(self):
         cluster = self.small_cluster(THREE_NODES)

@@ -1,27 +1,17 @@
 """Nodes on machines with little memory, a small address space, a full copy-on-write disk or an old container runtime."""
 
 import contextlib
+import errno
 import http.client
 import os
 import pathlib
 import subprocess
-import sys
 
 from nodes import Cluster, eventually
+from sickness import without_system_call
 from system_test import SystemTest
 
-# Runs a program under a seccomp filter that answers epoll_pwait2 (441 on all architectures) with EPERM.
-WITHOUT_EPOLL_PWAIT2 = """
-import ctypes, os, struct, sys
-LOAD, JUMP_IF_EQUAL, RETURN, EPERM, ALLOW = 0x20, 0x15, 0x06, 0x50001, 0x7FFF0000
-NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
-rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, 441), (RETURN, 0, 0, EPERM), (RETURN, 0, 0, ALLOW)]
-code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
-prctl = ctypes.CDLL(None).prctl
-assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
-assert prctl(SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
-os.execv(sys.argv[1], sys.argv[1:])
-"""
+EPOLL_PWAIT2 = 441  # on all architectures
 
 # Runs a program with a small btrfs volume at the folder $1. The volume disappears with the program.
 ON_BTRFS = """
@@ -53,7 +43,7 @@ class MachineLimitsTest(SystemTest):
         self.one_node("prlimit", f"--as={1 << 39}", shards=16)
 
     def test_a_node_serves_and_sleeps_without_epoll_pwait2(self) -> None:
-        cluster = self.one_node(sys.executable, "-c", WITHOUT_EPOLL_PWAIT2)
+        cluster = self.one_node(*without_system_call(EPOLL_PWAIT2, errno.EPERM))
         eventually(lambda: is_asleep(cluster.processes["a"].pid), "no thread spins")
 
     def test_a_node_survives_on_a_full_btrfs_volume(self) -> None:
