@@ -2,7 +2,7 @@ dkv_library(dkv_node
   SOURCES addresses.cpp clock_files.cpp data_folder.cpp discovery.cpp first_topology.cpp foreign_nodes.cpp layout.cpp machine_memory.cpp metrics.cpp node.cpp saved_state.cpp security.cpp shard_storage.cpp small_file.cpp unreadable_page.cpp one_node_store.cpp new_hosts.cpp zone_announcer.cpp memory_shares.cpp memory_budget.cpp
           folder_files.cpp history_files.cpp initial_hosts.cpp own_host.cpp waiting_ports.cpp known_identity.cpp protected_file.cpp repair_history.cpp repairs.cpp
           ballast.cpp
-          disk_recovery.cpp
+          disk_recovery.cpp unreadable_files.cpp
           registered_host.cpp set_aside_folder.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)

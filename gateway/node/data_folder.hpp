@@ -93,6 +93,8 @@ class DataFolder {
   Result<std::vector<std::string>> shard_names() const;
   /// Whose folder it says it is. Errors: corrupt, wrong_version, io_error.
   Result<std::string> node_name() const;
+  /// Writes node.json, or replaces it.
+  Result<void> write_identity(const std::string& node, std::uint64_t cluster_id);
 
  private:
   DataFolder(std::string path, int lock) : path_(std::move(path)), lock_(lock) {}
@@ -101,7 +103,6 @@ class DataFolder {
   Result<void> check_identity(const std::string& text, const std::string& node,
                               std::optional<std::uint64_t> cluster_id);
   Result<void> write_pid() const;
-  Result<void> write_identity(const std::string& node, std::uint64_t cluster_id);
   void count_start();
 
   std::string path_;

@@ -1,46 +1,28 @@
 #include "gateway/node/disk_recovery.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <fcntl.h>
 #include <memory>
-#include <unistd.h>
+#include <sys/stat.h>
 
-#include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/failed_reads.hpp"
 #include "gateway/node/protected_file.hpp"
+#include "gateway/node/unreadable_files.hpp"
 
 namespace dkv {
-
-namespace {
-
-// The alignment that O_DIRECT needs.
-constexpr std::size_t kProbeBlockBytes = 4096;
-
-/// A file that is gone, or a file system that refuses `flags`, is no read error.
-bool can_read_with(int flags, const FailedRead& read) {
-  const Descriptor file(::open(read.path.c_str(), O_RDONLY | O_CLOEXEC | flags));
-  if (file.get() < 0) return errno == ENOENT || errno == EINVAL;
-  alignas(kProbeBlockBytes) char block[kProbeBlockBytes];
-  const std::uint64_t end = read.offset + read.bytes;
-  for (std::uint64_t at = read.offset - read.offset % sizeof block; at < end; at += sizeof block) {
-    if (::pread(file.get(), block, sizeof block, static_cast<off_t>(at)) < 0) return errno == EINVAL;
-  }
-  return true;
-}
-
-/// The page cache can hide a bad sector, and can also fail because of one nearby.
-bool can_read_again(const FailedRead& read) {
-  return can_read_with(O_DIRECT, read) && can_read_with(0, read);
-}
-
-}  // namespace
 
 void DiskRecovery::watch(const ShardInfo& shard) {
   const Copy& copy = copies_.try_emplace(shard.id, Copy{shard.name}).first->second;
   const DataFolder::ShardFolder folder = data_.shard_paths(shard.name);
   watch_failed_reads(folder.log, copy.faults);
   watch_failed_reads(folder.store, copy.faults);
+}
+
+Error DiskRecovery::on_open_failed(const ShardInfo& shard, const Error& error) {
+  const auto path =
+      error.code == Errc::io_error ? unreadable_part(data_.shard_paths(shard.name)) : std::nullopt;
+  if (!path) return error;
+  copies_.at(shard.id).faults->note_read({*path, 0, 0});
+  return {Errc::corrupt, error.message};
 }
 
 std::shared_ptr<DiskFaults> DiskRecovery::on_opened(const ShardInfo& shard) {
@@ -85,10 +67,17 @@ bool DiskRecovery::is_reopening() const {
   return std::ranges::any_of(copies_, [](const auto& one) { return one.second.is_reopening; });
 }
 
-/// By files of the shard, whose folder may be on a disk of its own.
+/// By files of the shard, whose folder may be on a disk of its own. If it is not, the node's files count too.
 bool DiskRecovery::disk_works(const std::string& shard) const {
-  const std::string file = data_.shard_paths(shard).log + "/" + DataFolder::kIncarnationFile;
-  return can_read_again({file, 0, 1}) || can_read_again({copy_name(file), 0, 1});
+  const auto can_read = [](const std::string& file) {
+    return can_read_again({file, 0, 1}) || can_read_again({copy_name(file), 0, 1});
+  };
+  const std::string folder = data_.shard_paths(shard).log;
+  if (can_read(folder + "/" + DataFolder::kIncarnationFile)) return true;
+  struct stat own {};
+  struct stat node {};
+  return ::stat(folder.c_str(), &own) == 0 && ::stat(data_.path().c_str(), &node) == 0 &&
+         own.st_dev == node.st_dev && can_read(data_.path() + "/" + DataFolder::kIdentityFile);
 }
 
 }  // namespace dkv

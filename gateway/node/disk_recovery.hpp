@@ -25,6 +25,9 @@ class DiskRecovery {
 
   /// Call before the copy's files are opened.
   void watch(const ShardInfo& shard);
+  /// Turns `error` into corrupt if a part of the folder is unreadable. The copy is then rebuilt if that
+  /// lasts, and reopened if it does not.
+  Error on_open_failed(const ShardInfo& shard, const Error& error);
   /// Call when the copy's actors are about to start.
   std::shared_ptr<DiskFaults> on_opened(const ShardInfo& shard);
   /// Call when the copy's actors have ended.

@@ -21,6 +21,7 @@
 #include "gateway/node/own_host.hpp"
 #include "gateway/node/registered_host.hpp"
 #include "gateway/node/saved_state.hpp"
+#include "gateway/node/unreadable_files.hpp"
 #include "gateway/node/unreadable_page.hpp"
 #include "gateway/node/zone_announcer.hpp"
 #include "gateway/open_file_limit.hpp"
@@ -186,6 +187,7 @@ int run(DaemonOptions& options) {
   raise_open_file_limit();
   set_up_logging(options.log_level, options.log_format == "json");
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
+  replace_unreadable_files(options.data, log_warning);
   if (auto named = choose_node_name(options); !named)
     return fail(named.error(), named.error().code == Errc::bad_request ? kUsage : kNotOurs);
   // Before --join can add the node to a cluster.

@@ -32,6 +32,7 @@
 #include "gateway/node/saved_state.hpp"
 #include "gateway/node/set_aside_folder.hpp"
 #include "gateway/node/shard_storage.hpp"
+#include "gateway/node/unreadable_files.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
@@ -491,12 +492,11 @@ class RunningNode final : public Node {
     recovery_.watch(shard);
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
-    if (storage) storage->history = histories_.open(data_.shard_paths(shard.name).log);
-    if (storage) {
-      const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
-      options_.measures->of(shard.name)->show_latency({}, syncs);
-      storage->log = with_timed_syncs(std::move(storage->log), syncs);
-    }
+    if (!storage) return recovery_.on_open_failed(shard, storage.error());
+    storage->history = histories_.open(data_.shard_paths(shard.name).log);
+    const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
+    options_.measures->of(shard.name)->show_latency({}, syncs);
+    storage->log = with_timed_syncs(std::move(storage->log), syncs);
     return storage;
   }
 
@@ -601,7 +601,11 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
   }
   auto data = DataFolder::take(setup.options.data, setup.options.node, setup.first.topology->id);
   if (!data) return fail(data.error(), true);
-  repair_small_files(*data, [&](const std::string& text) { setup.log(LogLevel::warning, text); });
+  const auto warn = [&](const std::string& text) { setup.log(LogLevel::warning, text); };
+  repair_small_files(*data, warn);
+  const Topology& topology = *setup.first.topology;
+  if (topology.keepers.size() > 2 || find_keeper(topology, self.id) == nullptr)
+    replace_unreadable_keeper(*data, warn);
   route_own_rpc(self, setup.first.address);
   auto node = std::make_unique<RunningNode>(setup, std::move(*data));
   if (auto started = node->serve(); !started) return fail(started.error());

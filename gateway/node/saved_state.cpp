@@ -4,6 +4,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/known_identity.hpp"
+#include "gateway/node/unreadable_files.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv {
@@ -30,6 +31,10 @@ Result<SavedState> read_saved_state(const std::string& data) {
   SavedState saved;
   const std::string file = data + "/" + DataFolder::kTopologyFile;
   const auto found = read_protected(file, kTopologyFormat);
+  if (!found && is_unreadable(file)) {
+    return Error{found.error().code,
+                 found.error().message + ". If that lasts, remove it, and start this node with --join"};
+  }
   if (!found) return found.error();
   if (found->text) {
     auto topology = decode_topology(*found->text);

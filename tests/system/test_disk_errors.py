@@ -99,6 +99,37 @@ class DiskErrors(SystemTest):
         for path in small:
             self.assertTrue(path.read_bytes(), path)
 
+    def test_unreadable_folders_are_rebuilt(self):
+        cluster, disks = self.filled("abc")
+        cluster.kill(*"abc")
+        for node, name in ("a", "shard-s"), ("b", "shard-s/store"), ("c", "keeper"):
+            disks[node].break_folder(cluster.data(node) / name)
+        cluster.start(*"abc")
+        self.assert_whole(cluster, rebuilt="ab")
+
+    def test_files_that_are_unreadable_with_their_copies_are_replaced(self):
+        cluster, disks = self.filled("abc")
+        cluster.kill(*"abc")
+        broken = [("a", "shard-s/incarnation*"), ("b", "node.json*"), ("b", "founders*"), ("c", "keeper/*"), ("c", "shard-s/clock*")]
+        for node, pattern in broken:
+            for path in cluster.data(node).glob(pattern):
+                disks[node].break_sector(path)
+        cluster.start(*"abc")
+        self.assert_whole(cluster, rebuilt="a")
+        for node, pattern in broken:
+            eventually(lambda: len([path.read_bytes() for path in cluster.data(node).glob(pattern)]) == 2, f"{node} has {pattern} again")
+
+    def test_the_only_copy_and_keeper_stay_in_place_while_they_are_unreadable(self):
+        cluster, disks = self.filled("a")
+        cluster.kill("a")
+        names = sorted(cluster.data("a").iterdir())
+        for path in *cluster.data("a").glob("shard-s/incarnation*"), *cluster.data("a").glob("keeper/*"):
+            disks["a"].break_sector(path)
+        cluster.start("a")
+        self.wait_for_line(cluster, "a", "keeper: stopped voting")
+        self.wait_for_line(cluster, "a", "the disk cannot read")
+        self.assertEqual(sorted(cluster.data("a").iterdir()), names)
+
     def test_salvage_reads_past_a_bad_sector_of_the_log(self):
         cluster, disks = self.filled("a")
         for n in range(9):
