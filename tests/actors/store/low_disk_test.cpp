@@ -216,7 +216,7 @@ TEST_F(LowDisk, TheCheckOfTheFreeListMissesNoPageBetweenItsSteps) {
     for (bool has_ended = false; !has_ended; ++steps) {
       StoreOutline part(**data);
       part.pages().claim_only();
-      has_ended = part.pages().walk_some(part.records(), kRecordsTreeName, walked, 12'000, ignore);
+      has_ended = part.pages().walk_some(part.records(), kRecordsTreeName, walked, 120 * largest, ignore);
       for (std::size_t page = 0; page < claimed.size(); ++page)
         claimed[page] = claimed[page] || part.pages().claimed()[page];
     }
