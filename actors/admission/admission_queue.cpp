@@ -149,7 +149,7 @@ void AdmissionQueue::hurry_first(const std::map<std::uint64_t, Ticket>& line) {
   const auto patience = policy_of(first.wait.reason).patience_of_others;
   if (line.size() == 1 || !patience || !first.is_asleep) return;
   deadlines_.erase({first.deadline, ticket});
-  first.deadline = std::min(first.deadline, first.since + *patience);
+  first.deadline = std::min(first.deadline, first.wait.is_stuck ? first.since : first.since + *patience);
   deadlines_.emplace(first.deadline, ticket);
 }
 

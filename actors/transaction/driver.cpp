@@ -68,6 +68,7 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
   Attempt& attempt = transaction.attempt;
   const LockOwner owner{LockOwner::Role::driver, at->first};
   if (attempt.parts.empty()) {
+    transaction.obstacle = {};
     const auto& operations = transaction.call.request.operations;
     for (BatchPart& part : split_batch(*context_.state.topology, operations)) {
       attempt.parts.push_back({std::move(part)});
@@ -83,7 +84,14 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
     attempt = {};
     return;
   }
-  if (!attempt.lock->may_run()) return;
+  if (const auto silent = silent_shard(attempt, now)) {
+    probes_.probe(*silent, now, out);
+    return pause(transaction, *silent, now);
+  }
+  if (!attempt.lock->may_run()) {
+    if (attempt.lock->meets_stuck_lock()) pause(transaction, context_.state.self.shard, now);
+    return;
+  }
   const WorkingSet& records = context_.executor.begin(now);
   Plan plan = attempt.disk.is_pending()
                   ? Plan{}
@@ -96,6 +104,7 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
   attempt.writes = std::move(plan.writes);
   attempt.lock->hold(context_.keys_to_hold(attempt.lock->keys()));
   send_steps(at, now, out);
+  attempt.probe_at = attempt.repeat_at - kStepRepeat + ShardProbes::kInterval;  // after a large transfer
   decide_if_ready(at, now, out);  // a migration may have left no other part
 }
 
@@ -109,7 +118,7 @@ void TransactionDriver::on_notice(const AttemptId& attempt, TimePoint now, Effec
   const auto at = running_.find(attempt);
   if (at == running_.end()) return;
   const Attempt& current = at->second.attempt;
-  if (current.lock && current.lock->is_lost()) return restart(at, false, out);
+  if (current.lock && current.lock->is_lost()) return void(restart(at, false, out));
   current.repeat_at == kNever ? start(at, now, out) : decide_if_ready(at, now, out);
 }
 
@@ -148,10 +157,15 @@ TransactionDriver::Part* TransactionDriver::part_of(At at, ShardId shard) {
 }
 
 void TransactionDriver::on_vote(const TransactionStep& message, TimePoint now, Effects& out) {
+  on_reply(message.from, now);
   const auto at = running_.find(message.attempt);
   Part* part = part_of(at, message.from);
   if (part == nullptr || !part->results.empty()) return;
-  if (message.refused) return restart(at, true, out);
+  if (message.refused) {
+    Transaction& restarted = restart(at, true, out)->second;
+    if (message.ticket.counter != 0) pause(restarted, message.from, now);
+    return;
+  }
   auto vote = peer::decode_vote(message.payload);
   if (!vote || vote->results.size() != part->indexes.size()) return;
   Attempt& attempt = at->second.attempt;
@@ -171,10 +185,11 @@ void TransactionDriver::on_vote(const TransactionStep& message, TimePoint now, E
 }
 
 void TransactionDriver::on_confirmed(const TransactionStep& message, TimePoint now, Effects& out) {
+  on_reply(message.from, now);
   const auto at = running_.find(message.attempt);
   Part* part = part_of(at, message.from);
   if (part == nullptr || part->unconfirmed == Position{}) return;
-  if (message.refused) return restart(at, false, out);
+  if (message.refused) return void(restart(at, false, out));
   part->unconfirmed = {};
   decide_if_ready(at, now, out);
 }
@@ -190,7 +205,7 @@ void TransactionDriver::on_ask(const Address& from, const TransactionStep& messa
     if (message.kind != TransactionStep::Kind::wound ||
         std::ranges::none_of(at->second.attempt.parts, may_wait))
       return;
-    if (context_.rules.abort_ends_attempt) return restart(at, false, out);
+    if (context_.rules.abort_ends_attempt) return void(restart(at, false, out));
   }
   context_.post(from, context_.step(TransactionStep::Kind::abort, message.attempt, message.home),
                 context_.head_if(context_.rules.abort_waits));
@@ -211,7 +226,7 @@ void TransactionDriver::decide_if_ready(At at, TimePoint now, Effects& out) {
   Transaction& transaction = at->second;
   Attempt& attempt = transaction.attempt;
   if (attempt.lock->is_lost() || !std::ranges::all_of(attempt.parts, &Part::is_done)) return;
-  if (!context_.serves(transaction.home)) return restart(at, true, out);
+  if (!context_.serves(transaction.home)) return void(restart(at, true, out));
   if (attempt.written_bytes > kMaxTransactionBytes) {
     const Error error = transaction_too_large();
     return fail(at,
@@ -283,7 +298,7 @@ void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects
   const bool leaves_outcome =
       transaction.id && reveals_state(merged.failure) && context_.rules.failure_outcomes;
   if (leaves_outcome) {
-    if (!context_.serves(transaction.home)) return restart(at, true, out);
+    if (!context_.serves(transaction.home)) return void(restart(at, true, out));
     WorkingSet& records = context_.executor.begin(now);
     if (auto error = records.refusal(false, 0)) return refuse(at, std::move(*error), out);
     context_.executor.stage_outcome(transaction.home, transaction.id,
@@ -324,7 +339,7 @@ void TransactionDriver::abort(At at, Effects& out) {
 }
 
 /// T12: it keeps its ticket. If it `pauses`, it waits for the next sweep.
-void TransactionDriver::restart(At at, bool pauses, Effects& out) {
+TransactionDriver::At TransactionDriver::restart(At at, bool pauses, Effects& out) {
   if (at->second.attempt.repeat_at != kNever) context_.state.copy.measures().transaction_restarts.add();
   abort(at, out);
   auto node = running_.extract(at);
@@ -332,7 +347,30 @@ void TransactionDriver::restart(At at, bool pauses, Effects& out) {
   node.mapped().attempt = {};
   node.mapped().charge.set(bytes_in_transaction(node.mapped().call.request.operations));
   if (!pauses) context_.locks.notify({LockOwner::Role::driver, node.key()});
-  running_.insert(std::move(node));
+  return running_.insert(std::move(node)).position;
+}
+
+/// T15: gives up its locks and its position in their queues. Requires that no Prepare has been sent.
+void TransactionDriver::pause(Transaction& transaction, ShardId obstacle, TimePoint now) {
+  transaction.attempt = {};
+  transaction.obstacle = obstacle;
+  transaction.resume_at = now + kStepRepeat;
+}
+
+std::optional<ShardId> TransactionDriver::silent_shard(const Attempt& attempt, TimePoint now) const {
+  for (const Part& part : attempt.parts) {
+    if (!part.is_done() && probes_.is_silent(part.shard, now)) return part.shard;
+  }
+  return std::nullopt;
+}
+
+void TransactionDriver::on_reply(ShardId shard, TimePoint now) {
+  if (probes_.is_silent(shard, now)) {
+    for (auto& [attempt, transaction] : running_) {
+      if (transaction.obstacle == shard) transaction.resume_at = now;
+    }
+  }
+  probes_.on_reply(shard);
 }
 
 void TransactionDriver::refuse(At at, rpc::Reply reply, Effects& out) {
@@ -363,22 +401,35 @@ void TransactionDriver::sweep(TimePoint now, Effects& out) {
     const Attempt& attempt = at->second.attempt;
     if (now >= at->second.began_at + kAttemptLifetime) {
       refuse(at,
-             Error{Errc::unavailable, "the transaction waited too long for " + describe_wait(attempt) +
+             Error{Errc::unavailable, "the transaction waited too long for " + describe_wait(at->second) +
                                           ", and nothing was written; retry"},
              out);
     } else if (attempt.parts.empty()) {
-      start(at, now, out);
-    } else if (now >= attempt.repeat_at) {
-      send_steps(at, now, out);
+      if (now >= at->second.resume_at) start(at, now, out);
+    } else if (now >= attempt.probe_at) {
+      tend(at, now, out);
     }
   }
 }
 
-std::string TransactionDriver::describe_wait(const Attempt& attempt) const {
-  if (attempt.parts.empty()) return "a migration or a failover";
-  const auto late = std::ranges::find_if_not(attempt.parts, &Part::is_done);
+/// For an attempt whose answers are late.
+void TransactionDriver::tend(At at, TimePoint now, Effects& out) {
+  const Attempt& attempt = at->second.attempt;
+  for (const Part& part : attempt.parts) {
+    if (!part.is_done()) probes_.probe(part.shard, now, out);
+  }
+  const auto silent = silent_shard(attempt, now);
+  if (silent && !std::exchange(at->second.has_met_silence, true))
+    return pause(restart(at, true, out)->second, *silent, now);
+  if (now >= attempt.repeat_at) send_steps(at, now, out);
+}
+
+std::string TransactionDriver::describe_wait(const Transaction& transaction) const {
+  const std::vector<Part>& parts = transaction.attempt.parts;
+  if (parts.empty() && transaction.obstacle == ShardId{}) return "a migration or a failover";
+  const auto late = std::ranges::find_if_not(parts, &Part::is_done);
   const ShardInfo* shard =
-      late == attempt.parts.end() ? nullptr : context_.state.topology->find_shard(late->shard);
+      context_.state.topology->find_shard(late == parts.end() ? transaction.obstacle : late->shard);
   return "shard " + (shard != nullptr ? shard : context_.state.shard)->name + " or a lock on it";
 }
 

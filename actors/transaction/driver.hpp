@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "actors/transaction/decisions.hpp"
+#include "actors/transaction/shard_probes.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv {
@@ -57,6 +58,7 @@ class TransactionDriver {
     std::size_t written_bytes = 0;
     Session session{};
     TimePoint repeat_at = kNever;  // set once Prepare has been sent
+    TimePoint probe_at = kNever;   // likewise
   };
   struct Transaction {
     ClientCall call;
@@ -66,6 +68,10 @@ class TransactionDriver {
     TimePoint began_at;
     MemoryCharge charge;
     Attempt attempt{};
+    // T15: while it pauses.
+    ShardId obstacle{};  // silent, or with a stuck intent
+    TimePoint resume_at{};
+    bool has_met_silence = false;  // only one attempt ends for that, so a distant shard can still take part
   };
   using Running = std::map<AttemptId, Transaction>;
   using At = Running::iterator;
@@ -83,14 +89,19 @@ class TransactionDriver {
   void refuse(At at, rpc::Reply reply, Effects& out);
   void refuse(At at, Error error, Effects& out);
   void abort(At at, Effects& out);
-  void restart(At at, bool pauses, Effects& out);
+  At restart(At at, bool pauses, Effects& out);
+  static void pause(Transaction& transaction, ShardId obstacle, TimePoint now);
+  std::optional<ShardId> silent_shard(const Attempt& attempt, TimePoint now) const;
+  void on_reply(ShardId shard, TimePoint now);
+  void tend(At at, TimePoint now, Effects& out);
   void erase(At at);
   std::vector<AttemptId> attempts() const;
   static MergedResults merge(Transaction& transaction);
-  std::string describe_wait(const Attempt& attempt) const;
+  std::string describe_wait(const Transaction& transaction) const;
 
   TransactionContext& context_;
   Decisions& decisions_;
+  ShardProbes probes_{context_};
   Running running_;
   std::uint64_t last_number_ = 0;
 };

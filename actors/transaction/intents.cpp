@@ -185,6 +185,9 @@ void Intents::remove(const AttemptId& attempt, TimePoint now, Effects& out) {
 void Intents::sweep(TimePoint now, Effects& out) {
   std::vector<AttemptId> timed_out;
   for (auto& [attempt, prepared] : attempts_) {
+    for (const auto& [slot, record] : prepared.slots) {
+      if (record.lock && now >= prepared.since + kStuckAge) record.lock->mark_stuck();
+    }
     if (now < prepared.ask_at) continue;
     prepared.ask_at = now + kStepRepeat;
     if (context_.rules.asks) ask(attempt, prepared, out);

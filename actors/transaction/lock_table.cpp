@@ -61,6 +61,12 @@ bool LockTable::blocks(const Operation& operation) const {
   return !found.empty();
 }
 
+const KeyLock* LockTable::stuck_lock(const Footprint& keys) const {
+  const std::vector<KeyLock*> found = held_.find(keys);
+  const auto stuck = std::ranges::find(found, true, &KeyLock::is_stuck_);
+  return stuck != found.end() ? *stuck : nullptr;
+}
+
 std::optional<std::string> LockTable::written_key(std::string_view low, std::string_view high, bool last,
                                                   const KeyFilter& counts) const {
   if (!high.empty() && low >= high) return std::nullopt;
@@ -182,6 +188,11 @@ void KeyLock::hold(Footprint keys) {
   keys_ = std::move(keys);
   state_ = State::memory;
   link();
+}
+
+void KeyLock::mark_stuck() {
+  if (!table_.rules_.avoids_stuck || std::exchange(is_stuck_, true)) return;
+  for (const KeyLock* waiter : table_.waiting_.find(keys_)) table_.notify(waiter->owner_);
 }
 
 }  // namespace dkv

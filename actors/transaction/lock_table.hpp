@@ -52,6 +52,8 @@ class LockTable {
   bool empty() const { return held_.size == 0; }
   /// Whether a held lock conflicts with the operation.
   bool blocks(const Operation& operation) const;
+  /// A stuck intent's lock that conflicts with the keys, or null.
+  const KeyLock* stuck_lock(const Footprint& keys) const;
   /// The first, or the last, exclusively locked key with `low <= key < high` that `counts`. An empty `high`
   /// is no bound.
   std::optional<std::string> written_key(std::string_view low, std::string_view high, bool last,
@@ -114,8 +116,13 @@ class KeyLock {
   bool may_run();
   /// Turns a waiter that may run into a memory lock on `keys`. Whoever waits for it goes on waiting.
   void hold(Footprint keys);
+  /// T15, for an intent. The first call gives a notice to all who wait for its keys.
+  void mark_stuck();
+  /// Of a waiter.
+  bool meets_stuck_lock() const { return table_.stuck_lock(keys_) != nullptr; }
 
   std::uint64_t id() const { return id_; }  ///< unique in its table, and not zero
+  const LockOwner& owner() const { return owner_; }
   const LockTicket& ticket() const { return ticket_; }
   const Footprint& keys() const { return keys_; }
   bool is_lost() const { return state_ == State::lost; }
@@ -142,6 +149,7 @@ class KeyLock {
   std::uint64_t blocker_ = 0;
   std::vector<LockTable::Keys::iterator> entries_;
   bool is_wounded_ = false;
+  bool is_stuck_ = false;
   bool defers_expiry_ = false;
 };
 

@@ -29,9 +29,11 @@ void Participant::on_prepare(const Address& from, TransactionStep&& message, Tim
   run(at, now, out);
 }
 
-void Participant::refuse(const Address& driver, const AttemptId& attempt, SlotId home, Effects& out) {
+void Participant::refuse(const Address& driver, const AttemptId& attempt, SlotId home, Effects& out,
+                         LockTicket ticket) {
   TransactionStep refusal = context_.step(TransactionStep::Kind::vote, attempt, home);
   refusal.refused = true;
+  refusal.ticket = ticket;
   context_.send(driver, std::move(refusal), out);
 }
 
@@ -46,7 +48,11 @@ void Participant::run(Parts::iterator at, TimePoint now, Effects& out) {
   auto& [attempt, work] = *at;
   const peer::Part& part = work.part;
   if (context_.serves(part.operations, part.ownership)) {
-    if (!work.lock->may_run()) return;
+    if (!work.lock->may_run()) {
+      if (!work.lock->meets_stuck_lock()) return;
+      refuse(work.driver, attempt, work.prepare.home, out, work.prepare.ticket);
+      return void(parts_.erase(at));
+    }
     const WorkingSet& records = context_.executor.begin(now);
     Plan plan = work.disk.is_pending()
                     ? Plan{}

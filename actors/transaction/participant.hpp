@@ -18,8 +18,9 @@ class Participant {
   Participant(TransactionContext& context, Intents& intents) : context_(context), intents_(intents) {}
 
   void on_prepare(const Address& from, TransactionStep&& message, TimePoint now, Effects& out);
-  /// Tells the driver to restart the attempt.
-  void refuse(const Address& driver, const AttemptId& attempt, SlotId home, Effects& out);
+  /// Tells the driver to restart the attempt. With the attempt's `ticket`, the cause is a stuck intent.
+  void refuse(const Address& driver, const AttemptId& attempt, SlotId home, Effects& out,
+              LockTicket ticket = {});
   void on_confirm(const Address& from, const TransactionStep& message);
   /// The attempt has been decided or aborted.
   void forget(const AttemptId& attempt) { parts_.erase(attempt); }

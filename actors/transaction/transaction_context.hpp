@@ -29,6 +29,8 @@ constexpr Duration transfer_allowance(std::size_t bytes) {
 }
 /// The life of a memory lock, and of an undecided transaction with all its attempts.
 inline constexpr Duration kAttemptLifetime = 2s;
+/// An intent of this age is *stuck*: its home is probably down.
+inline constexpr Duration kStuckAge = 1s;
 
 /// What transactions need from their primary.
 class TransactionHost {

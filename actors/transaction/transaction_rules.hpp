@@ -1,4 +1,4 @@
-// The safety rules of transactions, T1 to T14 (README.md), clause by clause. Mutation tests can disable each.
+// The safety rules of transactions, T1 to T15 (README.md), clause by clause. Mutation tests can disable each.
 #pragma once
 
 #include "actors/safety_rule.hpp"
@@ -38,6 +38,8 @@ struct TransactionRules {
   SafetyRule confirm_after_votes{};  // T13: after all votes
   SafetyRule exact_lock{};           // T13: and by id
   SafetyRule same_slots{};           // T14: the shards that read a prefix agree on who owns which slots
+  SafetyRule avoids_silent{};        // T15: an attempt holds no locks while a shard that it needs is silent
+  SafetyRule avoids_stuck{};         // T15: whoever waits for a stuck intent delays nobody else
 };
 
 }  // namespace dkv

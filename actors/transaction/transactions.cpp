@@ -66,15 +66,69 @@ bool Transactions::must_wait(const rpc::Request& request, std::string_view key, 
   return found && copy.clock().is_over(found->expires_ms, now);
 }
 
+bool Transactions::is_blocked(const rpc::Request& request, const Operation& operation, TimePoint now) {
+  return context_.locks.blocks(operation) && must_wait(request, operation.key, writes(operation), now);
+}
+
 std::optional<Response> Transactions::execute(ClientCall& call, TimePoint now, Effects& out) {
   const rpc::Request& request = call.request;
   if (request.type == rpc::Type::scan) return scan(call, now, out);
-  const bool is_blocked = std::ranges::any_of(request.operations, [&](const Operation& operation) {
-    return context_.locks.blocks(operation) && must_wait(request, operation.key, writes(operation), now);
-  });
-  if (!is_blocked) return context_.executor.execute(request, now, out, &call.disk);
-  enqueue(call, Footprint::of(request.operations));
+  const auto waits = [&](const Operation& operation) { return is_blocked(request, operation, now); };
+  if (std::ranges::none_of(request.operations, waits))
+    return context_.executor.execute(request, now, out, &call.disk);
+  Footprint keys = Footprint::of(request.operations);
+  const KeyLock* stuck = context_.locks.stuck_lock(keys);
+  if (stuck != nullptr && !request.atomic) {
+    const auto is_free = [&](const Operation& operation) {
+      return stuck_lock_of(request, operation, now) == nullptr;
+    };
+    if (std::ranges::any_of(request.operations, is_free)) return pass_stuck_keys(call, now, out);
+  }
+  // T15: transactions on its other keys must not queue behind a request that is stuck.
+  enqueue(call, stuck != nullptr ? Footprint{.shared = {stuck->keys().exclusive.front()}} : std::move(keys));
   return std::nullopt;
+}
+
+const KeyLock* Transactions::stuck_lock_of(const rpc::Request& request, const Operation& operation,
+                                           TimePoint now) {
+  if (!is_blocked(request, operation, now)) return nullptr;
+  return context_.locks.stuck_lock(Footprint::of({&operation, 1}));
+}
+
+/// T15: refuses a plain batch's operations on stuck keys, and executes the others.
+std::optional<Response> Transactions::pass_stuck_keys(ClientCall& call, TimePoint now, Effects& out) {
+  rpc::Request rest = call.request;
+  std::vector<OperationResult> results(rest.operations.size());
+  std::vector<std::size_t> indexes;
+  bool waits = false;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const Operation& operation = call.request.operations[i];
+    if (const KeyLock* stuck = stuck_lock_of(call.request, operation, now)) {
+      results[i] = refusal_for(*stuck);
+      continue;
+    }
+    waits = waits || is_blocked(call.request, operation, now);
+    rest.operations[indexes.size()] = operation;
+    indexes.push_back(i);
+  }
+  rest.operations.resize(indexes.size());
+  if (waits) {
+    enqueue(call, Footprint::of(rest.operations));
+    return std::nullopt;
+  }
+  Response response = context_.executor.execute(rest, now, out, &call.disk);
+  if (auto* executed = std::get_if<std::vector<OperationResult>>(&response.reply.body)) {
+    for (std::size_t i = 0; i < indexes.size(); ++i) results[indexes[i]] = std::move((*executed)[i]);
+    *executed = std::move(results);
+  }
+  return response;
+}
+
+OperationResult Transactions::refusal_for(const KeyLock& stuck) const {
+  const ShardInfo* home = context_.state.topology->find_shard(stuck.owner().attempt.shard);
+  return OperationResult::failed(Errc::unavailable,
+                                 "a transaction has locked the key, and waits for " +
+                                     (home != nullptr ? "shard " + home->name : "another shard") + "; retry");
 }
 
 /// A page ends before the first key that a transaction writes. If that leaves it empty, it waits.

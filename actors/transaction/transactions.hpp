@@ -31,7 +31,7 @@ class Transactions {
   /// T3: Executor::execute() for a shard that has locks. Nothing if the call must wait_for_lock().
   std::optional<Response> execute(ClientCall& call, TimePoint now, Effects& out);
   static WaitFor wait_for_lock(const ClientCall& call) {
-    return {WaitReason::lock, call.lock->ticket().counter};
+    return {WaitReason::lock, call.lock->ticket().counter, kNever, call.lock->meets_stuck_lock()};
   }
 
   // Events of a serving primary.
@@ -61,6 +61,10 @@ class Transactions {
   /// The successor may begin at any moment, so this primary must neither write nor promise anything.
   bool is_paused() const { return is_handing_over_ && !has_clients(); }
   bool must_wait(const rpc::Request& request, std::string_view key, bool writes, TimePoint now);
+  bool is_blocked(const rpc::Request& request, const Operation& operation, TimePoint now);
+  const KeyLock* stuck_lock_of(const rpc::Request& request, const Operation& operation, TimePoint now);
+  std::optional<Response> pass_stuck_keys(ClientCall& call, TimePoint now, Effects& out);
+  OperationResult refusal_for(const KeyLock& stuck) const;
   void enqueue(ClientCall& call, Footprint keys);
   std::optional<Response> scan(ClientCall& call, TimePoint now, Effects& out);
   void deliver(const LockOwner& owner, TimePoint now, Effects& out);

@@ -1,4 +1,4 @@
-// Scripted transactions on three shards, for the rules T1 to T14. Each script holds back or repeats one kind
+// Scripted transactions on three shards, for the rules T1 to T15. Each script holds back or repeats one kind
 // of message, and causes a fault meanwhile. Most only provoke an anomaly, and leave its detection to the
 // checks of TransactionClient.
 #include <algorithm>
@@ -318,6 +318,52 @@ void slot_moves_during_a_prefix_read(Stage& stage) {
   stage.release(StepKind::prepare, kRight);
 }
 
+// ---- T15: a shard is down
+
+std::vector<NodeId> crash_all_copies(Stage& stage, ShardId shard) {
+  const ShardInfo info = stage.cluster.newest_of(shard);
+  std::vector nodes{info.primary, info.replicas[0]};
+  for (const NodeId node : nodes) stage.cluster.crash(node);
+  return nodes;
+}
+
+void expect_done_at_once(Stage& stage, Stage::Call call) {
+  if (!stage.client.is_answered(call) || stage.client[call].results.back().code != Errc::ok)
+    stage.cluster.violated("a request that needs no dead shard is not done: " + describe(stage.client[call]));
+}
+
+void batches_need_a_dead_shard(Stage& stage) {
+  const std::vector<NodeId> dead = crash_all_copies(stage, kRight);
+  const auto need_all_shards = [&] {
+    stage.run_atomically({op::add(stage.home, -2), op::add(stage.left, 1), op::add(stage.right, 1)});
+    stage.run_atomically({op::get(stage.home), op::on_prefix(op::get(TransactionClient::kKeys))});
+  };
+  need_all_shards();
+  stage.cluster.run_for(400ms);
+  for (int round = 0; round < 10; ++round) {
+    need_all_shards();
+    for (const std::string_view key : {stage.home, stage.left}) expect_done_at_once(stage, stage.write(key));
+    expect_done_at_once(stage, stage.run(transfer(stage)));
+  }
+  for (const NodeId node : dead) stage.world.start(node);
+}
+
+void batches_meet_a_stuck_intent(Stage& stage) {
+  stage.hold(StepKind::commit, kLeft);
+  stage.run_atomically({op::add(stage.right, -1), op::add(stage.left, 1)});
+  const std::vector<NodeId> dead = crash_all_copies(stage, kRight);
+  stage.drop(StepKind::commit, kLeft);
+  stage.cluster.run_for(1s);
+  const std::string_view free = stage.key_in(kLeft);
+  // The stuck key is a participant's, the home's, and that of a batch within one shard.
+  stage.run(transfer(stage));
+  stage.run_atomically({op::add(free, 1), op::add(stage.left, 1), op::add(stage.home, 1)});
+  stage.run_atomically({op::add(free, 1), op::add(stage.left, 1)});
+  expect_done_at_once(stage, stage.write(stage.home));
+  expect_done_at_once(stage, stage.run_atomically({op::add(stage.home, 1), op::add(free, 1)}));
+  for (const NodeId node : dead) stage.world.start(node);
+}
+
 // ---- lost commits: transactions may tear, but nothing stays
 
 void forced_promotion_loses_a_decision(Stage& stage) {
@@ -368,6 +414,8 @@ const std::vector<Scenario>& transaction_scenarios() {
       staged<younger_batch_queues_behind_a_waiter>("younger-batch-queues-behind-a-waiter"),
       staged<scan_meets_two_younger_batches>("scan-meets-two-younger-batches"),
       staged<slot_moves_during_a_prefix_read>("slot-moves-during-a-prefix-read"),
+      staged<batches_need_a_dead_shard>("batches-need-a-dead-shard"),
+      staged<batches_meet_a_stuck_intent>("batches-meet-a-stuck-intent"),
       staged<forced_promotion_loses_a_decision>("forced-promotion-loses-a-decision"),
   };
   return kAll;

@@ -295,6 +295,69 @@ TEST_F(Transaction, DeadlinesTellWhetherAnythingMayHaveBeenWritten) {
   EXPECT_EQ(read("c").code, Errc::not_found);
 }
 
+TEST_F(Transaction, AttemptsHoldNoLocksWhileAShardIsSilent) {  // T15
+  for (const Kind kind : {Kind::prepare, Kind::confirm}) delay(kind, kC);
+  const auto first = ask(kA, batch({adding("a"), adding("b"), adding("c")}));
+  const auto blocked = ask(kB, plain(adding("b")));
+  pass(400ms);
+  EXPECT_TRUE(is_answered(blocked));
+  pass(1s);
+  const int prepares = sent_[Kind::prepare];
+  const auto second = ask(kA, batch({adding("a"), adding("b"), adding("c")}));
+  EXPECT_TRUE(is_answered(ask(kA, plain(adding("a")))));
+  pass(700ms);
+  EXPECT_EQ(sent_[Kind::prepare], prepares);
+  EXPECT_NE(std::get<Error>(replies_.at(first).body).message.find("shard c"), std::string::npos);
+  resume();
+  expect_nothing_stays();
+  EXPECT_EQ(code(second), Errc::ok);
+  EXPECT_EQ(read("c").value, "1");
+}
+
+TEST_F(Transaction, ASlowDiskIsNoSilenceAndASlowLinkRestartsOnlyOnce) {  // T15
+  const auto restarts = [&] { return nodes_[kA].copy.measures->transaction_restarts.value(); };
+  nodes_[kB].syncs = false;
+  const auto id = ask(kA, batch({adding("a"), adding("b")}));
+  pass(500ms);
+  EXPECT_EQ(restarts(), 0U);
+  for (int round = 0; round < 3; ++round) {
+    delay(Kind::confirmed, kA);
+    pass(400ms);
+    resume();
+  }
+  EXPECT_EQ(restarts(), 1U);
+  nodes_[kB].syncs = true;
+  expect_nothing_stays();
+  EXPECT_EQ(code(id), Errc::ok);
+}
+
+TEST_F(Transaction, AStuckKeyFailsAndDelaysNoOtherKey) {  // T15
+  delay(Kind::commit, kB);
+  ask(kA, batch({adding("a"), adding("b")}));
+  rpc::Request mixed;
+  mixed.operations = {adding("b1"), adding("b"), reading("b1")};
+  const auto early = ask(kB, mixed);
+  pass(1100ms);
+  for (const auto id : {early, ask(kB, mixed)}) {
+    ASSERT_TRUE(is_answered(id));
+    EXPECT_EQ(results(id).at(1).code, Errc::unavailable);
+    EXPECT_NE(results(id).at(1).message.find("waits for shard a"), std::string::npos);
+    EXPECT_EQ(results(id).at(2).value, id == early ? "1" : "2");
+  }
+  const auto alone = ask(kB, plain(reading("b")));
+  const auto first = ask(kB, plain(reading("b")), "shared");
+  const auto behind = ask(kB, plain(reading("b2")), "shared");
+  const auto transfer = ask(kC, batch({adding("c"), adding("b")}));
+  pass(5ms);
+  EXPECT_EQ(code(first), Errc::unavailable);
+  EXPECT_TRUE(is_answered(behind));
+  EXPECT_TRUE(is_answered(ask(kC, plain(adding("c")))));
+  resume();
+  expect_nothing_stays();
+  EXPECT_EQ(results(alone).at(0).value, "1");
+  EXPECT_EQ(results(transfer).at(1).value, "2");
+}
+
 TEST_F(Transaction, AHandoverEndsAttemptsAndWaitsBrieflyForDecisions) {
   delay(Kind::prepare, kC);
   delay(Kind::applied, kA);
