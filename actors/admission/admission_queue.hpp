@@ -58,7 +58,7 @@ struct WaitFor {
   WaitReason reason{};
   std::uint64_t subject = 0;  ///< what wake() selects by, such as a log position
   TimePoint until = kNever;   ///< it runs again then; only for a reason without a deadline
-  bool is_stuck = false;      ///< it will be long, so it is refused as soon as another request waits behind it
+  bool is_stuck = false;  ///< it will be long, so it is refused as soon as another request waits behind it
 };
 
 /// The role that runs the requests. Of the queue's non-const functions, it may call only wake() from here.
