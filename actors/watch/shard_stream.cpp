@@ -192,6 +192,7 @@ void ShardStream::ask(NodeId primary, TimePoint now, Effects& out) {
 
 void ShardStream::ask_due(Question& question, Position from, NodeId primary, TimePoint now, Effects& out) {
   if (now < question.at) return;
+  unanswered_since_ = std::min(unanswered_since_, now);
   // The same question again, if an answer takes long: then it counts.
   question = {question.request != 0 ? question.request : ++last_request_, now + kAnswerTimeout};
   out.send({primary, Role::member, shard_},
@@ -216,12 +217,15 @@ TimePoint ShardStream::wake_at() const {
   return wake;
 }
 
+bool ShardStream::is_stalled(TimePoint now) const { return unanswered_since_ < now - kAnswerTimeout; }
+
 // ---- answers
 
 ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& topology, TimePoint now,
                                     const MayGoOn& may_go_on) {
   News news;
   if (reply.process != process_ || reply.request == 0) return news;
+  if (reply.outcome != peer::PullOutcome::refused) unanswered_since_ = kNever;
   if (reply.request == fresh_question_.request) {
     begin_fresh(reply, topology, now, news);
     return news;

@@ -81,6 +81,8 @@ class ShardStream {
   /// Sends the questions that are due to the primary's node.
   void ask(NodeId primary, TimePoint now, Effects& out);
   TimePoint wake_at() const;
+  /// The primary has not answered for a while, or has only refused.
+  bool is_stalled(TimePoint now) const;
 
   /// What an answer means to those who follow. All that is told of a watch goes up to position().
   struct Told {
@@ -150,6 +152,7 @@ class ShardStream {
   Followers fresh_;        // not asked for yet
   Followers asked_fresh_;  // by fresh_question_
   Question fresh_question_;
+  TimePoint unanswered_since_ = kNever;
 };
 
 }  // namespace dkv

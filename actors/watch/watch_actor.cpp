@@ -360,6 +360,7 @@ void WatchActor::send(WatchNews news, Effects& out) const {
 
 void WatchActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= progress_at_) {
+    stalled_ = stalled_shard(now);
     tell_progress(out);
     progress_at_ = now + kProgressInterval;
   }
@@ -372,6 +373,15 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
   }
 }
 
+/// An isolated node may be following a deposed primary.
+ShardId WatchActor::stalled_shard(TimePoint now) const {
+  for (const auto& [shard, stream] : streams_) {
+    const bool has_slots = std::ranges::find(empty_shards_, shard) == empty_shards_.end();
+    if (has_slots && (isolated_ || stream.is_stalled(now))) return shard;
+  }
+  return {};
+}
+
 void WatchActor::tell_progress(Effects& out) {
   for (const auto& [number, watch] : watches_) tell_progress(number, out);
 }
@@ -380,6 +390,7 @@ void WatchActor::tell_progress(std::uint64_t number, Effects& out) {
   WatchNews news;
   news.watch = number;
   news.kind = WatchNews::Kind::progress;
+  news.shard = stalled_;
   // Where it has not begun it has no position to go on from.
   if (watches_.at(number).opened) news.positions = positions(number);
   send(std::move(news), out);

@@ -32,6 +32,8 @@ struct ClusterRequest {
   std::function<bool(std::size_t)> reserve_value{};
   /// Optional: takes the reply in place of HttpServer::take(). Runs on any thread, and must not wait.
   std::function<void(rpc::Reply)> on_reply{};
+  /// A read that waiting requests share. Backend::cancel_waits() can end it too.
+  bool is_for_waits = false;
 };
 
 /// All functions are thread-safe.

@@ -101,7 +101,7 @@ void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
   std::vector<ClusterRequest> writes;
   std::vector<ClusterRequest> waits;
   for (ClusterRequest& one : requests) {
-    auto& kind = one.request.wait ? waits : rpc::has_writes(one.request) ? writes : reads;
+    auto& kind = one.request.wait || one.is_for_waits ? waits : rpc::has_writes(one.request) ? writes : reads;
     kind.reserve(requests.size());  // they are usually of one kind
     kind.push_back(std::move(one));
   }

@@ -282,7 +282,7 @@ void RequestLoop::start(Client& client, PendingMap::iterator pending) {
   entry.ticket = request.atomic ? client.submit_atomically(request.operations, std::move(options))
                                 : client.submit(request.operations, std::move(options));
   by_ticket_.emplace(entry.ticket.value, pending);
-  if (request.wait) waits_[request.request_id] = entry.ticket;
+  if (request.wait || entry.call.is_for_waits) waits_[request.request_id] = entry.ticket;
   if (!is_batch) return;
   client.flush();
   router_.flush();
@@ -302,7 +302,7 @@ void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
     reply.body = std::move(rest.results);
   }
   pending_bytes_ -= entry.mapped().bytes;
-  if (entry.mapped().call.request.wait) waits_.erase(entry.mapped().call.request.request_id);
+  if (!waits_.empty()) waits_.erase(entry.mapped().call.request.request_id);
   route_reply(entry.mapped().call, std::move(reply), replies_);
 }
 

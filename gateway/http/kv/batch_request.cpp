@@ -6,6 +6,7 @@
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/kv/prefix_listing.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/pages.hpp"
 #include "messages/no_reply.hpp"
@@ -55,13 +56,16 @@ Result<void> BatchRequest::take_batch(const Request& request, const Target& targ
 Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target& target) {
   if (!request.body.empty()) return no_body_expected();
   Parameters parameters;
-  if (auto added = parameters.add(target.query, {"prefix", "wait", "keys_only", "read"}); !added)
+  if (auto added = parameters.add(target.query, {"prefix", "wait", "keys_only", "read", "slice"}); !added)
     return added;
   auto waiting = read_waiting(parameters, request);
   if (!waiting) return waiting.error();
   const auto keys_only = read_flag(parameters, "keys_only");
   if (!keys_only) return keys_only.error();
+  const auto is_slice = read_flag(parameters, "slice");
+  if (!is_slice) return is_slice.error();
   waiting_ = std::move(*waiting);
+  waiting_->is_slice = *is_slice;
   keys_only_ = *keys_only;
   is_head_ = request.method == "HEAD";
   const std::string* given = parameters.find("prefix");
@@ -92,6 +96,7 @@ ClusterRequest BatchRequest::cluster_request() const {
 
 bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
   if (room_->is_refused) return false;
+  if (waiting_) return waiting_->listing && waiting_->listing->is_slow_to_answer(keys_only_);
   std::size_t bytes = 0;
   if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
     for (const OperationResult& result : *results) bytes += result.value.size();
@@ -130,16 +135,12 @@ Answer BatchRequest::answer_for(rpc::Reply reply) {
 }
 
 Answer BatchRequest::listing_for(const OperationResult& result) const {
+  if (result.code == Errc::repeat) return {204, "", "", {}};
   if (result.code != Errc::ok) return answer_to(Error{result.code, result.message});
-  Answer answer{304, "", "", {}};
-  if (!waiting_->known || !waiting_->is_unchanged(result.version)) {
-    auto items = rpc::decode_items(result.value);
-    if (!items) return answer_to(Error{Errc::internal, items.error().message});
-    ScanResult page;
-    page.items = std::move(*items);
-    answer = json_answer(page_json(page, keys_only_));
-  }
-  answer.headers.emplace_back("ETag", etag(result.version));
+  Answer answer = waiting_->listing ? waiting_->listing->answer(keys_only_)
+                  : waiting_->known ? Answer{304, "", "", {}}
+                                    : json_answer(page_json({}, keys_only_));
+  if (answer.status < 400) answer.headers.emplace_back("ETag", etag(result.version));
   return answer;
 }
 

@@ -1,5 +1,5 @@
 // POST /v1/batch in two halves, so that no thread waits for the cluster between them. GET /v1/kv with `wait`
-// is a batch too: the atomic get of a prefix.
+// is a batch too: the atomic get of a prefix, which PrefixWaits executes.
 #pragma once
 
 #include <atomic>
@@ -35,8 +35,6 @@ class BatchRequest {
   /// Null unless it waits for a prefix.
   Waiting* waiting() const { return waiting_.get(); }
   const Operation& prefix_get() const { return request_.operations.front(); }
-  /// Gives up the room of a read that will be repeated.
-  void forget_values() { room_ = std::make_shared<Room>(); }
   bool is_head() const { return is_head_; }
   /// finish() will count it for `top`.
   void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }

@@ -14,19 +14,20 @@
 
 namespace dkv::http {
 
+class PrefixListing;
+
 struct Waiting {
   std::chrono::steady_clock::time_point until;
   Caller caller;
   std::uint64_t waited_ms = 0;  // by earlier requests of the client, which count in a put's queue
   std::optional<Tags> known{};  // a read's If-None-Match
   Position seen{};              // the version for which a primary parks a get
+  bool is_slice = false;        // of a prefix: at the timeout, the client needs no answer and asks again
 
   // The event loop's own.
-  bool is_asking = false;        // the backend owes a reply
-  std::uint64_t watch = 0;       // of a prefix, once it was found unchanged
-  bool is_watched = false;       // that watch has opened
-  bool is_stale = false;         // the watch has told something since the last read began
-  std::optional<Error> ended{};  // why it must end before its time
+  bool is_asking = false;                    // a reply is owed; for a prefix, only after the timeout
+  std::optional<Error> ended{};              // why it must end before its time
+  std::shared_ptr<PrefixListing> listing{};  // of a prefix that has changed
 
   /// Whether a read that finds this version, or ETag, goes on waiting. Zero: missing, or empty.
   bool is_unchanged(Position present) const;

@@ -96,8 +96,9 @@ const std::string& DateText::now() {
   // One resize and plain copies: an append for each piece would cost as much as the lookup of the key.
   std::size_t most = kMaxFixedHeadBytes + connection.size() + answer.content_type.size() + date.size();
   for (const auto& [name, value] : answer.headers) most += name.size() + value.size() + 4;
+  const std::string& body = answer.shared_body ? *answer.shared_body : answer.body;
   const std::size_t begin = output.size();
-  output.reserve(begin + most + (head_only ? 0 : answer.body.size()));
+  output.reserve(begin + most + (head_only ? 0 : body.size()));
   output.resize(begin + most);
   char* next = output.data() + begin;
   char* const end = next + most;
@@ -109,14 +110,14 @@ const std::string& DateText::now() {
   if (!connection.empty()) put("\r\nConnection: ", connection);
   if (has_length(answer)) {
     put("\r\nContent-Length: ");
-    next = std::to_chars(next, end, answer.body.size()).ptr;
+    next = std::to_chars(next, end, body.size()).ptr;
   }
   if (!answer.content_type.empty()) put("\r\nContent-Type: ", answer.content_type);
   put("\r\nDate: ", date);
   for (const auto& [name, value] : answer.headers) put("\r\n", name, ": ", value);
   put("\r\n\r\n");
   output.resize(static_cast<std::size_t>(next - output.data()));
-  if (!head_only) output.append(answer.body);
+  if (!head_only) output.append(body);
 }
 
 }  // namespace dkv::http

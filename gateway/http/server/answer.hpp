@@ -24,6 +24,8 @@ struct Answer {
   std::vector<std::pair<std::string_view, std::string>> headers;  // their names are the program's
   std::shared_ptr<const WatchAsked> watch{};                      // it is an event stream
   std::optional<ByteBudget::Share> room{};  // for a body that must be sent: without it one may be refused
+  /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
+  std::shared_ptr<const std::string> shared_body{};
 };
 
 /// An answer with a JSON error body.

@@ -461,9 +461,9 @@ Connection::Progress Connection::flush() {
   while (written_ < output_bytes()) {
     if (written_ >= end_of_turn) return Progress::more;
     const bool in_body = written_ >= output_.size();
-    const auto piece = in_body ? std::string_view(large_body_).substr(written_ - output_.size())
+    const auto piece = in_body ? std::string_view(*large_body_).substr(written_ - output_.size())
                                : std::string_view(output_).substr(written_);
-    const auto sent = transport_.send(piece.substr(0, kSentPerTurn), !in_body && !large_body_.empty());
+    const auto sent = transport_.send(piece.substr(0, kSentPerTurn), !in_body && large_body_ != nullptr);
     if (sent.status == Transport::Status::closed) return Progress::failed;
     if (sent.status != Transport::Status::done) {
       const auto now = Clock::now();
@@ -475,7 +475,7 @@ Connection::Progress Connection::flush() {
   }
   output_.clear();
   if (output_.capacity() > kKeptBufferBytes) free_buffer(output_);
-  free_buffer(large_body_);
+  large_body_.reset();
   written_ = 0;
   output_waits_ = false;
   answer_share_.release();

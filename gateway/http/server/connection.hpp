@@ -161,7 +161,7 @@ class Connection {
   void finish(Responder& responder);
   std::string_view connection_header() const;
   void end_request();
-  std::size_t output_bytes() const { return output_.size() + large_body_.size(); }
+  std::size_t output_bytes() const { return output_.size() + (large_body_ ? large_body_->size() : 0); }
   std::size_t received_bytes() const;
   void begin_stream();
   void refuse(Responder& responder, const Refusal& refusal);
@@ -181,8 +181,8 @@ class Connection {
   bool is_stranger_ = false;
   InputBuffer input_;
   std::string output_;
-  std::string large_body_;   // goes out after it
-  std::size_t written_ = 0;  // of both
+  std::shared_ptr<const std::string> large_body_;  // goes out after it
+  std::size_t written_ = 0;                        // of both
   HeadScanner scanner_;
   Phase phase_ = Phase::head;
   std::size_t head_bytes_ = 0;  // once the head is whole

@@ -146,7 +146,7 @@ void EventLoop::read_events(Clock::time_point now) {
 
 /// Until the next deadline.
 std::chrono::nanoseconds EventLoop::patience() {
-  auto until = look_at_busy_;
+  auto until = std::min(look_at_busy_, prefix_waits_.wake_at());
   if (!idle_.empty()) until = std::min(until, idle_.front().deadline);
   if (accepts_again_) until = std::min(until, *accepts_again_);
   if (!writes_.empty()) until = std::min(until, gathers_until_);
@@ -167,7 +167,7 @@ void EventLoop::read_mail() {
   mailbox_.read(mail_);
   const std::uint64_t generation = shared_.access != nullptr ? shared_.access->generation() : 0;
   if (std::exchange(reviewed_generation_, generation) != generation) review_waits();
-  for (const std::uint64_t watch : mail_.news) on_news(watch);
+  for (const WatchNews& news : mail_.news) prefix_waits_.on_news(news);
   mail_.news.clear();
   if (mail_.stops && !std::exchange(stops_, true)) begin_stop();
   for (auto& [connection, wait] : mail_.connections) {
@@ -275,6 +275,10 @@ EventLoop::List::iterator EventLoop::hold(ConnectionPtr connection) {
 
 /// Closes it, unless somebody takes it.
 ConnectionPtr EventLoop::let_go(List::iterator held) {
+  if (held->waiting != nullptr) {  // it is closed to make room
+    if (held->connection->batch() == nullptr) cancelled_waits_.push_back(held->question);
+    end_wait(*held);
+  }
   auto connection = std::move(held->connection);
   held_.erase(connection->fd());
   strangers_.erase(held->stranger);
@@ -494,6 +498,8 @@ void EventLoop::submit() {
     hand_over(writes_, &Backend::submit_to_node);
   }
   resume_batches();
+  if (prefix_waits_.wake_at() != Clock::time_point::max())
+    prefix_waits_.tend(Clock::now(), {forwards_, cancelled_waits_, mail_.replies});
   hand_over(forwards_, &Backend::submit_to_cluster);
   if (!cancelled_waits_.empty()) backend_.cancel_waits(std::exchange(cancelled_waits_, {}));
 }
@@ -517,16 +523,10 @@ bool EventLoop::may_submit() const {
          (reads_ < kMostReads && !waiting_reads_.empty());
 }
 
-/// The connection that has the question's descriptor now, or the end of busy_.
-EventLoop::List::iterator EventLoop::holder_of(std::uint64_t question) {
-  const auto found = held_.find(static_cast<int>(question & ((1U << kDescriptorBits) - 1)));
-  return found == held_.end() || found->second->question == 0 ? busy_.end() : found->second;
-}
-
 /// Who waits for the reply to a question; the end of busy_ when nobody does any more.
 EventLoop::List::iterator EventLoop::asker(std::uint64_t question) {
-  const auto held = holder_of(question);
-  return held != busy_.end() && held->question == question ? held : busy_.end();
+  const auto found = held_.find(static_cast<int>(question & ((1U << kDescriptorBits) - 1)));
+  return found != held_.end() && found->second->question == question ? found->second : busy_.end();
 }
 
 void EventLoop::answer(rpc::Reply&& reply) {
@@ -534,6 +534,7 @@ void EventLoop::answer(rpc::Reply&& reply) {
     static_cast<void>(api_.shard_names().learn(reply));
     return;
   }
+  if (PrefixWaits::owns(reply.request_id)) return prefix_waits_.on_reply(std::move(reply));
   const auto held = asker(reply.request_id);
   if (held == busy_.end()) return;  // it comes too late
   if (held->waiting != nullptr && goes_on_waiting(held, reply)) return;
@@ -554,7 +555,7 @@ void EventLoop::answer(rpc::Reply&& reply) {
 /// Without a reply in time.
 void EventLoop::give_up(List::iterator held) {
   if (const Waiting* waiting = held->waiting; waiting != nullptr && !waiting->is_asking)
-    return waiting->ended ? answer({held->question, *waiting->ended}) : ask_waiting(held);
+    return waiting->ended ? answer({held->question, *waiting->ended}) : time_out_wait(held);
   const BatchRequest* batch = held->connection->batch();
   const bool has_writes =
       batch != nullptr ? batch->has_writes() : kind_of(held->connection->question().code).writes;

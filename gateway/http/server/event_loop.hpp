@@ -23,6 +23,7 @@
 #include "actors/runtime/hosted_loop.hpp"
 #include "gateway/http/server/busy_poll.hpp"
 #include "gateway/http/server/mailbox.hpp"
+#include "gateway/http/server/prefix_waits.hpp"
 #include "gateway/http/server/responder.hpp"
 
 namespace dkv::http {
@@ -118,7 +119,6 @@ class EventLoop final : private HostedLoop {
   void submit_reads();
   void number(Held& held);
   rpc::Request question_of(const Held& held) const;
-  List::iterator holder_of(std::uint64_t question);
   List::iterator asker(std::uint64_t question);
   bool may_submit() const;
   void submit();
@@ -131,8 +131,8 @@ class EventLoop final : private HostedLoop {
   void begin_wait(List::iterator held);
   void ask_waiting(List::iterator held);
   bool goes_on_waiting(List::iterator held, rpc::Reply& reply);
-  void watch_prefix(List::iterator held);
-  void on_news(std::uint64_t watch);
+  void time_out_wait(List::iterator held);
+  void end_wait(Held& held);
   std::optional<Error> why_end_wait(const Held& held) const;
   void review_wait(List::iterator held);
   void review_waits();
@@ -154,6 +154,7 @@ class EventLoop final : private HostedLoop {
   std::size_t answered_replies_ = 0;  // at the front of those
   BusyPoll busy_poll_;
   Responder responder_;
+  PrefixWaits prefix_waits_{backend_, shared_.answers, options_.call_timeout};
   std::unordered_map<int, List::iterator> held_;  // by descriptor
   List idle_;  // in the order of their deadlines, which is that of becoming idle
   List busy_;

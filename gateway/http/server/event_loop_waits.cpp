@@ -1,5 +1,5 @@
 // The event loop's part in requests with `wait`. The backend repeats a key's request until it is answered or
-// cancelled. A prefix is read, and if it is unchanged, read again whenever its watch tells something.
+// cancelled. PrefixWaits answers those for a prefix.
 #include <algorithm>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -13,10 +13,8 @@ namespace {
 
 /// Waits and streams leave one connection in so many to other requests.
 constexpr std::size_t kSpareConnectionsShare = 10;
-/// A watch opens only once all shards answer. A prefix with a hash tag can change before that.
-constexpr std::chrono::seconds kUnwatchedPoll{1};
-/// Streams number their watches from 1.
-constexpr std::uint64_t kWatchOfWait = std::uint64_t{1} << 63;
+/// The error of a read that times out says more than the loop's own.
+constexpr std::chrono::milliseconds kLastReadSlack{500};
 
 /// Nothing is sent while it waits, so only this notices a client whose machine has gone: within 25 s.
 void probe_client(int fd) {
@@ -43,71 +41,60 @@ void EventLoop::begin_wait(List::iterator held) {
     return await(held, Clock::now(), false);  // give_up() answers
   }
   if (!std::exchange(held->is_probed, true)) probe_client(held->connection->fd());
-  ask_waiting(held);
+  if (held->connection->batch() == nullptr) return ask_waiting(held);
+  number(*held);
+  prefix_waits_.add(held->question, held->connection->awaited().key, *held->waiting);
+  await(held, held->waiting->until, false);
 }
 
+/// For a key.
 void EventLoop::ask_waiting(List::iterator held) {
-  Waiting& waiting = *held->waiting;
-  waiting.is_asking = true;
-  waiting.is_stale = false;
-  const bool is_prefix = held->connection->batch() != nullptr;
-  pass_on(held, is_prefix ? Clock::now() : std::max(Clock::now(), waiting.until));
+  held->waiting->is_asking = true;
+  pass_on(held, std::max(Clock::now(), held->waiting->until));
+}
+
+/// For a prefix. It may still need a read.
+void EventLoop::time_out_wait(List::iterator held) {
+  held->waiting->is_asking = true;
+  prefix_waits_.on_timeout(held->question, held->connection->awaited().key);
+  await(held, Clock::now() + options_.call_timeout + kLastReadSlack, false);
 }
 
 /// False: `reply` is the answer.
 bool EventLoop::goes_on_waiting(List::iterator held, rpc::Reply& reply) {
   Waiting& waiting = *held->waiting;
-  waiting.is_asking = false;
-  BatchRequest* prefix = held->connection->batch();
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply.body).code;
-  const bool may_go_on = !waiting.ended && Clock::now() < waiting.until;
-  if (may_go_on && prefix != nullptr && code == Errc::unavailable) {
-    prefix->forget_values();
-    ask_waiting(held);
-    return true;
-  }
-  if (may_go_on && is_answer(code) && !writes(held->connection->awaited())) {
+  const bool may_go_on =
+      held->connection->batch() == nullptr && !waiting.ended && Clock::now() < waiting.until;
+  if (may_go_on && results != nullptr && is_answer(code) && !writes(held->connection->awaited())) {
     waiting.seen = code == Errc::ok ? results->front().version : Position{};
     if (waiting.is_unchanged(waiting.seen)) {
-      prefix != nullptr ? watch_prefix(held) : ask_waiting(held);
+      ask_waiting(held);
       return true;
     }
   }
   if (waiting.ended && code == Errc::unavailable) reply.body = *waiting.ended;  // a put that was withdrawn
-  if (waiting.watch != 0) backend_.tell_watcher(CloseWatch{waiting.watch});
-  held->waiting = nullptr;
-  --shared_.waits;
+  end_wait(*held);
   return false;
 }
 
-// ---- prefixes ----
-
-/// A new watch reports that it has opened. The read that follows sees what happened before.
-void EventLoop::watch_prefix(List::iterator held) {
-  Waiting& waiting = *held->waiting;
-  held->connection->batch()->forget_values();
-  if (waiting.is_stale) return ask_waiting(held);
-  if (waiting.watch == 0) {
-    waiting.watch = kWatchOfWait | held->question;
-    backend_.tell_watcher(OpenWatch{waiting.watch, {std::string(held->connection->awaited().key)}, {}});
-  }
-  await(held, waiting.is_watched ? waiting.until : std::min(waiting.until, Clock::now() + kUnwatchedPoll),
-        false);
+void EventLoop::end_wait(Held& held) {
+  if (held.connection->batch() != nullptr)
+    prefix_waits_.remove(held.question, held.connection->awaited().key);
+  held.waiting = nullptr;
+  --shared_.waits;
 }
 
 bool EventLoop::tell(const WatchNews& news) {
-  if ((news.watch & kWatchOfWait) == 0) return false;
+  if (!PrefixWaits::owns(news.watch)) return false;
   if (news.bytes != 0) backend_.tell_watcher(WatchTaken{news.watch, news.bytes});
-  if (news.kind != WatchNews::Kind::progress) mailbox_.add_news(news.watch);
+  WatchNews brief;
+  brief.watch = news.watch;
+  brief.kind = news.kind;
+  brief.shard = news.shard;
+  mailbox_.add_news(std::move(brief));
   return true;
-}
-
-void EventLoop::on_news(std::uint64_t watch) {
-  const auto held = holder_of(watch);
-  if (held == busy_.end() || held->waiting == nullptr || held->waiting->watch != watch) return;
-  held->waiting->is_watched = held->waiting->is_stale = true;
-  if (!held->waiting->is_asking) ask_waiting(held);
 }
 
 // ---- ending early ----

@@ -24,9 +24,9 @@ void Mailbox::add(ConnectionPtr connection, const Wait& wait) {
   ring();
 }
 
-void Mailbox::add_news(std::uint64_t watch) {
+void Mailbox::add_news(WatchNews news) {
   const std::lock_guard lock(mutex_);
-  mail_.news.push_back(watch);
+  mail_.news.push_back(std::move(news));
   ring();
 }
 

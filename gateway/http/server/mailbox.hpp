@@ -16,7 +16,7 @@ class Mailbox {
   struct Mail {
     std::vector<rpc::Reply> replies;                          // of the backend
     std::vector<std::pair<ConnectionPtr, Wait>> connections;  // that a worker has served as far as it could
-    std::vector<std::uint64_t> news;                          // watches that have told something
+    std::vector<WatchNews> news;                              // of waits, without the events
     bool stops = false;                                       // from now on
     bool ends = false;
   };
@@ -27,7 +27,7 @@ class Mailbox {
   // Any thread:
   void add(std::vector<rpc::Reply> replies);
   void add(ConnectionPtr connection, const Wait& wait);
-  void add_news(std::uint64_t watch);
+  void add_news(WatchNews news);
   void stop();
   void end();
 

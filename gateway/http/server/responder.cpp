@@ -76,9 +76,11 @@ Responder::Outcome Responder::finish_with(const Make& make, bool is_head, std::s
   } catch (const std::exception&) {
     answer = failed_inside();
   }
-  const bool is_large = answer.body.size() > kSmallBytes && !is_head;
+  if (answer.body.size() > kSmallBytes)
+    answer.shared_body = std::make_shared<const std::string>(std::move(answer.body));
+  const bool is_large = answer.shared_body && !is_head;
   append_answer(answer, is_large || is_head, connection, date_.now(), output);
-  if (is_large) outcome.body = std::move(answer.body);
+  if (is_large) outcome.body = std::move(answer.shared_body);
   return outcome;
 }
 

@@ -15,7 +15,7 @@ class Responder {
  public:
   /// What has become of a request. Nothing set: its answer has been appended.
   struct Outcome {
-    std::string body{};                         // to be sent after what was appended: a large one
+    std::shared_ptr<const std::string> body{};  // to be sent after what was appended: a large one
     ByteBudget::Share share{};                  // of Shared::answers, for a large answer until it is sent
     std::shared_ptr<const WatchAsked> watch{};  // what was appended begins an event stream
     std::unique_ptr<KeyRequest> question{};     // the backend is to be asked this; then comes finish()

@@ -68,6 +68,17 @@ TEST_F(Watcher, AsksNobodyAnythingWhileNobodyWatches) {
   EXPECT_EQ(actor_.wake_at(), kNever);
 }
 
+TEST_F(Watcher, ProgressNamesAShardThatDoesNotAnswer) {
+  world_.tell(RegisterReach{false});
+  const auto question = begin(1, "a", at(3, 10));
+  world_.pass(10s);
+  EXPECT_EQ(world_.said<WatchNews>().shard, kShard);
+  world_.pass(9s);
+  answer(question, at(3, 10));
+  world_.pass(1s);
+  EXPECT_EQ(world_.said<WatchNews>().shard, ShardId{});
+}
+
 TEST_F(Watcher, TellsWhatBeginsWithThePrefixInOrderFromNowOn) {
   const auto question = begin(1, "a", at(3, 10));
   EXPECT_EQ(world_.last_to(), (Address{kPrimaryNode, Role::member, kShard}));

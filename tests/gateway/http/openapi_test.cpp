@@ -127,6 +127,28 @@ class OpenApi : public SecureServerTest {
     if (!time.empty()) asked.target += separator(asked.target) + "wait=" + time;
   }
 
+  /// A slice ends without a read once another request has the prefix watched.
+  Response end_slice(Question asked) {
+    asked.target = "/v1/kv?prefix=" + asked.method;
+    add_wait(asked, "");
+    asked.fields = "If-None-Match: \"1-1\"\r\n";
+    auto other = connect();
+    other.send(request("GET", asked.target + "&wait=1h", "", asked.fields));
+    WatchNews opened;
+    opened.kind = WatchNews::Kind::opened;
+    while (opened.watch == 0) {
+      const WatchCommand command = backend.next_command();
+      const auto* open = std::get_if<OpenWatch>(&command);
+      if (open != nullptr && open->watch == 0) return {};  // no command has come
+      if (open != nullptr && open->prefixes.contains(asked.method)) opened.watch = open->watch;
+    }
+    server().tell(opened);
+    asked.target += "&wait=10ms&slice=true";
+    Response response = ask(asked);
+    while (response.status == 304) response = ask(asked);  // it has shared the read after the opening
+    return response;
+  }
+
   static bool is_of_the_layout(const std::string& path) {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
            path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/") ||
@@ -186,6 +208,7 @@ class OpenApi : public SecureServerTest {
     auto asked = question(path, method, status == "307" ? foreign : status == "201" ? "new-" + key : key);
     if (status == "404" && path == "/v1/users/{user}") asked.target = "/v1/users/ghost";
     if (status == "201" && method == "put") asked.target = "/v1/kv/" + key_of_shard("delhi", "new");
+    if (path == "/v1/kv" && status == "204") return end_slice(asked);
     if (path == "/v1/kv" && (status == "304" || status == "413")) add_wait(asked, "0s");
     if (status == "304") asked.fields = "If-None-Match: " + ask(asked).header("etag") + "\r\n";
     if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
@@ -368,6 +391,7 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
       auto asked = question(path, method, key);
       if (name == "lease" || name == "ttl") asked.target = asked.target.substr(0, asked.target.find("?ttl="));
       if (name.starts_with("wait")) add_wait(asked, name == "waited" ? "1h" : "");
+      if (name == "slice") add_wait(asked, "0s");
       if (!is_needed_with_others(name))
         asked.target += separator(asked.target) + name + "=" + text_of(one.at("example"));
       EXPECT_LT(ask(asked).status, 400);

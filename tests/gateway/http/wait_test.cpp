@@ -1,6 +1,8 @@
 // The parameter `wait`, between the HTTP client and the backend.
 #include <array>
+#include <deque>
 #include <set>
+#include <thread>
 
 #include "tests/gateway/http/secure_fixture.hpp"
 
@@ -128,7 +130,6 @@ TEST_F(HttpWait, APrefixIsReadAgainWhenItsWatchTellsSomething) {
   EXPECT_EQ(response.header("etag"), "\"5-5\"");
   EXPECT_EQ(response.body, R"({"items":[{"key":"web/a","value":"up","etag":"\"1-2\""}]})"
                            "\n");
-  EXPECT_EQ(std::get<CloseWatch>(backend.next_command()).watch, open.watch);
 }
 
 TEST_F(HttpWait, APrefixIsReadAgainWhileItsWatchCannotOpen) {
@@ -150,6 +151,96 @@ TEST_F(HttpWait, AnUnchangedPrefixTimesOutWithItsEtag) {
   const Response response = ask("GET", "/v1/kv?prefix=p&wait=20ms", "", "If-None-Match: \"0-0\"\r\n");
   EXPECT_EQ(response.status, 304);
   EXPECT_EQ(response.header("etag"), "\"0-0\"");
+}
+
+/// One request waits for web/, whose watch has opened, and whose ETag is 1-1. The backend holds further
+/// reads.
+class WatchedPrefix : public ServerTest {
+ protected:
+  void SetUp() override {
+    backend.answers_all = listing(1, {});
+    begin("1h");
+    news_.watch = std::get<OpenWatch>(backend.next_command()).watch;
+    backend.hold();
+    tell(WatchNews::Kind::opened);
+    finish_read();
+  }
+
+  RawClient& begin(const std::string& time, std::string_view tags = "If-None-Match: \"1-1\"\r\n") {
+    clients.emplace_back(connect()).send(request("GET", "/v1/kv?prefix=web/&wait=" + time, "", tags));
+    return clients.back();
+  }
+  void tell(WatchNews::Kind kind, ShardId shard = {}) {
+    news_.kind = kind;
+    news_.shard = shard;
+    server().tell(news_);
+  }
+  void finish_read() {
+    backend.await_held(1);
+    backend.release(true);
+  }
+  void await_waits(std::size_t count) {
+    while (server().open().waits != count) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+
+  std::deque<RawClient> clients;
+
+ private:
+  WatchNews news_;
+};
+
+TEST_F(WatchedPrefix, AllRequestsShareOneReadAndTheMemoryOfOneAnswer) {
+  for (int i = 1; i < 100; ++i) begin("1h");
+  await_waits(100);
+  const std::string value(std::size_t{3} << 20, 'v');  // together they exceed the budget for answers
+  backend.answers_all = listing(2, {{"web/a", {Epoch{1}, Seq{2}}, value}});
+  tell(WatchNews::Kind::events);
+  finish_read();
+  await_waits(0);
+  for (RawClient& client : clients) {
+    const Response response = client.receive();
+    EXPECT_EQ(response.header("etag"), "\"2-2\"");
+    EXPECT_GT(response.body.size(), value.size());
+  }
+  EXPECT_EQ(backend.operations(), 3U);
+}
+
+TEST_F(WatchedPrefix, ARequestIsNotAnsweredByAReadThatBeganBeforeIt) {
+  tell(WatchNews::Kind::events);
+  backend.await_held(1);
+  RawClient& late = begin("1h", "If-None-Match: \"3-3\"\r\n");  // it knows what that read misses
+  RawClient& impatient = begin("0s", "If-None-Match: \"2-2\"\r\n");
+  await_waits(3);
+  backend.answers_all = listing(2, {});
+  finish_read();
+  EXPECT_EQ(clients.front().receive().header("etag"), "\"2-2\"");
+  backend.await_held(1);
+  backend.answers_all = listing(4, {});
+  finish_read();
+  for (RawClient* client : {&late, &impatient}) EXPECT_EQ(client->receive().header("etag"), "\"4-4\"");
+}
+
+TEST_F(WatchedPrefix, ATimeoutNeedsAReadButASliceOnlyIfTheWatchHasStalled) {
+  EXPECT_EQ(begin("10ms&slice=true").receive().status, 204);
+  EXPECT_EQ(backend.operations(), 2U);
+  RawClient& plain = begin("10ms");
+  finish_read();
+  EXPECT_EQ(plain.receive().status, 304);
+  tell(WatchNews::Kind::progress, ShardId{2});
+  backend.answers_all = OperationResult::failed(Errc::unavailable, "the shard is down");
+  RawClient& slice = begin("10ms&slice=true");
+  finish_read();
+  EXPECT_EQ(slice.receive().status, 503);
+  EXPECT_EQ(server().open().waits, 1U);
+}
+
+TEST_F(WatchedPrefix, TheReadAndTheWatchEndWithTheLastClient) {
+  tell(WatchNews::Kind::events);
+  backend.await_held(1);
+  clients.clear();
+  EXPECT_TRUE(std::holds_alternative<CloseWatch>(backend.next_command()));
+  backend.release();
+  EXPECT_EQ(backend.operations(), 2U);
 }
 
 using SecureHttpWait = SecureServerTest;

@@ -1,0 +1,107 @@
+// The requests that wait for a prefix. Those with the same prefix form a group, which has one watch and at
+// most one atomic read in flight. It reads when the watch reports something, and not otherwise.
+//
+// A request is only answered from a read that began after it arrived, so waits are linearizable. It needs no
+// read to start waiting if it knows the ETag that the group saw last, because the watch reports any change.
+// Reads run with the node's rights: the caller must authorize each request. Only the event loop uses this.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "gateway/coordinator/backend.hpp"
+#include "gateway/http/kv/waiting.hpp"
+#include "gateway/http/server/byte_budget.hpp"
+
+namespace dkv::http {
+
+class PrefixWaits {
+ public:
+  using Time = std::chrono::steady_clock::time_point;
+  /// Where tend() appends what the event loop must do.
+  struct Work {
+    std::vector<ClusterRequest>& reads;
+    std::vector<std::uint64_t>& cancelled_reads;
+    /// Each ends a request, and has its id. Records are in Waiting::listing. Errc::repeat ends a slice.
+    std::vector<rpc::Reply>& replies;
+  };
+
+  /// `backend` and `answers` must outlive it.
+  PrefixWaits(Backend& backend, ByteBudget& answers, std::chrono::milliseconds read_timeout)
+      : backend_(backend), answers_(answers), read_timeout_(read_timeout) {}
+
+  /// Whether this is the id of one of its reads or watches. Any thread.
+  static bool owns(std::uint64_t id) { return (id & kOwnId) != 0; }
+
+  /// `waiting` must stay valid until remove().
+  void add(std::uint64_t request, std::string_view prefix, Waiting& waiting);
+  /// These two ignore a request that has its reply.
+  void remove(std::uint64_t request, std::string_view prefix);
+  void on_timeout(std::uint64_t request, std::string_view prefix);
+
+  /// Ignores the events themselves.
+  void on_news(const WatchNews& news);
+  void on_reply(rpc::Reply&& reply);
+
+  /// Call once wake_at() has passed.
+  void tend(Time now, const Work& work);
+  Time wake_at() const;
+
+ private:
+  /// Streams number their watches from 1, and the event loop its requests.
+  static constexpr std::uint64_t kOwnId = std::uint64_t{1} << 63;
+
+  struct Waiter {
+    Waiting* waiting;
+    std::uint64_t arrival;  // reads with a higher id may answer it
+    bool is_due = false;    // its time is over
+  };
+  struct Seen {
+    std::uint64_t read;
+    Position etag;
+    std::shared_ptr<const Session> session;
+  };
+  struct Group {
+    std::string prefix;
+    std::map<std::uint64_t, Waiter> waiters{};
+    std::optional<Seen> seen{};                 // by the last successful read
+    std::uint64_t read = 0;                     // in flight
+    std::shared_ptr<ByteBudget::Share> room{};  // of its value
+    bool needs_read = false;                    // one that has not begun yet
+    std::uint64_t watch = 0;
+    bool is_watched = false;  // the watch has opened
+    bool is_stalled = false;  // it may be missing changes
+    Time retry_at{};          // after a failed read
+    Time poll_at{};           // until it is watched
+    Time ends_at{};           // without waiters
+    Time tend_at = Time::max();
+  };
+
+  Group* find(std::string_view prefix);
+  void schedule(Group& group, Time at);
+  void take_listing(Group& group, OperationResult& result, const Seen& seen);
+  void take_failure(Group& group, const Error& error, std::uint64_t read);
+  void reply(std::uint64_t request, const Seen& seen);
+  void tend_waiters(Group& group, Time now, const Work& work);
+  void tend_empty(Group& group, Time now, const Work& work);
+  ClusterRequest begin_read(Group& group, Time now);
+
+  Backend& backend_;
+  ByteBudget& answers_;
+  const std::chrono::milliseconds read_timeout_;
+  std::map<std::string, Group, std::less<>> groups_;  // by prefix
+  std::unordered_map<std::uint64_t, Group*> by_id_;   // of their reads and watches
+  std::set<std::pair<Time, Group*>> agenda_;
+  std::vector<rpc::Reply> replies_;
+  std::uint64_t last_id_ = kOwnId;
+};
+
+}  // namespace dkv::http
