@@ -118,6 +118,13 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
     return reply->has_value() || reply->error().code == Errc::wrong_version;
   });
   if (!flight) {
+    // A node that always takes longer than the try time would otherwise never be heard.
+    if (const auto earlier = recovery_.take_unanswered(peer, *id)) {
+      auto late = rpc::decode_reply(bytes, earlier->codes);
+      if (!late) return;
+      recovery_.note_refusal(peer, *late);
+      return replies_.on_late_reply(*earlier, *late);
+    }
     // A request waits for a locked key for longer than its try time, so the refusal is late.
     if (bytes.size() <= kMaxLateRefusalBytes) {
       if (const auto late = rpc::decode_reply(bytes, {})) recovery_.note_refusal(peer, *late);

@@ -1,8 +1,45 @@
 #include "gateway/client/http_requester.hpp"
 
+#include <charconv>
+
+#include "messages/operation.hpp"
 #include "topology/access/tls.hpp"
 
 namespace dkv::client {
+
+namespace {
+/// For the connection, and for each part of a response.
+constexpr std::chrono::milliseconds kReplyPatience{2'000};
+constexpr std::size_t kMaxHttpReplyBytes = std::size_t{128} << 20;
+}  // namespace
+
+std::string percent_encoded(std::string_view bytes) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string text;
+  for (const char c : bytes) {
+    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
+      text += c;
+    } else {
+      text += '%';
+      text += kDigits[static_cast<unsigned char>(c) >> 4];
+      text += kDigits[static_cast<unsigned char>(c) & 15];
+    }
+  }
+  return text;
+}
+
+std::optional<Position> version_in(std::string_view etag) {
+  if (etag.size() < 2) return std::nullopt;
+  return parse_position(etag.substr(1, etag.size() - 2));
+}
+
+std::string_view HttpReply::header(const std::string& name) const {
+  const std::string start = "\r\n" + name + ": ";
+  const std::size_t at = head.find(start);
+  if (at == std::string::npos) return {};
+  const std::string_view rest = std::string_view(head).substr(at + start.size());
+  return rest.substr(0, rest.find('\r'));
+}
 
 Result<SSL_CTX*> HttpRequester::tls_context() {
   if (credentials_.get() == nullptr) return Error{Errc::unauthenticated, credentials_.problem()};
@@ -45,6 +82,26 @@ Result<std::unique_ptr<HttpConnection>> HttpRequester::send(const std::string& e
   }
   if (!connection || !connection->send(head + "Host: " + endpoint + "\r\n\r\n", until)) return silent;
   return connection;
+}
+
+/// With HTTP/1.0 the body has no chunks, and ends with the connection.
+Result<HttpReply> HttpRequester::get(const std::string& endpoint, const std::string& target,
+                                     const std::string& headers, std::chrono::milliseconds wait) {
+  const auto soon = [] { return std::chrono::steady_clock::now() + kReplyPatience; };
+  const auto connection = send(endpoint, "GET " + target + " HTTP/1.0\r\n" + headers, soon());
+  if (!connection) return connection.error();
+  const HttpConnection::Time begins_by = soon() + wait;
+  std::string bytes;
+  bool is_open = true;
+  while (is_open && bytes.size() < kMaxHttpReplyBytes &&
+         (*connection)->wait(bytes.empty() ? begins_by : soon()))
+    is_open = (*connection)->receive(bytes);
+  const std::size_t end = bytes.find("\r\n\r\n");
+  const std::size_t space = bytes.find(' ');
+  if (end == std::string::npos || space > end) return Error{Errc::unavailable, endpoint + " does not answer"};
+  HttpReply reply{0, bytes.substr(0, end), bytes.substr(end + 4)};
+  std::from_chars(bytes.data() + space + 1, bytes.data() + end, reply.status);
+  return reply;
 }
 
 Error HttpRequester::login_error(const std::string& endpoint) const {

@@ -1,15 +1,31 @@
-// Sends the requests of a watch. With credentials it uses HTTPS, and the token travels only to a server whose
-// certificate it has verified.
+// Sends the requests of a watch or a wait. With credentials it uses HTTPS, and the token travels only to a
+// server whose certificate it has verified.
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "gateway/client/credentials_source.hpp"
 #include "gateway/client/http_connection.hpp"
+#include "messages/ids.hpp"
 
 namespace dkv::client {
+
+/// For a query.
+std::string percent_encoded(std::string_view bytes);
+/// The version in an ETag, which has quotes.
+std::optional<Position> version_in(std::string_view etag);
+
+struct HttpReply {
+  int status = 0;
+  std::string head;
+  std::string body;  // as much as has come
+
+  /// Empty if there is none. `name` must be spelt as the nodes do.
+  std::string_view header(const std::string& name) const;
+};
 
 class HttpRequester {
  public:
@@ -19,6 +35,9 @@ class HttpRequester {
   /// Errors: unavailable; unauthenticated, which names the cause.
   Result<std::unique_ptr<HttpConnection>> send(const std::string& endpoint, std::string head,
                                                HttpConnection::Time until);
+  /// Reads a whole response, which may take `wait` longer than usual to begin. Errors: those of send().
+  Result<HttpReply> get(const std::string& endpoint, const std::string& target,
+                        const std::string& headers = {}, std::chrono::milliseconds wait = {});
   /// The error for status 401, in answer to the last request.
   Error login_error(const std::string& endpoint) const;
   void reload_credentials() { credentials_.reload(); }

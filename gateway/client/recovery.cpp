@@ -9,6 +9,8 @@ namespace {
 constexpr std::size_t kMaxKeptRefusals = 1024;
 /// A wait may have no deadline, so other traffic must not hide the loss of its reply for longer.
 constexpr std::chrono::seconds kLongestLinger{10};
+/// How long a flight that was sent again may still be answered.
+constexpr std::chrono::seconds kLatestReply{30};
 }  // namespace
 
 void Recovery::note_refusal(Peer peer, const rpc::Reply& reply) {
@@ -44,15 +46,33 @@ void Recovery::expire_flights(Time now) {
     cluster_.topology().want();
     if (!unsent && may_linger && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
     retry(flight, unsent);
-    if (!unsent) explain_silence(flight);
+    if (unsent) return true;
+    explain_silence(flight);
+    unanswered_.emplace(id, flight);
     return true;
   };
+  forget_unanswered(now);
   flights_.expire(now, ends);
   flights_.check_parked(now, [&](std::uint64_t id, const Flight& flight) {
     const bool is_lost = transport_.delivery_of(flight.peer, id) != Delivery::connected;
     if (is_lost || flight.expires + kLongestLinger <= now) return ends(id, flight, false);
     return flight.expires <= now && ends(id, flight);
   });
+}
+
+std::optional<Flight> Recovery::take_unanswered(Peer peer, std::uint64_t id) {
+  const auto found = unanswered_.find(id);
+  if (found == unanswered_.end() || found->second.peer != peer) return std::nullopt;
+  return std::move(unanswered_.extract(found).mapped());
+}
+
+void Recovery::forget_unanswered(Time now) {
+  const auto is_pending = [this](const Share& share) { return batches_.find(share.ticket) != nullptr; };
+  while (!unanswered_.empty()) {
+    const Flight& oldest = unanswered_.begin()->second;
+    if (now < oldest.expires + kLatestReply && std::ranges::any_of(oldest.shares, is_pending)) return;
+    unanswered_.erase(unanswered_.begin());
+  }
 }
 
 /// The deadline may pass before the retry is sent. The last failure is then the result.
@@ -127,6 +147,7 @@ void Recovery::give_up_lost(Time now) {
                                 : "lost the connection to " + transport_.endpoint(peer));
     if (unsent || flight.is_repeatable()) {
       retry(flight, unsent);
+      if (!unsent) unanswered_.emplace(id, flight);
     } else {
       for (const Share& share : flight.shares)
         batches_.fail(share, {Errc::unavailable, cluster_.problem()}, false);

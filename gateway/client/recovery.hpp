@@ -1,6 +1,6 @@
 // Decides what becomes of flights that get no reply. One that is repeatable, or that never left this process,
-// is sent again. Other writes are sent only once: they wait until their deadline or the loss of their
-// connection, and then end as unknown_outcome.
+// is sent again, and its late reply still counts. Other writes are sent only once: they wait until their
+// deadline or the loss of their connection, and then end as unknown_outcome.
 #pragma once
 
 #include <map>
@@ -41,6 +41,8 @@ class Recovery {
   /// Keeps the reason if the reply, which may be late, says `unavailable`. A later timeout of the same batch
   /// reports it, so that a node that refuses slowly does not look dead.
   void note_refusal(Peer peer, const rpc::Reply& reply);
+  /// Removes and returns a flight that was sent again for lack of a reply.
+  std::optional<Flight> take_unanswered(Peer peer, std::uint64_t id);
 
  private:
   struct Refusal {
@@ -53,13 +55,15 @@ class Recovery {
   bool abandon(std::uint64_t id, const Flight& flight, Batch& batch);
   bool is_well_placed(const Flight& flight);
   void retry(const Flight& flight, bool unsent);
+  void forget_unanswered(Time now);
 
   Cluster& cluster_;
   Transport& transport_;
   PendingBatches& batches_;
   FlightTable& flights_;
   RetryQueue& retries_;
-  std::map<std::uint64_t, Refusal> refusals_;  // the newest, by request id
+  std::map<std::uint64_t, Refusal> refusals_;   // the newest, by request id
+  std::map<std::uint64_t, Flight> unanswered_;  // likewise
 };
 
 }  // namespace dkv::client

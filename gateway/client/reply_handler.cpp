@@ -57,6 +57,14 @@ void ReplyHandler::on_reply(const Flight& flight, rpc::Reply& reply) {
   on_results(flight, *results);
 }
 
+void ReplyHandler::on_late_reply(const Flight& flight, rpc::Reply& reply) {
+  const auto is_outcome = [](const OperationResult& result) {
+    return is_answer(result.code) || result.code == Errc::condition_failed || result.code == Errc::aborted;
+  };
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  if (results != nullptr && std::ranges::all_of(*results, is_outcome)) on_reply(flight, reply);
+}
+
 void ReplyHandler::on_error(const Flight& flight, const Error& error) {
   cluster_.on_error(flight.peer, error);
   if (error.code == Errc::unauthenticated) return on_refused_login(flight);
@@ -136,6 +144,7 @@ void ReplyHandler::on_share(Peer sender, const Share& share, std::span<Operation
   }
   for (std::uint32_t i = 0; i < share.count; ++i) {
     const std::uint32_t place = batch.order[share.first + i];
+    if (batch.finished[place]) continue;  // by the late reply to an earlier attempt
     OperationResult& result = results[i];
     const bool is_crowded_out =
         overflow && result.code == Errc::too_large && !writes(batch.operations[place]);

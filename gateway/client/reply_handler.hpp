@@ -18,6 +18,8 @@ class ReplyHandler {
 
   /// Moves the results out of `reply`. A topology counts as unexpected here.
   void on_reply(const Flight& flight, rpc::Reply& reply);
+  /// For a flight that has been sent again. It takes only outcomes, and leaves the rest to the later attempt.
+  void on_late_reply(const Flight& flight, rpc::Reply& reply);
   /// The whole request has failed.
   void on_error(const Flight& flight, const Error& error);
   /// The request was not executed. It is retried for a grace period, and then fails as unauthenticated.

@@ -1,13 +1,15 @@
 // The waiting reads of Client.
+#include <thread>
+
 #include "gateway/client/client.hpp"
 #include "gateway/client/dispatcher.hpp"
-#include "gateway/client/watch.hpp"
+#include "gateway/client/waiting_node.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// While no node serves the watch, the prefix is read this often.
+/// While no node serves the wait, the prefix is read this often.
 constexpr std::chrono::milliseconds kPrefixPollPause{1000};
 
 Result<PrefixResult> read_whole_prefix(Client& client, std::string_view prefix) {
@@ -19,17 +21,6 @@ Result<PrefixResult> read_whole_prefix(Client& client, std::string_view prefix) 
   return PrefixResult{std::move(*items), result.version};
 }
 
-/// Returns once the prefix may have changed, or at `until`.
-Result<void> await_event(Watch& watch, client::Time until) {
-  for (client::Time now = client::Clock::now(); now < until; now = client::Clock::now()) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - now);
-    const auto event = watch.next(std::min(left, kPrefixPollPause));
-    if (!event && event.error().code != Errc::unavailable) return event.error();
-    if (event || watch.disconnected_for().count() > 0) break;
-  }
-  return {};
-}
-
 }  // namespace
 
 Result<RecordResult> Client::wait(std::string_view key, Position version, std::chrono::milliseconds timeout) {
@@ -39,26 +30,34 @@ Result<RecordResult> Client::wait(std::string_view key, Position version, std::c
   return get_record(key, std::move(options));
 }
 
+/// A read by rpc stands in when one node after another fails, and reports the cause if that lasts.
 Result<PrefixResult> Client::wait_prefix(std::string_view prefix, Position etag,
                                          std::chrono::milliseconds timeout) {
   const client::Time until = client::Clock::now() + std::clamp(timeout, {}, client::kLongestTimeout);
   const auto known = topology();
   if (!known) return known.error();
-  WatchOptions options;
-  for (const NodeInfo& node : (*known)->nodes) options.nodes.push_back(node.http);
-  options.prefix = prefix;
-  options.keys_only = true;
-  options.topology = *known;
-  options.credentials = dispatcher_->options().credentials;
-  options.allow_open = dispatcher_->options().allow_open;
-  // Its first event is `open`, so the read after that misses nothing.
-  Watch watch(std::move(options));
-  for (;;) {
-    auto state = read_whole_prefix(*this, prefix);
-    const bool is_final = state ? state->etag != etag : state.error().code != Errc::unavailable;
-    if (is_final || client::Clock::now() >= until) return state;
-    if (const auto woken = state ? await_event(watch, until) : Result<void>(); !woken) return woken.error();
+  const ClientOptions& options = dispatcher_->options();
+  client::WaitingNode node(*known, client::CredentialsSource(options.credentials, options.allow_open),
+                           prefix);
+  bool has_failed = false;
+  for (client::Time now = client::Clock::now(); now < until; now = client::Clock::now()) {
+    auto changed = node.ask(etag, std::chrono::ceil<std::chrono::milliseconds>(until - now));
+    if (changed && *changed) return std::move(**changed);
+    if (changed) {
+      has_failed = has_failed && !node.has_answered();
+      continue;
+    }
+    if (std::exchange(has_failed, true)) {
+      auto state = read_whole_prefix(*this, prefix);
+      if (state ? state->etag != etag : state.error().code != Errc::unavailable) return state;
+      std::this_thread::sleep_until(std::min(until, client::Clock::now() + kPrefixPollPause));
+    }
+    node.move_on(dispatcher_->topology());
   }
+  if (node.has_answered()) {
+    if (auto state = node.ask(std::nullopt, {}); state && *state) return std::move(**state);
+  }
+  return read_whole_prefix(*this, prefix);
 }
 
 }  // namespace dkv

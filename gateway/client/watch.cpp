@@ -25,32 +25,6 @@ constexpr std::chrono::milliseconds kLongestPause{1'000};
 constexpr std::size_t kMaxLineBytes = std::size_t{128} << 20;
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
 
-std::string percent_encoded(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string text;
-  for (const char c : bytes) {
-    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
-      text += c;
-    } else {
-      text += '%';
-      text += kDigits[static_cast<unsigned char>(c) >> 4];
-      text += kDigits[static_cast<unsigned char>(c) & 15];
-    }
-  }
-  return text;
-}
-
-/// The whole response with its head, or as much of it as has come. HTTP/1.0 rules out chunks.
-std::string fetch_topology(client::HttpRequester& requester, const std::string& endpoint) {
-  const auto connection =
-      requester.send(endpoint, "GET /v1/topology HTTP/1.0\r\n", Clock::now() + kConnectPatience);
-  std::string response;
-  bool is_open = connection.has_value();
-  while (is_open && response.size() < kMaxLineBytes && (*connection)->wait(Clock::now() + kConnectPatience))
-    is_open = (*connection)->receive(response);
-  return response;
-}
-
 bool is_refusal(Errc code) {
   return code == Errc::unauthenticated || code == Errc::forbidden || code == Errc::bad_request;
 }
@@ -63,7 +37,7 @@ WatchOptions with_all_prefixes(WatchOptions options) {
 
 std::string watch_target(const WatchOptions& options) {
   std::string query;
-  for (const std::string& prefix : options.prefixes) query += "&prefix=" + percent_encoded(prefix);
+  for (const std::string& prefix : options.prefixes) query += "&prefix=" + client::percent_encoded(prefix);
   if (options.keys_only) query += "&keys_only=true";
   if (options.initial) query += "&initial=true";
   return "/v1/watch?" + query.substr(1);
@@ -95,10 +69,8 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   event.kind = name == "put" ? WatchEvent::Kind::put : WatchEvent::Kind::remove;
   auto key = take_bytes(json, "key");
   auto value = take_bytes(json, "value");
-  const std::string etag = json.value("etag", "");
-  if (!key || !*key || !value || etag.size() < 2) return std::nullopt;
-  const auto version = parse_position(std::string_view(etag).substr(1, etag.size() - 2));
-  if (!version) return std::nullopt;
+  const auto version = client::version_in(json.value("etag", ""));
+  if (!key || !*key || !value || !version) return std::nullopt;
   event.key = std::move(**key);
   if (*value) event.value = std::move(**value);
   event.version = *version;
@@ -229,7 +201,8 @@ class Watch::Impl {
     }
     const std::string status = unread_.substr(0, unread_.find("\r\n"));
     unread_.erase(0, end + 4);
-    if (status.find(" 200 ") != std::string::npos) return check_cluster();
+    // The check comes after the stream has begun, because that reports only later changes.
+    if (status.find(" 200 ") != std::string::npos) return nodes_.check(requester_, node());
     // What it says about it comes with the head, or soon after.
     if (unread_.empty() && connection_->wait(until)) static_cast<void>(receive());
     if (status.find(" 401 ") != std::string::npos || error_field(unread_, "code") == "https_required")
@@ -239,17 +212,6 @@ class Watch::Impl {
     const bool is_ours = status.find(" 400 ") != std::string::npos;
     return Error{is_ours ? Errc::bad_request : Errc::unavailable,
                  node() + " returned " + status + ": " + unread_};
-  }
-
-  /// After the stream has begun, because that reports only later changes.
-  Result<void> check_cluster() {
-    const std::string response = fetch_topology(requester_, node());
-    const std::string status = response.substr(0, response.find("\r\n"));
-    for (const char* refusal : {" 401 ", " 403 ", " 404 "}) {
-      if (status.find(refusal) != std::string::npos) return {};  // a proxy may forward only watches
-    }
-    const std::size_t body = std::min(response.find("\r\n\r\n"), response.size());
-    return nodes_.learn(node(), std::string_view(response).substr(body));
   }
 
   bool receive() {

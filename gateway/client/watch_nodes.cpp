@@ -45,4 +45,11 @@ Result<void> WatchNodes::learn(const std::string& sender, std::string_view text)
   return {};
 }
 
+Result<void> WatchNodes::check(HttpRequester& requester, const std::string& endpoint) {
+  const auto reply = requester.get(endpoint, "/v1/topology");
+  // A proxy may forward only watches.
+  if (reply && (reply->status == 401 || reply->status == 403 || reply->status == 404)) return {};
+  return learn(endpoint, reply ? std::string_view(reply->body) : std::string_view());
+}
+
 }  // namespace dkv::client

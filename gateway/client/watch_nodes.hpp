@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/client/http_requester.hpp"
 #include "messages/result.hpp"
 #include "topology/lineage.hpp"
 
@@ -20,6 +21,8 @@ class WatchNodes {
   const std::vector<std::string>& endpoints() const { return endpoints_; }
   /// Takes a node's JSON description of its cluster. Errors: unavailable if that is not the watched one.
   Result<void> learn(const std::string& sender, std::string_view text);
+  /// Asks the endpoint for that description.
+  Result<void> check(HttpRequester& requester, const std::string& endpoint);
 
  private:
   std::vector<std::string> endpoints_;

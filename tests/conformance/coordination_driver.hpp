@@ -109,6 +109,8 @@ class CoordinationDriver {
       items.push_back({{"key_b64", to_base64(item.key)},
                        {"value_b64", to_base64(item.value)},
                        {"etag", to_string(item.version)}});
+      if (item.ttl_ms != 0) items.back()["ttl_ms"] = item.ttl_ms;
+      if (!item.content_type.empty()) items.back()["content_type"] = item.content_type;
     }
     return Json{{"items", items}, {"etag", to_string(state->etag)}};
   }

@@ -78,6 +78,8 @@ class CppCoordination:
 
     def wait_prefix(self, prefix: bytes, etag: distrikv.Version | None = None, timeout: float | None = None) -> distrikv.Listing:
         answer = self._call("wait_prefix", {"prefix_b64": encoded(prefix), **wait_fields(etag, timeout)})
-        items = [distrikv.Item(base64.b64decode(item["key_b64"]), base64.b64decode(item["value_b64"]), parse_etag(item["etag"]))
-                 for item in answer["items"]]
+        items = [distrikv.Item(base64.b64decode(item["key_b64"]), base64.b64decode(item["value_b64"]), parse_etag(item["etag"]),
+                               item.get("ttl_ms")) for item in answer["items"]]
+        for item, fields in zip(items, answer["items"]):
+            item.content_type = fields.get("content_type")
         return distrikv.Listing(items, parse_etag(answer["etag"]))

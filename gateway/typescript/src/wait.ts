@@ -1,5 +1,5 @@
 // Waiting for a key or a prefix to change.
-import { executeAtomically, executeOne } from "./batch.js";
+import { executeOne } from "./batch.js";
 import { type Bytes, checkedBytes, keyPath } from "./bytes.js";
 import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
@@ -57,13 +57,21 @@ export async function wait(nodes: Nodes, key: Bytes, version: Version | undefine
 
 export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {
   const { signal } = options;
-  const read = op.getPrefix(prefix);
-  const request = { method: "GET", path: "/v1/kv", query: { prefix }, headers: unless(etag) } as const;
+  checkedBytes("prefix", prefix);
+  let slice = true; // lets the node end a request without reading the prefix
+  const ask = async (ms: number, known: Version | undefined): Promise<Reply> => {
+    const request = { method: "GET", path: "/v1/kv", query: { prefix, slice }, headers: unless(known) } as const;
+    const reply = await new Call(nodes, "harmless", { signal }, { ms })
+      .run(request, (one) => (slice && one.response.status === 400 ? one : one.expect(200, 204, 304)));
+    if (reply.response.status !== 400) return reply;
+    slice = false; // 0.2.0 does not know the parameter
+    return ask(ms, known);
+  };
+  const listingIn = (reply: Reply): Listing => listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
   for (const ms of slices(options)) {
-    const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => one.expect(200, 304));
-    if (reply.response.status === 304) continue;
-    const listing = listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
-    if (etag !== undefined || listing.entries.length > 0) return listing;
+    const reply = await ask(ms, etag ?? "0-0");
+    if (reply.response.status === 200) return listingIn(reply);
   }
-  return (await executeAtomically(nodes, [read], { signal }))[0] as Listing;
+  slice = false; // only a 200 has the records
+  return listingIn(await ask(0, undefined));
 }

@@ -204,6 +204,20 @@ TEST(ClientFailure, AReadWithoutAnAnswerIsTriedAgain) {
   EXPECT_EQ(node.requests(), 2);
 }
 
+TEST(ClientFailure, ALateReplyCounts) {
+  FakeNode node;
+  node.set_topology(topology_of({&node}));
+  std::vector<std::string> first;
+  node.set_script([&](const rpc::Request& request) {
+    if (!first.empty()) return first;  // only ever the first attempt is answered
+    first.push_back(node.answer(request));
+    return std::vector<std::string>{};
+  });
+  Client client(seeded(node));
+  EXPECT_EQ(client.get("k").error().code, Errc::not_found);
+  EXPECT_EQ(node.requests(), 2);
+}
+
 /// Each takes longer than a try, and than a node may be silent.
 TEST(ClientFailure, LargeValuesPassASlowLinkBothWays) {
   FakeNode node;

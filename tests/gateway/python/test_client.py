@@ -880,6 +880,24 @@ class ClientTest(FakeNodeTest):
         self.assertIsNone(self.client(node, timeout=4.0).get("k"))
         self.assertEqual(node.requests, 2)
 
+    def test_a_late_answer_counts_and_a_late_refusal_does_not(self):
+        node = self.node()
+        client = self.client(node, timeout=4.0, exactly_once=True)
+
+        def answer_late(first, then):
+            """The reply to the first attempt leaves when the second arrives."""
+            held = []
+            node.requests = 0
+            node.script = self.after(1, lambda *request: held.extend(first(*request)) or [],
+                                     lambda *request: held + then(*request))
+        answer_late(node.serve, lambda *_: [])
+        self.assertEqual((client.put("k", "v"), node.requests), ((1, 1), 2))
+        answer_late(node.serve, lambda *_: [])
+        self.assertEqual((client.get("k"), node.requests), (b"v", 2))
+        answer_late(refuse(10), node.serve)
+        self.assertEqual((client.get("k"), node.requests), (b"v", 2))
+        self.assertEqual(client._cluster.network.askers, {})
+
     def test_large_values_pass_a_slow_link_both_ways(self):
         """Each takes longer than a try, and than a node may be silent."""
         node = self.node()
