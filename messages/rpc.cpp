@@ -365,7 +365,12 @@ void list_body(auto& io, Is<Request> auto& m) {
       return list_scan(io, m.read, required_part(m.scan));
     case Type::maintenance:
       return list_maintenance(io, m.read, required_part(m.maintenance));
-    case Type::slow:
+    case Type::slow: {
+      const std::size_t count = io.varying_array(m.is_probe ? 2 : 1);
+      if (count >= 1) io.elements(m.whole);
+      if (count >= 2) io.elements(m.is_probe);
+      return io.require(count == (m.is_probe ? 2U : 1U));
+    }
     case Type::top:
       return io(m.whole);
     case Type::release: {

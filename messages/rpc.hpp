@@ -209,6 +209,8 @@ struct Request {
   bool reads_resilience_format = false;
   /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
   bool with_problems = false;
+  /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.
+  bool is_probe = false;
   /// Not on the wire: the router notes an atomic batch's home, so that its outcome can be prefetched.
   std::optional<SlotId> home{};
   std::vector<Operation> operations;
@@ -250,8 +252,11 @@ struct ReleaseReply {
   bool operator==(const ReleaseReply&) const = default;
 };
 
-/// Each includes the one before it.
-enum class SlowDetail : std::uint8_t { copies, requests, keys };
+/// Each includes the one before it, except `probe`.
+enum class SlowDetail : std::uint8_t { copies, requests, keys, probe };
+
+/// Fills a packet even on a network with jumbo frames.
+inline constexpr std::size_t kProbeBytes = 9000;
 
 struct SlowReply {
   std::string report;  // decode with messages/slow.hpp

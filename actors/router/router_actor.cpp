@@ -130,7 +130,8 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     case rpc::Type::slow: {
       const bool is_admin = authorize(message.request.caller, UserRole::admin).has_value();
       const auto requests = is_admin ? rpc::SlowDetail::keys : rpc::SlowDetail::requests;
-      const rpc::SlowReply body{{}, message.request.whole ? requests : rpc::SlowDetail::copies};
+      const auto detail = message.request.whole ? requests : rpc::SlowDetail::copies;
+      const rpc::SlowReply body{{}, message.request.is_probe ? rpc::SlowDetail::probe : detail};
       return reply(std::move(message.origin), {id, body}, out);
     }
     case rpc::Type::top: {

@@ -305,10 +305,11 @@ namespace {
 template <class Body>
 std::vector<Result<std::string>> ask_for_reports(client::Dispatcher& dispatcher,
                                                  std::span<const std::string> endpoints, rpc::Type type,
-                                                 bool whole, client::Time deadline) {
+                                                 bool whole, client::Time deadline, bool is_probe = false) {
   rpc::Request request;
   request.type = type;
   request.whole = whole;
+  request.is_probe = is_probe;
   std::vector<client::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<std::string>> reports;
@@ -324,6 +325,11 @@ std::vector<Result<std::string>> Client::slow_reports(std::span<const std::strin
                                                       bool with_requests) {
   return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, with_requests,
                                          Clock::now() + deadline_);
+}
+
+std::vector<Result<std::string>> Client::large_replies(std::span<const std::string> endpoints) {
+  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, false,
+                                         Clock::now() + deadline_, true);
 }
 
 std::vector<Result<std::string>> Client::top_reports(std::span<const std::string> endpoints, bool samples) {

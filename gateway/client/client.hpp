@@ -230,6 +230,8 @@ class Client {
   std::vector<Result<std::string>> slow_reports(std::span<const std::string> endpoints, bool with_requests);
   /// Likewise, each node's resources. With `samples`, it samples its requests, and reports the busiest keys.
   std::vector<Result<std::string>> top_reports(std::span<const std::string> endpoints, bool samples);
+  /// Likewise, filler from each node that is larger than a network packet.
+  std::vector<Result<std::string>> large_replies(std::span<const std::string> endpoints);
   /// Asks this node for its topology, and goes by it from then on if it is newer. Returns the newest known.
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);

@@ -146,8 +146,9 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
     const std::lock_guard lock(mutex_);
     slowness_ = with_requests ? std::move(slowness) : nullptr;
   }
-  auto json = report_json(*view, diagnosis, security);
   const auto traffic = refresh_traffic(*view);
+  add_lost_packets(*client_, *view, diagnosis);
+  auto json = report_json(*view, diagnosis, security);
   for (std::size_t i = 0; i < traffic->size(); ++i) {
     const Result<TopReport>& top = (*traffic)[i].report;
     if (!top) continue;

@@ -78,6 +78,19 @@ void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {
   }
 }
 
+void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diagnosis) {
+  const auto replies = client.large_replies(client.answering_endpoints(view));
+  auto next = replies.begin();
+  for (const Answer& answer : view.answers) {
+    if (!answer.status) continue;
+    const auto& reply = *next++;
+    if (reply || reply.error().code != Errc::unavailable) continue;
+    diagnosis.problems.push_back("node " + answer.node->name +
+                                 " sent a small reply, but a large one did not arrive. If this repeats, its "
+                                 "network loses large packets: check the MTU.");
+  }
+}
+
 std::vector<RecordedRequest> recorded_requests(const ClusterSlowness& nodes) {
   std::vector<RecordedRequest> all;
   for (const NodeSlowness& one : nodes) {

@@ -23,6 +23,10 @@ ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool
 /// Adds one problem for each node with a slow disk, and for each other node that primaries wait for.
 void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis);
 
+/// Adds one problem for each node that has answered for `view`, but cannot send a large reply. Call it last:
+/// a lost packet blocks the connection.
+void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diagnosis);
+
 struct RecordedRequest {
   const std::string* node;
   const SlowRequest* request;

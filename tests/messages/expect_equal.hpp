@@ -28,6 +28,7 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
   EXPECT_EQ(got.answers_early, wanted.answers_early);
   EXPECT_TRUE(got.wait && wanted.wait ? *got.wait == *wanted.wait : got.wait == wanted.wait);
   EXPECT_EQ(got.whole, wanted.whole);
+  EXPECT_EQ(got.is_probe, wanted.is_probe);
   EXPECT_EQ(got.with_usage, wanted.with_usage);
   EXPECT_EQ(got.with_disk, wanted.with_disk);
   EXPECT_EQ(got.with_trust, wanted.with_trust);

@@ -466,6 +466,7 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
   if (type == "slow") {
     request.type = rpc::Type::slow;
     request.whole = meaning.at("with_requests");
+    request.is_probe = meaning.value("probe", false);
     return request;
   }
   if (type == "top") {

@@ -110,6 +110,12 @@ class BadLink(ThreeMachines):
         self.start(primary=SICK)
         self.expect_takeover(sickness.lost_large_packets(SICK))
 
+    def test_status_names_a_replica_whose_large_packets_are_lost(self):
+        self.start(primary=HEALTHY[1])
+        with sickness.lost_large_packets(SICK):
+            self.expect_problem(f"{SICK} sent a small reply.*MTU")
+        self.nodes.wait_healthy()
+
     def test_a_primary_with_a_thin_link_gives_way(self):
         self.start(primary=SICK)
         self.expect_takeover(sickness.thin_link(SICK), size=1 << 20, pause_s=0.5)

@@ -71,8 +71,11 @@ void Ports::reply(ClientReply&& reply) {
   const TimePoint now = boot_now();
   door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, now - reply.origin.came);
   note_if_slow(reply, now);
-  if (auto* slow = std::get_if<rpc::SlowReply>(&reply.reply.body))
-    slow->report = encode(shared_.options.slow_log->report(measures, slow->detail, now));
+  if (auto* slow = std::get_if<rpc::SlowReply>(&reply.reply.body)) {
+    slow->report = slow->detail == rpc::SlowDetail::probe
+                       ? std::string(rpc::kProbeBytes, '\0')
+                       : encode(shared_.options.slow_log->report(measures, slow->detail, now));
+  }
   if (auto* top = std::get_if<rpc::TopReply>(&reply.reply.body)) top->report = top_report(top->detail);
   if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
     if (status->security && shared_.options.access) {

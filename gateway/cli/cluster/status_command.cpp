@@ -188,6 +188,7 @@ class StatusCommand final : public Command {
     diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
     add_unfinished_restore(client, *view, diagnosis);
     add_slow_findings(ask_for_slowness(client, *view, false), diagnosis);
+    add_lost_packets(client, *view, diagnosis);
     if (options.json) {
       print(report_json(*view, diagnosis, security));
     } else {
