@@ -62,5 +62,25 @@ script() { display_path "$here/$1"; }
 # required_value OPTION ARGUMENTS-LEFT: an option that takes a value must have one.
 required_value() { (($2 >= 2)) || usage_error "$1 needs a value."; }
 
+# seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of gateway/duration_text.hpp.
+seconds_of() {
+  awk 'BEGIN {
+    split("second 1 minute 60 hour 3600 hr 3600 day 86400 week 604800", units)
+    text = ARGV[1] ~ /^[ 0-9.]*$/ ? ARGV[1] "s" : ARGV[1]
+    for (; match(text, /^ *([0-9]+\.?[0-9]*|\.[0-9]+) *[a-z]+ */); text = substr(text, RLENGTH + 1)) {
+      unit = count = substr(text, 1, RLENGTH)
+      gsub(/[^a-z]/, "", unit)
+      gsub(/[^0-9.]/, "", count)
+      if (length(unit) > 2) sub(/s$/, "", unit)
+      seconds = unit == "ms" ? 0.001 : 0
+      for (i = 1; !seconds && i in units; i += 2) if (index(units[i], unit) == 1) seconds = units[i + 1]
+      if (!seconds) exit 1
+      total += count * seconds
+    }
+    if (text != "" || total <= 0) exit 1
+    printf "%.0f\n", int(total) + (total > int(total))
+  }' "$2" || usage_error "$1 must be a positive number of seconds, or a duration such as 90s or 2m, not $2."
+}
+
 # required_folder OPTION [VALUE]...: an unset variable must not select the default or the current folder.
 required_folder() { [[ -n ${2:-} ]] || usage_error "$1 needs a folder."; }

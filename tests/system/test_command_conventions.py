@@ -5,8 +5,9 @@ import os
 import pathlib
 import signal
 import subprocess
+import tempfile
 
-from nodes import PATIENCE_S
+from nodes import PATIENCE_S, ROOT
 from system_test import SystemTest
 
 ONE_NODE = {"s1": ["a"]}
@@ -30,6 +31,12 @@ class Durations(SystemTest):
         for form in MALFORMED:
             for words in ["get", "k", f"--timeout={form}"], ["get", "k", f"--wait={form}"], ["set", "k", "1", f"--ttl={form}"]:
                 self.assertEqual(cluster.cli(*words).returncode, 2, words)
+
+    def test_the_scripts_take_them_too(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for form in {*HALF_A_MINUTE, *MALFORMED} - {"3e1", "0.0001"}:
+            done = subprocess.run([ROOT / "scripts/stop", "--run-dir", folder, "--timeout", form], capture_output=True, check=False)
+            self.assertEqual(done.returncode, 2 if form in MALFORMED else 0, form)
 
     def test_the_node_takes_them_too(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"], start=False)
