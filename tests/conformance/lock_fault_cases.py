@@ -6,6 +6,7 @@ import contextlib
 import multiprocessing.pool
 import os
 import pathlib
+import subprocess
 import time
 import unittest.mock
 from collections.abc import Iterator
@@ -51,6 +52,14 @@ def a_holder_that_is_refused_loses_its_lock(nodes: Cluster) -> None:
         administer(nodes, "del-all", "locks/")  # over HTTP, a wait that has begun is not refused before its end
         eventually(lambda: all(one() for one in told), "all holders are told")
         assert not any(lock.held() for lock in locks)
+
+
+def a_command_whose_holder_is_refused_is_ended(nodes: Cluster) -> None:
+    words = nodes.command("lock", "locks/cli", f"--ttl={LONG}s", "--", "sh", "-c", "echo; exec cat", credentials=add_holder(nodes))
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as holder:
+        assert holder.stdout.readline() == "\n", holder.stderr.read()
+        administer(nodes, "user", "revoke", "ada", "--prefix", "locks/")
+        assert holder.wait(PATIENCE_S) == 125 and "refused its holder" in holder.stderr.read()
 
 
 def a_lock_stays_lost_after_its_time_of_trust(nodes: Cluster) -> None:  # L3

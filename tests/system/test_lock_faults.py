@@ -15,6 +15,9 @@ class LockFaults(SystemTest):
     def test_a_holder_that_is_refused_loses_its_lock(self) -> None:
         cases.a_holder_that_is_refused_loses_its_lock(self.cluster(**ONE_NODE, secure=True))
 
+    def test_a_command_whose_holder_is_refused_is_ended(self) -> None:
+        cases.a_command_whose_holder_is_refused_is_ended(self.cluster(**ONE_NODE, secure=True))
+
     def test_a_lock_stays_lost_after_its_time_of_trust(self) -> None:
         cases.a_lock_stays_lost_after_its_time_of_trust(self.cluster(**ONE_NODE))
 

@@ -64,6 +64,13 @@ class CommandSignals {
   sigset_t original_mask_{};
 };
 
+/// A release does not replace the cause of an earlier loss.
+std::string why_stopped(const Lock& lock) {
+  const auto loss = lock.loss();
+  const bool was_refused = loss && loss->code != Errc::condition_failed && loss->code != Errc::lease_ended;
+  return was_refused ? "a node has refused its holder: " + loss->message : kKeyChanged;
+}
+
 std::string host_and_pid() {
   std::array<char, HOST_NAME_MAX + 1> host{};
   ::gethostname(host.data(), host.size() - 1);
@@ -84,7 +91,7 @@ GuardOutcome run_under(const Lock& lock, CommandGuard& guard, const CommandSigna
       if (outcome->wait_status == 0) outcome->wait_status = W_EXITCODE(0, interruption);
       return *outcome;
     }
-    if (lock.has_changed() || lock.lease().has_ended()) guard.stop();
+    if (!lock.held()) guard.stop();
     if (const auto latest = lock.lease().renewed_at(); latest != renewed_at)
       guard.extend(renewed_at = latest);
     if (signal.si_signo != 0)
@@ -185,7 +192,7 @@ class LockCommand final : public Command {
       case GuardOutcome::Cause::not_renewed:
         return lost("it was not renewed in time" + (released ? "" : "; " + released.error().message));
       case GuardOutcome::Cause::stopped:
-        return lost(kKeyChanged);
+        return lost(why_stopped(lock));
       case GuardOutcome::Cause::guard_died:
         return lost("the guard process has died");
       case GuardOutcome::Cause::exited:
