@@ -67,6 +67,8 @@ struct LockOptions {
   std::optional<std::chrono::milliseconds> timeout{};
   /// Called on the caller's thread about every 50 ms while it waits. It must not call the client.
   std::function<bool()> is_cancelled{};
+  /// Called each time that an attempt has failed because of an outage, and another follows.
+  std::function<void(const Error&)> on_outage{};
 };
 
 /// A key that this client has created with a lease of its own. A holder can be paused at any moment, so every

@@ -74,6 +74,12 @@ class LockCommand(unittest.TestCase):
         self.assertEqual([pid for pid in pids if is_running(pid)], [])
         self.assertIn(why, holder.stderr.read())
 
+    def test_it_says_that_it_waits_for_an_unreachable_cluster(self):
+        nobody = f"{self.nodes.hosts['a']}:1"
+        waiter = self.start([self.nodes.programs / "distrikv", "lock", self.key, "--node", nobody, "--timeout", "0.2", "--", "true"])
+        self.assertIn("waiting for the cluster", waiter.stderr.readline())
+        self.assertIsNone(waiter.poll())
+
     def test_the_command_gets_the_token_and_its_streams_and_gives_its_exit_code(self):
         holder = self.start(self.words('echo "$DISTRIKV_LOCK_TOKEN"; read -r word; echo "$word" >&2; exit 7', "--value", "me"))
         token = holder.stdout.readline().strip()

@@ -163,6 +163,9 @@ class LockCommand final : public Command {
     Client client(*settings);
     int interruption = 0;
     lock_.is_cancelled = [&] { return interruption != 0 || (interruption = signals.take().si_signo) != 0; };
+    lock_.on_outage = [has_warned = false](const Error& error) mutable {
+      if (!std::exchange(has_warned, true)) warn("waiting for the cluster: " + error.message);
+    };
     auto lock = client.lock(key_, lock_);
     if (lock_.is_cancelled()) {
       if (lock) std::ignore = lock->release();
