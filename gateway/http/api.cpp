@@ -79,7 +79,7 @@ KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_
     refusal = answer_to(Error{Errc::bad_request, "Terraform's addresses must start with /v1/files/"});
   auto begun =
       refusal ? KeyApi::Begun{.answer = std::move(refusal)}
-      : target.path.starts_with(kFilePrefix)
+      : target.path.starts_with(kFilePrefix) || is_misplaced_terraform_state(request)
           ? begin_file(keys_, {options_, backend_for(request), answers_}, backend_, request, target, may_wait)
           : keys_.begin(backend_for(request), request, target, may_wait);
   const std::string_view reader = pages_.reader(request.fields);

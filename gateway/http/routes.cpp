@@ -106,7 +106,8 @@ const Route* find_route(std::string_view method, std::string_view path) {
 }
 
 const Route* route_of(const Request& request, std::string_view path) {
-  const bool takes_any_method = path.starts_with(kFilePrefix) && has_terraform_headers(request);
+  const bool takes_any_method =
+      path.starts_with(kFilePrefix) ? has_terraform_headers(request) : is_misplaced_terraform_state(request);
   return find_route(takes_any_method ? std::string_view("POST") : request.method, path);
 }
 

@@ -93,8 +93,8 @@ class Files(SystemTest):
 
     def test_terraform_saves_with_any_lock_address_and_any_method(self):
         cluster = self.cluster()
-        layouts = [(STATE, "/v1/files/locks/prod"), (STATE, "/v1/files/ttl=1s/tf/prod-lock")]
-        methods = ("LOCK", "POST"), ("PATCH", "PATCH"), ("LOCK", "GET"), ("POST", "PUT"), ("PUT", "DELETE")
+        layouts = [(STATE, "/v1/files/locks/prod"), (STATE, "/v1/files/ttl=1s/tf/prod-lock"), ("/v1/kv/tf/prod", STATE)]
+        methods = ("LOCK", "POST"), ("PATCH", "PATCH"), ("GET", "GET"), ("POST", "PUT"), ("PUT", "DELETE")
         for node, (state, lock), (lock_method, save_method) in itertools.product(cluster.hosts, layouts, methods):
             for status, method, target, body in (
                     (200, lock_method, lock, terraform_info("ada")), (423, lock_method, lock, terraform_info("bob")),
@@ -104,7 +104,7 @@ class Files(SystemTest):
             self.assertEqual(cluster.http(node, "GET", state).body, STATE_JSON)
             cluster.http(node, "DELETE", state)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv").json()["items"], [])
-        self.assertEqual(cluster.http("a", "POST", STATE, STATE_JSON, TERRAFORM).status, 201)
+        self.assertEqual(cluster.http("a", "POST", "/v1/kv/tf/prod", STATE_JSON, TERRAFORM).status, 201)
         for method in "LOCK", "PUT", "POST", "DELETE":
             self.assertIn(cluster.http("a", method, "/v1/kv/tf/prod", terraform_info("ada"), TERRAFORM).status, (400, 405))
         self.assertEqual(cluster.http("a", "GET", STATE).body, STATE_JSON)

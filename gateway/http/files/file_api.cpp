@@ -28,8 +28,9 @@ Result<void> add_file_parameters(Parameters& parameters, std::string_view query)
 Result<FileCall> FileCall::read(const Request& request, const Target& target) {
   Parameters parameters;
   if (const auto added = add_file_parameters(parameters, target.query); !added) return added.error();
-  std::string_view key = target.path.substr(kFilePrefix.size());
-  if (const std::size_t slash = key.find('/'); slash != std::string_view::npos) {
+  const bool is_file = target.path.starts_with(kFilePrefix);
+  std::string_view key = target.path.substr(is_file ? kFilePrefix.size() : kKeyPrefix.size());
+  if (const std::size_t slash = key.find('/'); is_file && slash != std::string_view::npos) {
     // Some programs percent-encode the '='.
     const auto segment = percent_decode(key.substr(0, slash), false);
     if (segment && segment->starts_with("ttl=")) {
@@ -44,7 +45,7 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
                 is_state ? std::string_view("PUT") : lock_method.value_or(request.method)};
   if (find_route(call.method, target.path) == nullptr)
     return Error{Errc::bad_request, "this method takes only a Terraform state or lock; use PUT"};
-  if (is_state || (!request.is_read() && call.method != "DELETE")) call.request.method = "PUT";
+  if (call.method != "GET" && call.method != "HEAD" && call.method != "DELETE") call.request.method = "PUT";
   if (const std::string* id = parameters.find("ID")) call.lock_id = *id;
   if (const std::string* text = parameters.find("ttl")) {
     const auto ttl = parse_ttl(*text);

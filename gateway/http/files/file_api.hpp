@@ -14,7 +14,8 @@ inline constexpr std::string_view kFilePrefix = "/v1/files/";
 
 /// A request of /v1/files in the terms of /v1/kv.
 struct FileCall {
-  /// `target` must start with kFilePrefix. Errors: bad_request for an invalid `ttl`, `ID` or method.
+  /// `target` must start with kFilePrefix or kKeyPrefix.
+  /// Errors: bad_request for an invalid `ttl`, `ID` or method.
   static Result<FileCall> read(const Request& request, const Target& target);
 
   /// Valid while this object is.
@@ -30,7 +31,7 @@ struct FileCall {
 /// On this route only, replaces the challenge of a 401 with that of Basic authentication.
 void challenge_for_file(const Request& request, Answer& refusal);
 
-/// Like KeyApi::begin(), for a target that starts with kFilePrefix. `backend` must outlive the question.
+/// Like KeyApi::begin(), for a request of /v1/files. `backend` must outlive the question.
 KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend, const Request& request,
                          const Target& target, bool may_wait);
 

@@ -34,7 +34,7 @@ bool has_terraform_headers(const Request& request) {
 }
 
 std::optional<std::string_view> terraform_lock_method(const Request& request) {
-  if (request.is_read()) return std::nullopt;
+  if (request.is_read() && request.body.empty()) return std::nullopt;
   const std::string_view method = request.method;
   const std::string_view body = request.body;
   if (body.empty()) {
@@ -53,6 +53,11 @@ std::optional<std::string_view> terraform_lock_method(const Request& request) {
 
 bool saves_terraform_state(const Request& request) {
   return has_terraform_headers(request) && is_terraform_state(request.body);
+}
+
+bool is_misplaced_terraform_state(const Request& request) {
+  return saves_terraform_state(request) && request.target.starts_with(kKeyPrefix) &&
+         (request.method != "PUT" || request.target.find("?ID=") != std::string_view::npos);
 }
 
 std::string_view without_lock_suffix(std::string_view address) {

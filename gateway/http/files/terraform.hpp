@@ -17,6 +17,10 @@ std::optional<std::string_view> terraform_lock_method(const Request& request);
 
 bool saves_terraform_state(const Request& request);
 
+/// Whether Terraform saves a state under /v1/kv in a way that only /v1/files knows. A refusal would come
+/// after the resources were created.
+bool is_misplaced_terraform_state(const Request& request);
+
 /// Removes a final "/lock", ".lock", "/unlock" or ".unlock".
 std::string_view without_lock_suffix(std::string_view address);
 
