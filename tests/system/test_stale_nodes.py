@@ -118,20 +118,22 @@ class StaleNodes(SystemTest):
             file.unlink()
         self.expect_keys(cluster)
 
-    def test_writes_since_a_rebuild_are_set_aside_if_the_volumes_return_with_higher_epochs(self):
+    def test_volumes_that_return_with_raised_epochs_have_their_writes_set_aside(self):
         cluster = self.with_only_a_stale_volume(raises_epochs=True)
         self.succeeds(cluster.cli("rebuild-keepers", "--yes"))
         cluster.wait_healthy()
         self.succeeds(cluster.cli("set", "since", "1"))
         self.mount(cluster, "ab")
-        [file] = self.files_set_aside(cluster, 1, winner="a")
-        self.assertEqual(self.records(self.export_set_aside(cluster, file)), {"since": "1"})
-        file.unlink()
-        self.expect_keys(cluster)
+        exported = {}
+        for file in self.files_set_aside(cluster, 6, winner="c"):
+            exported |= self.records(self.export_set_aside(cluster, file))
+        self.assertEqual(exported, KEYS | {"k": "v"})
+        self.assertEqual(self.succeeds(cluster.cli("get", "since")).strip(), "1")
 
     def test_fencing_tokens_rise_after_a_rebuild_from_a_stale_volume(self) -> None:
         cluster = self.listed()
         cluster.stop("c")
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text="key,value\nk,v\n"))
         token = self.fencing_token(cluster)
         self.unmount(cluster, "ab")
         self.status_with(cluster, REBUILD)

@@ -6,6 +6,7 @@
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 
 namespace dkv::cli {
@@ -63,6 +64,12 @@ class RebuildKeepersCommand final : public Command {
       return error;
     }
     if (const auto done = await_rebuild(*client, view->topology->version); !done) return done.error();
+    // The lost keepers may have known higher epochs. A shard may wait for `promote`, and so have no primary.
+    if (const auto raised = raise_epochs(*client, 0, client->deadline, false); !raised) {
+      return Error{Errc::unavailable,
+                   "the keepers are rebuilt, but fencing tokens could repeat: " + raised.error().message +
+                       ". When the shards serve, run: distrikv import --new-versions </dev/null"};
+    }
     return print_message(
         "The keepers are rebuilt. The shards now compare their copies; check them with distrikv status.",
         options.json);

@@ -85,7 +85,7 @@ Result<bool> has_no_keys(Client& client) {
 }
 
 Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
-                          std::chrono::milliseconds patience) {
+                          std::chrono::milliseconds patience, bool awaits_primaries) {
   const auto version = version_above(old_version);
   if (!version) return version.error();
   Observer observer(with_deadline(options, kRaiseStatusTime));
@@ -99,7 +99,7 @@ Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
       done = send_raise(commander, *view, *version);
       is_chosen = done.has_value();
     }
-    if (done) done = check_new_epochs(*view, *version);
+    if (done && awaits_primaries) done = check_new_epochs(*view, *version);
     if (done) return {};
     if (done.error().code == Errc::forbidden)
       return Error{Errc::forbidden, "raising the epochs needs the role admin"};
