@@ -1,10 +1,12 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
+#include "gateway/duration_text.hpp"
 #include "messages/backup.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/frame.hpp"
+#include "messages/lease_admin.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
 #include "messages/peer/peer.hpp"
@@ -135,6 +137,7 @@ void words(std::string_view bytes) {
   if (const auto counter = parse_counter(bytes))
     require(std::to_string(*counter) == bytes, "a counter is the same once more");
   parse_ttl(bytes);
+  if (const auto time = parse_duration(std::string(bytes))) require(time->count() >= 0, "no duration is negative");
   if (const auto session = parse_session(bytes)) {
     const auto again = parse_session(to_string(*session));
     require(again.has_value() && *again == *session, "a session is the same once more");
@@ -149,19 +152,25 @@ void outcome(std::string_view bytes) {
   require(again.has_value() && encode(*again) == encoded, "an outcome is the same once more");
 }
 
+void round_trip(std::string_view bytes, const auto& decode) {
+  const auto message = decode(bytes);
+  if (!message) return;
+  const std::string encoded = encode(*message);
+  const Exact exact(encoded);
+  const auto again = decode(exact);
+  require(again.has_value() && encode(*again) == encoded, "a message survives a round trip");
+}
+
 void backup_message(std::string_view bytes) {
-  const auto round_trip = [&](const auto& decode) {
-    const auto message = decode(bytes);
-    if (!message) return;
-    const std::string encoded = backup::encode(*message);
-    const Exact exact(encoded);
-    const auto again = decode(exact);
-    require(again.has_value() && backup::encode(*again) == encoded, "a backup message survives a round trip");
-  };
-  round_trip(backup::decode_query);
-  round_trip(backup::decode_chunk);
-  round_trip(backup::decode_frames);
-  round_trip(backup::decode_marked);
+  round_trip(bytes, backup::decode_query);
+  round_trip(bytes, backup::decode_chunk);
+  round_trip(bytes, backup::decode_frames);
+  round_trip(bytes, backup::decode_marked);
+}
+
+void lease_message(std::string_view bytes) {
+  round_trip(bytes, lease_admin::decode_query);
+  round_trip(bytes, lease_admin::decode_answer);
 }
 
 }  // namespace
@@ -169,6 +178,6 @@ void backup_message(std::string_view bytes) {
 const std::vector<Target> kMessages = {
     {"rpc_request", rpc_request}, {"rpc_reply", rpc_reply}, {"frame", frame}, {"peer", peer_message},
     {"records", records},         {"topology", topology},   {"words", words}, {"outcome", outcome},
-    {"backup", backup_message}};
+    {"backup", backup_message},   {"leases", lease_message}};
 
 }  // namespace dkv::fuzz
