@@ -34,7 +34,11 @@ Result<RecordResult> Client::wait(std::string_view key, Position version, std::c
 Result<PrefixResult> Client::wait_prefix(std::string_view prefix, Position etag,
                                          std::chrono::milliseconds timeout) {
   const client::Time until = client::Clock::now() + std::clamp(timeout, {}, client::kLongestTimeout);
-  const auto known = topology();
+  auto known = topology();
+  while (!known && known.error().code == Errc::unavailable && client::Clock::now() < until) {
+    std::this_thread::sleep_until(std::min(until, client::Clock::now() + kPrefixPollPause));
+    known = topology();
+  }
   if (!known) return known.error();
   const ClientOptions& options = dispatcher_->options();
   client::WaitingNode node(*known, client::CredentialsSource(options.credentials, options.allow_open),

@@ -89,3 +89,13 @@ def a_waiter_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
         time.sleep(1)  # so each waiter's first attempt has failed too
         nodes.start("a")
         assert all(waiter.get(2 * PATIENCE_S).held() for waiter in waiters)
+
+
+def a_wait_for_a_prefix_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
+    assert nodes.http("a", "PUT", "/v1/kv/awaited/1", b"v").status == 201
+    nodes.kill("a")
+    with libraries(nodes, 1) as clients, multiprocessing.pool.ThreadPool(len(clients)) as pool:
+        waiters = [pool.apply_async(door.wait_prefix, (b"awaited/", None, PATIENCE_S)) for door in clients]
+        time.sleep(2)  # longer than the clients' timeout
+        nodes.start("a")
+        assert all(len(waiter.get(2 * PATIENCE_S).items) == 1 for waiter in waiters)

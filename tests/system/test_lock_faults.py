@@ -23,3 +23,6 @@ class LockFaults(SystemTest):
 
     def test_a_waiter_outlasts_an_outage_that_began_before_it(self) -> None:
         cases.a_waiter_outlasts_an_outage_that_began_before_it(self.cluster(**ONE_NODE))
+
+    def test_a_wait_for_a_prefix_outlasts_an_outage_that_began_before_it(self) -> None:
+        cases.a_wait_for_a_prefix_outlasts_an_outage_that_began_before_it(self.cluster(**ONE_NODE))
