@@ -138,7 +138,7 @@ Result<std::vector<lease_admin::Entry>> LeaseOperator::revoke(std::span<const Le
 // ---- asking the shards
 
 Result<void> LeaseOperator::begin() {
-  retries_end_ = {};
+  retries_end_ = limit_ ? std::chrono::steady_clock::now() + *limit_ : decltype(retries_end_){};
   const auto known = client_.topology();
   if (!known) return known.error();
   topology_ = *known;
@@ -159,6 +159,7 @@ bool LeaseOperator::may_retry() {
       return true;
     }
     responsive_.clear();
+    if (std::chrono::steady_clock::now() >= retries_end_) break;
   }
   return false;
 }

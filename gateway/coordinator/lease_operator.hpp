@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -38,7 +39,9 @@ struct LeasePage {
 
 class LeaseOperator {
  public:
-  explicit LeaseOperator(Client& client) : client_(client) {}
+  /// A call starts no retry after `limit`. Without one, it retries for as long as a failover takes.
+  explicit LeaseOperator(Client& client, std::optional<std::chrono::milliseconds> limit = {})
+      : client_(client), limit_(limit) {}
 
   /// Errors: forbidden; unavailable; bad_request from an older release; lease_ended for `only`.
   Result<LeasePage> list(const LeaseListing& listing);
@@ -58,6 +61,7 @@ class LeaseOperator {
   Result<void> name_owners(LeasePage& page);
 
   Client& client_;
+  std::optional<std::chrono::milliseconds> limit_;
   TopologyPtr topology_;
   std::string responsive_;  // the rpc endpoint of a node that has answered the last queries, if any
   std::size_t next_node_ = 0;

@@ -35,6 +35,14 @@ class LeaseAdmin(SystemTest):
         self.assertEqual({renew(lease) for lease in leases}, {410})
         self.assertEqual({lease: one["revoked"] for lease, one in self.listed("list").items()}, dict.fromkeys(leases, True))
 
+    def test_a_list_without_a_shard_does_not_claim_that_there_are_no_leases(self) -> None:
+        self.nodes = self.cluster({"s": ["a"]}, ["b"])
+        lease = self.new_lease()
+        self.assertEqual(list(self.listed("list", "--owner", "-")), [lease])
+        self.nodes.kill("a")
+        done = self.nodes.cli("lease", "list", "--timeout", "1")
+        self.assertEqual((done.returncode, done.stdout), (3, ""))
+
     def test_an_admin_sees_owners_keys_and_waiters_and_revokes_a_lock(self) -> None:
         self.nodes = self.cluster(secure=True)
         ada, monitor = self.add_user("ada", "--write=own/"), self.add_user("eye", "--role=monitor")

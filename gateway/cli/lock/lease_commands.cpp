@@ -15,6 +15,8 @@ namespace dkv::cli {
 namespace {
 
 constexpr CommandGroup kLeaseGroup{"lease", "Create, list or revoke leases, which keep keys alive"};
+constexpr int kLeaseQueriesPerTimeout = 4;
+constexpr std::chrono::milliseconds kLeastLeaseQuery{500};
 
 class LeaseCommand : public Command {
  public:
@@ -25,6 +27,10 @@ class LeaseCommand : public Command {
   Result<int> run(const GlobalOptions& options) final {
     auto settings = client_options(options);
     if (!settings) return settings.error();
+    timeout_ = settings->deadline;
+    // Otherwise one dead primary would use up the time that a failover needs.
+    if (is_for_admins())
+      settings->deadline = std::max(timeout_ / kLeaseQueriesPerTimeout, std::min(timeout_, kLeastLeaseQuery));
     Client client(std::move(*settings));
     return send(client, options.json);
   }
@@ -46,10 +52,15 @@ class LeaseCommand : public Command {
     return kOk;
   }
 
+  LeaseOperator operator_of(Client& client) const { return LeaseOperator(client, timeout_); }
+
   LeaseId lease_;
 
  private:
+  virtual bool is_for_admins() const { return false; }
   virtual Result<int> send(Client& client, bool json) = 0;
+
+  std::chrono::milliseconds timeout_{};
 };
 
 class CreateLeaseCommand final : public LeaseCommand {
@@ -113,7 +124,7 @@ class RevokeLeaseCommand final : public LeaseCommand {
   }
 
   Result<int> revoke_as_admin(Client& client, std::span<const LeaseId> leases, bool json) const {
-    LeaseOperator admin(client);
+    LeaseOperator admin = operator_of(client);
     Json revoked = Json::array();
     int exit_code = kOk;
     while (!leases.empty()) {
@@ -134,6 +145,8 @@ class RevokeLeaseCommand final : public LeaseCommand {
     if (json) print({{"revoked", revoked}});
     return exit_code;
   }
+
+  bool is_for_admins() const override { return as_admin_; }
 
   std::vector<std::string> ids_;
   bool as_admin_ = false;
@@ -158,13 +171,14 @@ class ListLeasesCommand final : public LeaseCommand {
   void declare(Usage& usage) override {
     usage.option("--limit", "N", limit_, "List at most N leases (default 100)").range(1, kMaxListedLeases);
     usage.parsed("--after", "LEASE", lease_, read_lease_id, "Continue a list after this lease");
-    usage.option("--owner", "USER", owner_, "Only the leases of this user").not_empty();
+    usage.option("--owner", "USER", owner_, "Only the leases of this user; - for those without one")
+        .not_empty();
     usage.duration("--ttl", ttl_, kLeaseTtlRange, "Only the leases that were created with this TTL");
     usage.flag("--ids", prints_ids_, "Print only the ids");
   }
 
   Result<int> send(Client& client, bool json) override {
-    LeaseOperator admin(client);
+    LeaseOperator admin = operator_of(client);
     LeasePage all;
     all.next = lease_;
     do {
@@ -176,18 +190,20 @@ class ListLeasesCommand final : public LeaseCommand {
       print(http::lease_page_json(all));
     } else if (prints_ids_) {
       for (const ListedLease& lease : all.leases) print_escaped(to_string(lease.id));
-    } else {
+    } else if (!all.leases.empty() || all.unavailable_shards.empty()) {
       print_lease_table(all.leases);
     }
     if (all.next && !json) print_escaped("To continue, add: --after " + to_string(all.next), stderr);
     return exit_code_of_leases(all);
   }
 
+  bool is_for_admins() const override { return true; }
+
   void add_matches(LeasePage page, LeasePage& all) const {
     all.next = page.next;
     all.unavailable_shards = std::move(page.unavailable_shards);
     for (ListedLease& lease : page.leases) {
-      if (!owner_.empty() && lease.owner_name != owner_) continue;
+      if (!owner_.empty() && lease.owner_name != (owner_ == "-" ? "" : owner_)) continue;
       if (ttl_.count() != 0 && std::chrono::milliseconds(lease.id.ttl_ms) != ttl_) continue;
       if (all.leases.size() == limit_) {
         all.next = all.leases.back().id;
@@ -210,11 +226,13 @@ class ShowLeaseCommand final : public LeaseCommand {
   }
 
   Result<int> send(Client& client, bool json) override {
-    const auto page = LeaseOperator(client).list({.only = lease_});
+    const auto page = operator_of(client).list({.only = lease_});
     if (!page) return page.error();
     json ? print(http::lease_page_json(*page)) : print_lease(page->leases.front());
     return exit_code_of_leases(*page);
   }
+
+  bool is_for_admins() const override { return true; }
 };
 
 }  // namespace

@@ -193,7 +193,9 @@ class LockCommand final : public Command {
     };
     switch (outcome.cause) {
       case GuardOutcome::Cause::not_renewed:
-        return lost("it was not renewed in time" + (released ? "" : "; " + released.error().message));
+        if (released || released.error().code == Errc::condition_failed)
+          return lost("it was not renewed in time");
+        return lost("it was not renewed in time; " + released.error().message);
       case GuardOutcome::Cause::stopped:
         return lost(why_stopped(lock));
       case GuardOutcome::Cause::guard_died:
