@@ -118,7 +118,9 @@ TEST(PeerMessage, HasAVectorAndItsReleasedFeature) {
   std::map<std::size_t, std::uint64_t> features;  // by type
   for (const auto& vector : test::vectors().at("peer")) {
     const peer::Body body = test::peer_message_of(vector.at("peer")).body;
-    features[body.index() + 1] = peer::feature_of(body);
+    // A longer form of a type may need a later feature.
+    std::uint64_t& least = features.try_emplace(body.index() + 1, UINT64_MAX).first->second;
+    least = std::min(least, peer::feature_of(body));
   }
   EXPECT_EQ(features.size(), std::variant_size_v<peer::Body>);
   const std::map<std::size_t, std::uint64_t> released{{18, 0}, {25, 1}, {29, 2}, {31, 3}, {33, 5}, {34, 0}};

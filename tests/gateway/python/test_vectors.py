@@ -25,7 +25,8 @@ def load(*path):
 VECTORS = load("messages", "vectors.json")
 # Only operators' tools ask for slow requests, samples and sizes.
 for section in "rpc_requests", "rpc_replies":
-    VECTORS[section] = [vector for vector in VECTORS[section] if vector["name"] not in ("slow requests", "top", "scan with sizes")]
+    VECTORS[section] = [vector for vector in VECTORS[section]
+                        if vector["name"] not in ("slow requests", "a probe of the network", "top", "scan with sizes")]
 # This client never asks for the disk's health.
 VECTORS["rpc_requests"] = [one for one in VECTORS["rpc_requests"] if "with_disk" not in one["request"]]
 VECTORS["rpc_replies"] = [one for one in VECTORS["rpc_replies"] if "disk" not in one["reply"].get("status", ())]
