@@ -847,12 +847,12 @@ TEST_F(Api, PassesOnWhatAWriteAsksFor) {
   EXPECT_EQ(passed_on.operations.at(0).ttl.ms, 30'000u);
 }
 
-TEST_F(Api, PassesOnNothingThatTheNodeHasAnsweredItself) {
+TEST_F(Api, PassesOnNothingThatTheNodeMayHaveExecuted) {
   for (const Errc code : {Errc::ok, Errc::unknown_outcome, Errc::unavailable}) {
     backend.answers_all = OperationResult::failed(code, "for a test");
     const auto before = backend.operations();
     ask("POST", path + "/incr?forward=true");
-    EXPECT_EQ(backend.operations(), before + 1) << name_of(code);
+    EXPECT_EQ(backend.operations(), before + (code == Errc::unavailable ? 2U : 1U)) << name_of(code);
   }
 }
 
