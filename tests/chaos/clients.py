@@ -40,10 +40,10 @@ def unless_error(answer: dict[str, Any]) -> dict[str, Any]:
 
 
 def curl(host: str, method: str, target: str, body: bytes | None = None, headers: dict[str, str] | None = None,
-         wait_s: float = 0) -> Response:
+         wait_s: float = 0, credentials: pathlib.Path | None = None) -> Response:
     """One request on a connection of its own. Raises Failed for all errors."""
     try:
-        response = request(f"{host}:8080", method, target, body, headers, TIMEOUT_S + wait_s)
+        response = request(f"{host}:8080", method, target, body, headers, TIMEOUT_S + wait_s, credentials)
     except NO_ANSWER as error:
         raise Failed("unknown_outcome", error) from error
     if response.status == 307:  # two nodes may redirect to each other for a moment

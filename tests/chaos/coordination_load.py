@@ -52,8 +52,8 @@ class LocalCopy:
 class CoordinationLoad:
     """The clients work from construction until finish(). Transactions must be enabled."""
 
-    def __init__(self, hosts: Hosts, tools: pathlib.Path, seed: int, journal: Journal) -> None:
-        self._hosts, self._journal, self._stop = hosts, journal, threading.Event()
+    def __init__(self, hosts: Hosts, tools: pathlib.Path, seed: int, journal: Journal, admin: pathlib.Path | None) -> None:
+        self._hosts, self._journal, self._stop, self._admin = hosts, journal, threading.Event(), admin
         self._choice, self._numbers = random.Random(f"{seed} coordination"), itertools.count()
         nodes = [f"{host}:7001" for host in hosts()]
         self._client, reader, bridge = distrikv.Client(nodes, TIMEOUT_S), distrikv.Client(nodes, TIMEOUT_S), AsyncBridge(nodes, TIMEOUT_S)
@@ -93,14 +93,14 @@ class CoordinationLoad:
     def _repeat(self, step: Callable[[], Any], pause_s: float) -> threading.Thread:
         return self._journal.repeat(lambda: self._attempt(step), pause_s, self._stop)
 
-    def _curl(self, *request: Any) -> Any:
-        return curl(self._choice.choice(self._hosts()), *request)
+    def _curl(self, *request: Any, as_admin: bool = False) -> Any:
+        return curl(self._choice.choice(self._hosts()), *request, credentials=self._admin if as_admin else None)
 
     # ---- leases
 
-    def _succeeds(self, method: str, target: str, *unless: str) -> bool:
+    def _succeeds(self, method: str, target: str, *unless: str, as_admin: bool = False) -> bool:
         try:
-            return bool(self._curl(method, target))
+            return bool(self._curl(method, target, as_admin=as_admin))
         except Failed as failure:
             if failure.code not in unless:
                 raise
@@ -132,7 +132,7 @@ class CoordinationLoad:
         lease = self._curl("POST", f"/v1/leases?ttl={REVOKED_TTL_S}s").body.decode()
         key = f"{LEASED}{next(self._numbers)}"
         if not (self._succeeds("PUT", f"/v1/kv/{key}?lease={lease}", "lease_ended")
-                and self._succeeds("POST", f"/v1/revoke-lease/{lease}", "lease_ended", *BEFORE_RESILIENCE)):
+                and self._succeeds("POST", f"/v1/revoke-lease/{lease}", "lease_ended", *BEFORE_RESILIENCE, as_admin=True)):
             return
         self._journal.count("revocations")
         while time.monotonic() < granted + REVOKED_TTL_S and not self._stop.wait(0.4):
@@ -147,7 +147,8 @@ class CoordinationLoad:
         pages: list[Any] = []
         try:
             while not pages or "cursor" in pages[-1]:
-                pages.append(self._curl("GET", "/v1/leases?limit=3" + (f"&cursor={pages[-1]['cursor']}" if pages else "")).json())
+                cursor = f"&cursor={pages[-1]['cursor']}" if pages else ""
+                pages.append(self._curl("GET", f"/v1/leases?limit=3{cursor}", as_admin=True).json())
         except Failed as failure:
             if failure.code in BEFORE_RESILIENCE:
                 return

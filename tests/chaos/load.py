@@ -29,8 +29,9 @@ def has_command(name: str) -> bool:
 
 
 class Load:
-    def __init__(self, hosts: clients.Hosts, tools: pathlib.Path, seed: int, journal: Journal) -> None:
-        self.hosts, self.tools, self.seed, self.journal = hosts, tools, seed, journal
+    def __init__(self, hosts: clients.Hosts, tools: pathlib.Path, seed: int, journal: Journal,
+                 admin: pathlib.Path | None = None) -> None:
+        self.hosts, self.tools, self.seed, self.journal, self.admin = hosts, tools, seed, journal, admin
         self.coordination: CoordinationLoad | None = None
         self.history = History()
         self._stop = threading.Event()
@@ -67,7 +68,7 @@ class Load:
         if self.transactions:
             self.transactions.start()
         if has_command("lock"):
-            self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal)
+            self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
 
     def await_progress(self) -> None:
         if self.transactions:

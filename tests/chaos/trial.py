@@ -64,7 +64,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     if secure:
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
-    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal)
+    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal,
+                cluster.credentials)
     if not release:
         load.start_transactions()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
