@@ -142,8 +142,10 @@ TEST_F(FullPrimary, HandsOverToAReplicaThatHasRoom) {
   for (const auto& [key, value] : acknowledged_)
     ASSERT_TRUE(HttpClient(20s).once(cluster_.http(heir), "GET", kv_path(key)).body == value) << key;
   // The full copy is the only replica, so it stays in sync and limits the shard.
-  const auto put = [&] {
-    return HttpClient(20s).once(cluster_.http(heir), "PUT", kv_path("later"), "x").status;
+  int number = 0;
+  const auto put = [&] {  // as large as before, because a smaller value may still fit
+    const std::string key = "later-" + std::to_string(++number);
+    return HttpClient(20s).once(cluster_.http(heir), "PUT", kv_path(key), std::string(100'000, '.')).status;
   };
   EXPECT_TRUE(eventually(20s, [&] { return put() == 507; }));
   std::filesystem::remove(ballast());
