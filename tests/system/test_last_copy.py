@@ -202,4 +202,5 @@ class Room(LastCopyTest):
         self.expect_replaced(cluster, data, "an operator allows it")
 
     def test_old_files_make_way_for_a_shard_that_has_grown(self) -> None:
-        self.expect_replaced(*self.behind("abc", 40, growth_mb=20), "the new copy needs the space; deleted")
+        """The new copy does not fit beside them, even into the reserve."""
+        self.expect_replaced(*self.behind("abc", 40, growth_mb=32), "the new copy needs the space; deleted")
