@@ -156,6 +156,33 @@ class References(unittest.TestCase):
                           for path in REPOSITORY_PATH.findall(line) if path.endswith(".md") and not exists(path)], [])
 
 
+class Site(unittest.TestCase):
+    def setUp(self) -> None:
+        self.out = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def build(self) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([ROOT / "scripts/site", "--out", self.out], capture_output=True, text=True, check=False)
+
+    def test_every_page_is_listed_searchable_and_works_offline(self) -> None:
+        built = self.build()
+        self.assertEqual((built.returncode, built.stderr), (0, ""))
+        pages = {path.name: path.read_text(encoding="utf-8") for path in self.out.glob("*.html")}
+        index = (self.out / "search/index.js").read_text(encoding="utf-8")
+        for name in (f"{path.stem}.html" for path in DOCS.glob("*.md") if path.stem != "README"):
+            self.assertTrue(f'<li><a href="{name}"' in pages["index.html"], f"the manual's README.md does not list {name}")
+            self.assertTrue(f'"{name}#' in index, f"{name} is not in the search index")
+        for name, html in pages.items():
+            self.assertEqual(re.findall(r"```.*|<p>\|.*", html), [], f"{name} has Markdown that was not rendered")
+            for file, anchor in re.findall(r'(?:src=|<link rel="stylesheet" href=|<a href=(?!"http))"([^"#]*)#?([^"]*)"', html):
+                self.assertTrue((self.out / (file or name)).is_file(), f"{name} needs {file}")
+                self.assertTrue(not anchor or f'id="{anchor}"' in pages[file or name], f"{name} links to {file}#{anchor}")
+
+    def test_a_folder_with_other_files_is_refused(self) -> None:
+        (self.out / "notes.txt").touch()
+        self.assertEqual(self.build().returncode, 1)
+        self.assertEqual(os.listdir(self.out), ["notes.txt"])
+
+
 class Checker(unittest.TestCase):
     def test_only_dots_and_white_space_may_differ(self) -> None:
         example = Example("", "200 OK\n...\nETag: ...\n\nAda\n")
