@@ -115,10 +115,19 @@ class Examples(SystemTest):
         self.assertIn("--data", offered)
         self.assertEqual(offered - set(option.findall(Page(DOCS / "configuration.md").text)), set())
 
+    def test_every_command_is_listed(self) -> None:
+        def commands(*group: str) -> list[str]:
+            text = subprocess.check_output([PROGRAMS / "distrikv", *group, "--help"], text=True)
+            return re.findall(r"(?m)^  ([a-z-]+)  ", text.partition("\nSubcommands:\n")[2].partition("\n\n")[0])
+
+        offered = {f"{group} {command}".strip() for group in commands() for command in commands(group) or [""]} | {"backup"}
+        table = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0]
+        self.assertEqual(offered, set(re.findall(r"`([^`]+)`", " ".join(re.findall(r"(?m)^\|[^|]+", table)))))
+
     def test_every_metric_is_documented(self) -> None:
         metrics = self.cluster({"s": ["a"]}, ["a"]).http("a", "GET", "/metrics").body.decode()
         self.assertEqual(set(re.findall(r"# TYPE (\w+)", metrics)),
-                         set(re.findall(r"\b(?:distrikv|process)_\w+", Page(DOCS / "operations.md").text)))
+                         set(re.findall(r"\b(?:distrikv|process)_\w+", Page(DOCS / "monitoring.md").text)))
 
 
 class Releases(SystemTest):

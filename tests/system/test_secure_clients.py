@@ -118,7 +118,7 @@ class SecureClients(SystemTest):
         security = self.client(cluster, cluster.credentials).status(cluster.rpc("a"))["security"]
         self.assertEqual((security["mode"], security["open_ports"]), ("require", []))
 
-        (code,) = [block for block in Page(ROOT / "gateway/docs/clients.md").blocks("python") if "curve" in block]
+        (code,) = [block for block in Page(ROOT / "messages/README.md").blocks("python") if "curve" in block]
         names = {}
         with unittest.mock.patch.dict(os.environ, DISTRIKV_CREDENTIALS=str(path)):
             exec(code.replace("127.0.0.2:7001", cluster.rpc("a")), names)

@@ -30,7 +30,7 @@ TEST(ClientExample, StoresAValueAndReadsItBack) {
 TEST(ClientExample, StandsInTheManualAsItIs) {
   const std::string example = read(source_folder() + "/gateway/client/example.cpp");
   ASSERT_FALSE(example.empty());
-  EXPECT_NE(read(source_folder() + "/gateway/docs/clients.md").find("```cpp\n" + example + "```\n"),
+  EXPECT_NE(read(source_folder() + "/gateway/docs/cpp.md").find("```cpp\n" + example + "```\n"),
             std::string::npos);
 }
 

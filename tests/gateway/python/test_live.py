@@ -20,7 +20,7 @@ from forked import in_child
 NODES = [node for node in os.environ.get("DISTRIKV_NODES", "").split(",") if node]
 
 
-MANUAL = pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "clients.md"
+MANUAL = pathlib.Path(__file__).parents[3] / "gateway" / "docs" / "python.md"
 
 
 class Ended(Exception):
