@@ -19,7 +19,7 @@ from rounds import RATE, SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, s
 from servers import STEP_SECONDS, Failed, Load, Node, machine, run
 from session import add_baseline, conduct, is_quick, parser_of, positive, say
 from swarm import Swarm, new_topology
-from tables import aligned, goal_text, verdict
+from tables import aligned
 
 FOLDER = "backup"
 SHARDS = 4
@@ -29,10 +29,9 @@ CALLERS = 256
 SERIES, ROUNDS_PER_SERIES = 6, 6
 # A window opens this long after its mode has started. A backup needs that time to notice the load.
 SETTLE_SECONDS = {"alone": 0.1, "during a backup": 0.5, "under --follow": 0.1}
-# Each speed, what it is compared with, and the goal for the ratio. That of backup holds for the export of --baseline.
-SPEEDS = {"fill": None, "export": None, "backup": ("export", 4), "restore": ("fill", 0.7)}
-MODES = {"alone": None, "during a backup": 0.8, "under --follow": 0.9}
-GOAL_FOLLOW_P99, GOAL_MIB = 1.5, 256
+# Each speed, and the one that it is compared with.
+SPEEDS = {"fill": None, "export": None, "backup": "export", "restore": "fill"}
+MODES = tuple(SETTLE_SECONDS)
 
 
 def tool(node: Node, *arguments: object) -> list[str]:
@@ -171,9 +170,9 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
             say(f"[round {number} of {options.rounds}] {keys:,} keys")
             rounds.append(measure_round(run_dir / FOLDER, keys, options))
         speeds = {name: summarize([one[name] for one in rounds]) for name in SPEEDS}
-        for name, goal in SPEEDS.items():
-            if goal:
-                speeds[name]["ratio"] = ratio(speeds[name], speeds[goal[0]])
+        for name, reference in SPEEDS.items():
+            if reference:
+                speeds[name]["ratio"] = ratio(speeds[name], speeds[reference])
         clients = summarize_clients([window for one in rounds for window in one["clients"]])
         sizes.append({"keys": keys, **speeds, "clients": clients})
     return {"bench": "backup", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
@@ -181,24 +180,20 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 
 def table(report: Figures) -> str:
-    speeds: list[tuple[str, ...]] = [("", "keys/s", "relative to", "ratio", "goal", "peak MiB", "goal")]
-    clients: list[tuple[str, ...]] = [(f"{CALLERS} callers", "writes/s", "ratio", "goal", "p99 ms", "ratio", "goal")]
+    speeds: list[tuple[str, ...]] = [("", "keys/s", "relative to", "ratio", "peak MiB")]
+    clients: list[tuple[str, ...]] = [(f"{CALLERS} callers", "writes/s", "ratio", "p99 ms", "ratio")]
     for size in report["sizes"]:
         for lines in (speeds, clients):
             lines.append((f"{size['keys']:,} keys",))
-        for name, goal in SPEEDS.items():
+        for name, reference in SPEEDS.items():
             one = size[name]
-            least = goal[1] if goal and (name != "backup" or report["baseline"]) else None
-            cells = (goal[0], ratio_text(one["ratio"]), goal_text(one["ratio"], least), spread_text(one, "peak_mib"),
-                     f"< {GOAL_MIB} {verdict(one['peak_mib'] < GOAL_MIB)}") if goal else ()
+            cells = (reference, ratio_text(one["ratio"]), spread_text(one, "peak_mib")) if reference else ()
             title = "export (baseline)" if name == "export" and report["baseline"] else name
             speeds.append((f"  {title}", spread_text(one), *cells))
-        for mode, goal in MODES.items():
+        for mode in MODES:
             one = size["clients"][mode]
-            p99_goal = f"<= {GOAL_FOLLOW_P99} {verdict(one['p99_ratio']['median'] <= GOAL_FOLLOW_P99)}"
-            clients.append((f"  {mode}", spread_text(one), ratio_text(one["ratio"]) if goal else "", goal_text(one["ratio"], goal),
-                            spread_text(one, "p99_ms"), ratio_text(one["p99_ratio"]) if goal else "",
-                            p99_goal if mode == "under --follow" else ""))
+            rate, p99 = ("" if mode == "alone" else ratio_text(one[name]) for name in ("ratio", "p99_ratio"))
+            clients.append((f"  {mode}", spread_text(one), rate, spread_text(one, "p99_ms"), p99))
     return "\n".join([*aligned(speeds), "", *aligned(clients), "", SPREAD_NOTE])
 
 

@@ -17,7 +17,7 @@ from large_peers import DEPTH, kept_in_memory
 from rounds import RATE, SPREAD_NOTE, Figures, ratio_text, spread_text
 from servers import machine, run
 from session import add_baseline, add_keys, conduct, parser_of, say
-from tables import aligned, goal_text
+from tables import aligned
 
 FOLDERS = {BASELINE: "checks-baseline", CURRENT: "checks"}
 VALUE_BYTES, LARGE_VALUE_BYTES = 100, 16 << 20
@@ -25,13 +25,13 @@ NO_READ_CACHE = ("--memtable", "1MiB", "--memtable-max", "1MiB")
 FREQUENT_CHECKPOINTS = ("--memtable", "32MiB", "--memtable-max", "64MiB")
 WRITE_TIMES = 3  # writes last this many times --seconds, or until two checkpoints have ended
 BATCHES, SINGLES = ("--callers", DEPTH, "--batch", FRAME), ("--callers", DEPTH, "--separate")
-# The options of the load program, and the goal.
-READS = {f"Cached hits, batches of {FRAME}": (BATCHES, 0.95),
-         "Cached hits, single": (SINGLES, 0.95),
-         f"Cached misses, batches of {FRAME}": (("--between", *BATCHES), 0.85),
-         "Cached misses, single": (("--between", *SINGLES), 0.85)}
-WRITES = {f"Durable overwrites, batches of {FRAME}": (BATCHES, 0.95),
-          f"Durable inserts, batches of {FRAME}": (("--between", *BATCHES), 0.95)}
+# The options of the load program.
+READS = {f"Cached hits, batches of {FRAME}": BATCHES,
+         "Cached hits, single": SINGLES,
+         f"Cached misses, batches of {FRAME}": ("--between", *BATCHES),
+         "Cached misses, single": ("--between", *SINGLES)}
+WRITES = {f"Durable overwrites, batches of {FRAME}": BATCHES,
+          f"Durable inserts, batches of {FRAME}": ("--between", *BATCHES)}
 BESIDE_LARGE = "One miss at a time, between two values of 16 MiB"
 
 
@@ -83,28 +83,27 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
                 cached.enter_context(kept_in_memory(node.store_file()))
                 measure_load(node, *gets, "--keys", node.keys, *BATCHES)  # maps the pages
             os.sync()
-            for row, (form, _) in READS.items():
+            for row, form in READS.items():
                 compare(row, lambda node: measure_load(node, *gets, "--keys", node.keys, *form))
         for node in nodes.values():
             store_large_values(node)
         compare(BESIDE_LARGE, lambda node: measure_load(node, *gets, "--between", "--keys", 1, "--callers", 1))
         for node in nodes.values():
             node.stop()
-        for row, (form, _) in WRITES.items():
+        for row, form in WRITES.items():
             compare(row, lambda node: measure_writes(node, form, options))
     return {"bench": "checks", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds, "keys": options.keys,
             "machine": machine(), "rows": rows}
 
 
 def table(report: Figures) -> str:
-    goals = {row: goal for row, (_, goal) in (READS | WRITES).items()}
-    lines: list[tuple[str, ...]] = [("", "op/s", "p50 ms", "checkpoints", "to baseline", "goal")]
+    lines: list[tuple[str, ...]] = [("", "op/s", "p50 ms", "checkpoints", "to baseline")]
     for row, builds in report["rows"].items():
         lines.append((row,))
         for name, one in builds.items():
-            compared = (ratio_text(one["ratio"]), goal_text(one["ratio"], goals.get(row))) if "ratio" in one else ()
+            compared = ratio_text(one["ratio"]) if "ratio" in one else ""
             lines.append((f"  {name}", spread_text(one), spread_text(one, "p50_ms"),
-                          spread_text(one, "checkpoints") if row in WRITES else "", *compared))
+                          spread_text(one, "checkpoints") if row in WRITES else "", compared))
     return "\n".join([f"{report['keys']:,} values of {VALUE_BYTES} bytes.", "", *aligned(lines), "", SPREAD_NOTE])
 
 

@@ -12,7 +12,7 @@ from rounds import RATE, SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, s
 from servers import Failed, machine, own_network, run
 from session import add_baseline, conduct, parser_of, say
 from swarm import Swarm
-from tables import aligned, goal_text
+from tables import aligned
 
 FOLDER = "cities"
 TOPOLOGY = Path(__file__).resolve().parents[2] / "topology/india.toml"
@@ -26,14 +26,13 @@ class Row:
     title: str
     options: tuple[str, ...]  # of distrikv-load
     pairs: int
-    goal: float | None = None  # for writes, relative to the baseline
 
 
-ROWS = (Row("http", "HTTP, directly to the owner", ("--direct",), 30_000, 0.9),
+ROWS = (Row("http", "HTTP, directly to the owner", ("--direct",), 30_000),
         Row("redirects", "HTTP, any node, redirects followed", (), 10_000),
-        Row("single", "ZeroMQ, 32 clients, single operations", ("--zmq",), 30_000, 0.8),
+        Row("single", "ZeroMQ, 32 clients, single operations", ("--zmq",), 30_000),
         Row("shared", "ZeroMQ, 32 callers on one client", ("--zmq", "--shared"), 40_000),
-        Row("frames", "ZeroMQ, 32 clients, 64 in flight each", ("--zmq", "--pipeline", "64"), 300_000, 0.9))
+        Row("frames", "ZeroMQ, 32 clients, 64 in flight each", ("--zmq", "--pipeline", "64"), 300_000))
 
 
 def load(options: argparse.Namespace, swarm: Swarm, row: Row) -> Figures:
@@ -60,7 +59,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for row in ROWS:
         summaries = {build: summarize(found[row, build]) for build in builds}
         compared = ratio(summaries[CURRENT], summaries[BASELINE]) if options.baseline else None
-        rows.append({"name": row.name, "title": row.title, "goal": row.goal, "builds": summaries, "ratio": compared})
+        rows.append({"name": row.name, "title": row.title, "builds": summaries, "ratio": compared})
     return {"bench": "cities", "quick": options.quick, "rounds": options.rounds, "machine": machine(), "rows": rows}
 
 
@@ -71,7 +70,7 @@ def table(report: Figures) -> str:
         lines += [(f"  {build}", spread_text(one), f"{one['p99_ms']:.1f}", spread_text(one, "gets_per_second"))
                   for build, one in row["builds"].items()]
         if row["ratio"]:
-            lines.append(("  ratio", ratio_text(row["ratio"]), "", "", goal_text(row["ratio"], row["goal"])))
+            lines.append(("  ratio", ratio_text(row["ratio"])))
     return "\n".join([*aligned(lines), "", SPREAD_NOTE])
 
 

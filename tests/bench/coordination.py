@@ -17,7 +17,7 @@ from engine_servers import Etcd, EtcdCluster, version_of
 from rounds import RATE, Figures, in_turn, ratio, ratio_text, summarize, turns
 from servers import Failed, Load, machine, measure_command, poll, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells, verdict
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from transactions import ETCD, OURS, started
 
 Servers = Cluster | EtcdCluster
@@ -29,7 +29,6 @@ KEYS, KEYS_PER_LEASE = 2000, 10
 FAILOVER_SECONDS = 5
 # Waiting requests repeat in bursts, this often. A measurement covers whole periods.
 REPEAT_SECONDS = 2
-LOCKS_GOAL, WAITERS_GOAL = 1.5, 0.9
 NOTES = """\
 The servers are all three nodes. etcd is asked at its leader. The latency of a lock is the time spent waiting for it.
 Ratio: ours / etcd, of op/s for locks and of p99 for wakeups; for waiters, op/s relative to the same store without any."""
@@ -147,29 +146,22 @@ def compare(row: str, rounds: dict[str, list[Figures]]) -> Figures:
     return forms
 
 
-def ratio_cells(row: str, form: str, found: Figures) -> tuple[str, str]:
-    if row == "wakeups":
-        return ratio_text(found), f"<= 1 {verdict(found['median'] <= 1)}"
-    return ratio_text(found), goal_text(found, LOCKS_GOAL if row == "locks" else WAITERS_GOAL) if form.startswith(OURS) else ""
-
-
 def table(report: Figures) -> str:
     quick = report["quick"]
     titles = {"locks": "hand-overs of one lock among 32 clients", "wakeups": "from a write to its waiting reader",
               "waiters": f"GETs of 32 callers, beside {WAITERS[quick]:,} waiting requests"}
-    loads: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio", "goal")]
+    loads: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio")]
     for row, forms in report["rows"].items():
         loads.append((titles[row],))
-        loads += [(f"  {form}", *load_cells(one), *(ratio_cells(row, form, one["ratio"]) if "ratio" in one else ()))
+        loads += [(f"  {form}", *load_cells(one), ratio_text(one["ratio"]) if "ratio" in one else "")
                   for form, one in forms.items()]
     leases: list[tuple[str, ...]] = [(f"{LEASES[quick]:,} leases of {TTL_SECONDS[quick]} s through a failover", "keys lost",
-                                      "setup s", "server CPU", "client CPU", "server MiB", "when empty", "goal")]
+                                      "setup s", "server CPU", "client CPU", "server MiB", "when empty")]
     for system, one in report["leases"].items():
         lost = one["keys"] - one["keys_left"]
         leases.append((f"  {system}", f"{lost:,} of {one['keys']:,}", f"{one['setup_seconds']:.1f}",
                        *(f"{one[name]:.0%}" for name in ("server_cpu", "client_cpu")),
-                       *(f"{one[name] / 2**20:,.0f}" for name in ("server_memory_bytes", "empty_memory_bytes")),
-                       f"none lost {verdict(lost == 0)}" if system == OURS else ""))
+                       *(f"{one[name] / 2**20:,.0f}" for name in ("server_memory_bytes", "empty_memory_bytes"))))
     tables = ["\n".join(aligned(lines)) + "\n" for lines in (loads, leases) if len(lines) > 1]
     return "\n".join([*tables, LOAD_NOTES, NOTES, *([] if report["etcd"] else ["etcd is not installed."])])
 

@@ -7,15 +7,14 @@ import time
 from pathlib import Path
 
 from contest import NOT_INSTALLED, OURS, Contest, Row, Schedule, fastest
-from engine_servers import PEERS, PIPELINE, RECORD_BYTES, Work, version_of
+from engine_servers import PEERS, RECORD_BYTES, Work, version_of
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize
 from servers import append_command, machine, run
 from session import add_only, conduct, parser_of
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 STORES = ("redis", "valkey")
-GOALS = {"set-32x64": 2.5, "sustained": 2.5}  # relative to a pipeline
 DISK_ROW, DISK_BATCH = "log-1000", 1000
 KEYS, QUICK_KEYS = (1_000_000, 10_000_000), (20_000, 100_000)
 MOST_READ_SECONDS = 5
@@ -97,7 +96,7 @@ def lines_of(row: Figures) -> list[tuple[str, ...]]:
             writes = written is not None and not row["name"].startswith("get")
             cells = (f"  {system}, {form}", *load_cells(summary), f"{written / RECORD_BYTES:.1f}" if writes else "")
             if system != OURS:
-                cells += (ratio_text(summary["ratio"]), goal_text(summary["ratio"], GOALS.get(row["name"]) if form == PIPELINE else None))
+                cells += (ratio_text(summary["ratio"]),)
             lines.append(cells)
     if disk := row.get("append"):
         lines.append(("  append and fdatasync", spread_text(disk), *[""] * len(LOAD_HEADINGS), ratio_text(disk["ratio"])))
@@ -105,7 +104,7 @@ def lines_of(row: Figures) -> list[tuple[str, ...]]:
 
 
 def table(report: Figures) -> str:
-    text = aligned([("", *LOAD_HEADINGS, "write amp.", "ours / this", "goal"), *(line for row in report["rows"] for line in lines_of(row))])
+    text = aligned([("", *LOAD_HEADINGS, "write amp.", "ours / this"), *(line for row in report["rows"] for line in lines_of(row))])
     return "\n".join([*text, "", *restart_text(report), LOAD_NOTES,
                       "Write amp.: bytes written to the block device per byte of keys and values."])
 

@@ -17,11 +17,10 @@ from pathlib import Path
 from cluster import DROPPING, RING, TAKING_OVER, Cluster
 from servers import Failed, Load, machine
 from session import conduct, parser_of, say
-from tables import aligned, verdict
+from tables import aligned
 
 FOLDER = "failover"
 SHARD = "shard-1"
-GOAL_SECONDS = {"standard": 2.0, "fast": 0.7}
 TAKE_OVER_SECONDS = 30  # then the round has failed
 REST_SECONDS = 1  # between rounds, so that heartbeats do not stand where the last round has left them
 
@@ -111,8 +110,7 @@ def kill_primaries(cluster: Cluster, rounds: int) -> dict:
                 f"{found[-1]['seconds']:.2f} s, in sync again {found[-1]['in_sync_again_seconds']:.1f} s after its start")
         writes = trickle.finish()
     median = statistics.median(one["seconds"] for one in found)
-    goal = GOAL_SECONDS[cluster.failover]
-    return {"rounds": found, "median_seconds": median, "goal_seconds": goal, "met": median <= goal, "writes": writes}
+    return {"rounds": found, "median_seconds": median, "writes": writes}
 
 
 def stay_calm(cluster: Cluster, minutes: float) -> dict:
@@ -148,17 +146,16 @@ def table(report: dict) -> str:
     text = [title, ""]
     if killed := report["killed"]:
         text += aligned([
-            (f"seconds, {len(killed['rounds'])} rounds", "median", "min", "max", "goal"),
-            line("kill -9 to the first acknowledged write", [one["seconds"] for one in killed["rounds"]],
-                 f"<= {killed['goal_seconds']:g} {verdict(killed['met'])}"),
-            line("restart to in sync", [one["in_sync_again_seconds"] for one in killed["rounds"]], "")])
+            (f"seconds, {len(killed['rounds'])} rounds", "median", "min", "max"),
+            line("kill -9 to the first acknowledged write", [one["seconds"] for one in killed["rounds"]]),
+            line("restart to in sync", [one["in_sync_again_seconds"] for one in killed["rounds"]])])
         writes = killed["writes"]
         text += ["", f"One write every 5 ms: {writes['acknowledged']:,} acknowledged, {writes['unknown']} with an "
                      f"unknown outcome (in flight to the killed node), {writes['failed']} failed."]
     if calm := report["calm"]:
         text += [*([""] if killed else []),
-                 f"{calm['minutes']:.1f} minutes of full load without kills: {calm['take_overs']} failovers (goal: 0, "
-                 f"{verdict(calm['met'])}), {calm['epochs_begun']} new epochs, "
+                 f"{calm['minutes']:.1f} minutes of full load without kills: {calm['take_overs']} failovers, "
+                 f"{calm['epochs_begun']} new epochs, "
                  f"{calm['replicas_dropped']} removals from the in-sync set."]
         if "p50_ms" in calm:
             text += [f"Load: {calm['operations_per_second']:,.0f} writes/s, p50 {calm['p50_ms']:.1f} ms, "
@@ -167,8 +164,8 @@ def table(report: dict) -> str:
     return "\n".join(text)
 
 
-def line(what: str, seconds: list[float], goal: str) -> tuple[str, ...]:
-    return (what, *(f"{one:.2f}" for one in (statistics.median(seconds), min(seconds), max(seconds))), goal)
+def line(what: str, seconds: list[float]) -> tuple[str, ...]:
+    return (what, *(f"{one:.2f}" for one in (statistics.median(seconds), min(seconds), max(seconds))))
 
 
 def measure(options, run_dir: Path) -> dict:

@@ -1,8 +1,9 @@
-"""scripts/bench gateway: direct, forwarded and HTTPS GETs, compared with the nodes of another build.
+"""scripts/bench gateway: forwarded and HTTPS GETs, compared with direct ones. With --baseline, also with another build.
 
 Both builds get the load program of this one, and their nodes stay up while they take turns."""
 
 import argparse
+import itertools
 import sys
 import time
 from contextlib import ExitStack
@@ -11,7 +12,7 @@ from pathlib import Path
 from engine_servers import version_of
 from http_api import TOPOLOGY
 from page import Part, add_write, conditions, markdown
-from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize, turns
+from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from secure import Secure
 from servers import machine, measure_command, own_network
 from session import add_baseline, add_keys, conduct, parser_of, say
@@ -21,7 +22,7 @@ from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 FOLDER = "gateway"
 PART = Part("scripts/bench gateway --write")
 CURRENT, BASELINE = "this build", "baseline"
-DIRECT, FORWARDED, HTTPS = "To the primary", "Forwarded", "HTTPS, to the primary"
+TITLES = DIRECT, FORWARDED, HTTPS = "To the primary", "Forwarded", "HTTPS, to the primary"
 
 Plan = tuple[Swarm | Secure, list[str]]
 
@@ -41,34 +42,38 @@ def start_build(running: ExitStack, folder: Path, build: Path, first_host: int, 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     PART.check(options.write)
-    builds = {CURRENT: options.programs, BASELINE: options.baseline}
-    rows = []
+    builds = {CURRENT: options.programs} | ({BASELINE: options.baseline} if options.baseline else {})
+    rounds: dict[tuple[str, str], list[Figures]] = {turn: [] for turn in itertools.product(TITLES, builds)}
     with ExitStack() as running:
         plans = {name: start_build(running, run_dir / FOLDER / str(number), build, 1 + 2 * number, options)
                  for number, (name, build) in enumerate(builds.items())}
-        for title in (DIRECT, FORWARDED, HTTPS):
-            rounds: dict[str, list[Figures]] = {name: [] for name in builds}
-            for label, name in turns(builds, options.rounds):
-                rounds[name].append(measure_command(*plans[name][title]))
-                say(f"{label} {title}, {name}: {rounds[name][-1][RATE]:,.0f}/s")
-            found = {name: summarize(each) for name, each in rounds.items()}
-            rows.append({"title": title, **found, "ratio": ratio(found[CURRENT], found[BASELINE])})
+        for label, (title, name) in turns(rounds, options.rounds):
+            rounds[title, name].append(measure_command(*plans[name][title]))
+            say(f"{label} {title}, {name}: {rounds[title, name][-1][RATE]:,.0f}/s")
+    rows = []
+    for title in TITLES:
+        found = {name: summarize(rounds[title, name]) for name in builds}
+        rows.append({"title": title, **found, "ratio": ratio(found[CURRENT], found[BASELINE]) if options.baseline else None})
     report = {"bench": "gateway", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "rows": rows}
     if options.write:
-        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))} and the baseline `{options.baseline.name}`; {options.keys:,} keys"
-        PART.write(options.write, markdown(ratio_lines(report)), conditions(report, subject, (row[name] for row in rows for name in builds)))
+        subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
+        PART.write(options.write, markdown(ratio_lines(report)), conditions(report, subject, (row[CURRENT] for row in rows)))
     return report
 
 
 def ratio_lines(report: Figures) -> list[tuple[str, ...]]:
-    return [("GETs/s, 32 clients", "This build", "Baseline", "Ratio"),
-            *((row["title"], spread_text(row[CURRENT]), spread_text(row[BASELINE]), ratio_text(row["ratio"])) for row in report["rows"])]
+    direct, *others = report["rows"]
+    return [("GETs, 32 clients", "Relative to plain HTTP to the primary"),
+            *((row["title"], ratio_text(ratio(row[CURRENT], direct[CURRENT]))) for row in others)]
 
 
 def table(report: Figures) -> str:
-    loads = [("", *LOAD_HEADINGS), *((f"{row['title']}, {name}", *load_cells(row[name]))
-                                     for row in report["rows"] for name in (CURRENT, BASELINE))]
+    loads: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "this build / baseline" if report["rows"][0]["ratio"] else "")]
+    for row in report["rows"]:
+        loads.append((f"{row['title']}, {CURRENT}", *load_cells(row[CURRENT])))
+        if row["ratio"]:
+            loads.append((f"{row['title']}, {BASELINE}", *load_cells(row[BASELINE]), ratio_text(row["ratio"])))
     return "\n".join([*aligned(loads), "", *aligned(ratio_lines(report)), "", LOAD_NOTES])
 
 
@@ -78,8 +83,8 @@ def main(arguments: list[str]) -> int:
     add_baseline(parser)
     add_write(parser)
     options = parser.parse_args(arguments)
-    if not options.baseline or not (options.baseline / "distrikv").is_file():
-        parser.error("needs --baseline, a folder with the distrikvd and distrikv of another build")
+    if options.baseline and not (options.baseline / "distrikv").is_file():
+        parser.error(f"there is no distrikv in {options.baseline}")
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)
 
 

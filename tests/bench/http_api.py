@@ -17,7 +17,7 @@ from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from servers import PORTS, Failed, Load, Meter, Server, machine, own_network, raise_file_limit, run
 from session import add_keys, conduct, parser_of, say
 from swarm import Swarm
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 FOLDER = "http"
 SCRIPT = Path(__file__).with_name("http_api.lua")
@@ -51,10 +51,9 @@ class Comparison:
     reference: str
     title: str
     figure: str = RATE
-    goal: float | None = None
 
 
-COMPARISONS = (Comparison("get", "floor", "GET / empty cpp-httplib handler", goal=1.5),
+COMPARISONS = (Comparison("get", "floor", "GET / empty cpp-httplib handler"),
                Comparison("put", "etcd", "durable PUT / etcd's HTTP gateway"),
                Comparison("forward", "get", "forwarded GET / GET on the owner"),
                Comparison("get-1000", "get", "GET from 1,000 connections / from 32"),
@@ -128,7 +127,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
             etcd = running.enter_context(Etcd(folder / "etcd", options.programs))
             plans["etcd"] = Plan(etcd, "etcd", port=etcd.port)
         found = measure_plans(plans, options)
-    rows = [{"name": one.name, "title": one.title, "goal": one.goal, "ratio": ratio(found[one.name], found[one.reference], one.figure)}
+    rows = [{"name": one.name, "title": one.title, "ratio": ratio(found[one.name], found[one.reference], one.figure)}
             for one in COMPARISONS if one.reference in found]
     return {"bench": "http", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
             "machine": machine(), "measured": found, "rows": rows}
@@ -136,8 +135,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 def table(report: Figures) -> str:
     measured = [("", *LOAD_HEADINGS), *((name, *load_cells(one)) for name, one in report["measured"].items())]
-    ratios = [("", "ratio", "goal"),
-              *((row["title"], ratio_text(row["ratio"]), goal_text(row["ratio"], row["goal"])) for row in report["rows"])]
+    ratios = [("", "ratio"), *((row["title"], ratio_text(row["ratio"])) for row in report["rows"])]
     return "\n".join([*aligned(measured), "", *aligned(ratios), "", LOAD_NOTES,
                       f"floor: the empty handler. get-calm and get-busy: {PACED_READS_PER_SECOND:,} reads/s, without writes and "
                       "with writes at half of their full rate."])

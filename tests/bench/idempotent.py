@@ -12,7 +12,7 @@ from engine_servers import Ours
 from rounds import RATE, Figures
 from servers import Failed, Load, Meter, machine
 from session import add_keys, conduct, parser_of, say
-from tables import aligned, verdict
+from tables import aligned
 
 FOLDER = "idempotent"
 CALLERS, BATCH = 32, 64
@@ -20,7 +20,6 @@ RETENTION_MINUTES = 10
 STEPS_PER_SECOND = 10  # Course::kStep
 MAX_PLAIN_SECONDS = 60
 MIN_FREE_BYTES = 2 << 30
-MIN_RATIO, MAX_P999_RATIO = 0.5, 2
 TITLES = {"before": "plain, before", "idempotent": "idempotent", "after": "plain, right after"}
 
 
@@ -74,14 +73,14 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
             "machine": machine(), "phases": phases}
 
 
-def goals(before: Figures, idempotent: Figures) -> list[str]:
+def steady_state(before: Figures, idempotent: Figures) -> list[str]:
     expiring = idempotent["minutes"][RETENTION_MINUTES:]
     if not expiring:
-        return [f"No outcome expired, so the goals do not apply. Use more than {RETENTION_MINUTES * 60} --seconds."]
+        return [f"No outcome expired, so this is not the steady state. Use more than {RETENTION_MINUTES * 60} --seconds."]
     ratio = sum(minute[RATE] for minute in expiring) / len(expiring) / before[RATE]
     p999 = idempotent["p999_ms"] / before["p999_ms"]
-    return [f"While outcomes expire, relative to plain writes: {ratio:.2f} (goal: at least {MIN_RATIO}, {verdict(ratio >= MIN_RATIO)})",
-            f"p99.9, relative to plain writes: {p999:.2f} (goal: at most {MAX_P999_RATIO}, {verdict(p999 <= MAX_P999_RATIO)})"]
+    return [f"While outcomes expire, relative to plain writes: {ratio:.2f}",
+            f"p99.9, relative to plain writes: {p999:.2f}"]
 
 
 def table(report: Figures) -> str:
@@ -96,7 +95,7 @@ def table(report: Figures) -> str:
         if len(one["minutes"]) > 1:
             lines += [(f"  minute {number}", *cells(minute)) for number, minute in enumerate(one["minutes"], 1)]
     return "\n".join([*aligned(lines), "", f"One client keeps {CALLERS} batches of {BATCH} writes in flight.",
-                      *goals(phases["before"], phases["idempotent"])])
+                      *steady_state(phases["before"], phases["idempotent"])])
 
 
 def main(arguments: list[str]) -> int:

@@ -17,7 +17,7 @@ from large_peers import DEPTH, RocksDb, kept_in_memory, read_at_random, read_in_
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
 from servers import Failed, Load, machine, run
 from session import add_baseline, add_only, conduct, is_quick, parser_of, positive, say
-from tables import aligned, goal_text, verdict
+from tables import aligned
 
 OURS, ROCKSDB = "large", "rocksdb"
 KEYS, QUICK_KEYS = 4_000_000, 5_000
@@ -28,8 +28,7 @@ BUDGET_MIB = 256
 BUDGET_TIMES = 5  # each load under --memory lasts this many times --seconds, to include checkpoints
 KEPT_KEYS = 101
 IDLE_SECONDS, QUICK_IDLE_SECONDS, STEADY_SECONDS = 180, 0.2, 3
-GOAL_GET, GOAL_P99, GOAL_SCAN, GOAL_EXPORT, GOAL_DISK, GOAL_IDLE_MIB = 0.7, 20, 0.5, 4, 0.05, 100
-GOAL_CACHED = 0.95
+SHRUNK_DISK_SHARE, SHRUNK_MEMORY_MIB = 0.05, 100  # below these, a node has released what the deleted keys took
 FRAMES, SINGLES = f"frames of {FRAME}", f"single GETs, {DEPTH} clients"
 CURRENT, BASELINE = "this build", "baseline"
 NOTES = f"""\
@@ -202,7 +201,7 @@ def measure_memory(setup: Setup) -> Figures:
 
 
 def measure_delete(setup: Setup) -> Figures:
-    """Waits until both goals are met and the files have stopped changing in size, or until the time is up."""
+    """Waits until disk and memory are released and the files have stopped changing in size, or until the time is up."""
     node = setup.node
     node.restart()
     before = node.disk_bytes()
@@ -213,35 +212,35 @@ def measure_delete(setup: Setup) -> Figures:
         time.sleep(0.2)
         if (now := node.disk_bytes()) != disk:
             disk, changed = now, time.monotonic()
-        if disk < GOAL_DISK * before and node.memory_bytes() < GOAL_IDLE_MIB * MIB and time.monotonic() - changed > STEADY_SECONDS:
+        if disk < SHRUNK_DISK_SHARE * before and node.memory_bytes() < SHRUNK_MEMORY_MIB * MIB and time.monotonic() - changed > STEADY_SECONDS:
             break
     after = {"disk_bytes": disk, "memory_bytes": node.memory_bytes(), "seconds": time.monotonic() - begin}
     node.require_keys(min(KEPT_KEYS, node.keys))
     return {"before": {"disk_bytes": before}, "deleted": deleted, "after": after}
 
 
-def turn_lines(row: Figures, cells: Callable[[Figures], Line], goals: dict[str, float]) -> list[Line]:
+def turn_lines(row: Figures, cells: Callable[[Figures], Line]) -> list[Line]:
     lines: list[Line] = []
     for name, one in row.items():
         if isinstance(one, str):
             lines.append((f"  {name}", one))
         else:
-            compared = (ratio_text(one["ratio"]), goal_text(one["ratio"], goals.get(name))) if "ratio" in one else ()
+            compared = (ratio_text(one["ratio"]),) if "ratio" in one else ()
             lines.append((f"  {name}", spread_text(one), *cells(one), *compared))
     return lines
 
 
 def get_lines(row: Figures) -> list[Line]:
-    return [("Cold random GETs", "op/s", "missed", "to fio", "goal"),
-            *turn_lines(row, lambda one: (f"{one['missed']:.0%}" if "missed" in one else "",), {FRAMES: GOAL_GET, SINGLES: GOAL_GET})]
+    return [("Cold random GETs", "op/s", "missed", "to fio"),
+            *turn_lines(row, lambda one: (f"{one['missed']:.0%}" if "missed" in one else "",))]
 
 
 def latency_lines(row: Figures) -> list[Line]:
     busy = row["busy"]
-    return [("GET of a cached key", "p99 ms", "cold GETs/s", "missed", "to idle", "goal"),
+    return [("GET of a cached key", "p99 ms", "cold GETs/s", "missed", "to idle"),
             ("  idle", spread_text(row["idle"], "p99_ms")),
             ("  during cold GETs", spread_text(busy, "p99_ms"), spread_text(busy, "cold_gets_per_second"), f"{busy['missed']:.0%}",
-             ratio_text(busy["ratio"]), f"<= {GOAL_P99} {verdict(busy['ratio']['median'] <= GOAL_P99)}")]
+             ratio_text(busy["ratio"]))]
 
 
 def time_cells(one: Figures) -> Line:
@@ -249,36 +248,36 @@ def time_cells(one: Figures) -> Line:
 
 
 def scan_lines(row: Figures) -> list[Line]:
-    return [("Cold read of everything", "keys/s", "seconds", "node CPU s", "to file", "goal"),
-            *turn_lines(row, time_cells, {"scan": GOAL_SCAN, "count": GOAL_SCAN})]
+    return [("Cold read of everything", "keys/s", "seconds", "node CPU s", "to file"),
+            *turn_lines(row, time_cells)]
 
 
 def export_lines(row: Figures) -> list[Line]:
-    return [("Export of cached data", "keys/s", "seconds", "node CPU s", "to baseline", "goal"),
-            *turn_lines(row, time_cells, {CURRENT: GOAL_EXPORT})]
+    return [("Export of cached data", "keys/s", "seconds", "node CPU s", "to baseline"),
+            *turn_lines(row, time_cells)]
 
 
 def cached_lines(row: Figures) -> list[Line]:
     return [line for form, builds in row.items()
-            for line in [(f"Cached GETs, {form}", "op/s", "missed, %", "to baseline", "goal"),
-                         *turn_lines(builds, lambda one: (spread_text(one, "missed", 100),), {CURRENT: GOAL_CACHED})]]
+            for line in [(f"Cached GETs, {form}", "op/s", "missed, %", "to baseline"),
+                         *turn_lines(builds, lambda one: (spread_text(one, "missed", 100),))]]
 
 
 def memory_lines(row: Figures) -> list[Line]:
     def cells(one: Figures) -> Line:
-        return spread_text(one, "p99_ms"), spread_text(one, "peak_mib"), f"<= {BUDGET_MIB} {verdict(one['peak_mib'] <= BUDGET_MIB)}"
-    return [(f"With --memory {BUDGET_MIB}MiB", "op/s", "p99 ms", "peak MiB", "goal"), *turn_lines(row, cells, {})]
+        return spread_text(one, "p99_ms"), spread_text(one, "peak_mib")
+    return [(f"With --memory {BUDGET_MIB}MiB", "op/s", "p99 ms", "peak MiB"), *turn_lines(row, cells)]
 
 
 def delete_lines(row: Figures) -> list[Line]:
     after = row["after"]
     share, memory = after["disk_bytes"] / row["before"]["disk_bytes"], after["memory_bytes"] / MIB
-    return [(f"Deleting all but {KEPT_KEYS} keys", "", "goal"),
+    return [(f"Deleting all but {KEPT_KEYS} keys", ""),
             ("  seconds to delete", number_text(row["deleted"]["seconds"])),
             ("  seconds idle afterwards", number_text(after["seconds"])),
             ("  disk before, MiB", number_text(row["before"]["disk_bytes"] / MIB)),
-            ("  disk after, MiB", f"{number_text(after['disk_bytes'] / MIB)} ({share:.1%})", f"< {GOAL_DISK:.0%} {verdict(share < GOAL_DISK)}"),
-            ("  memory after, MiB", number_text(memory), f"< {GOAL_IDLE_MIB} {verdict(memory < GOAL_IDLE_MIB)}")]
+            ("  disk after, MiB", f"{number_text(after['disk_bytes'] / MIB)} ({share:.1%})"),
+            ("  memory after, MiB", number_text(memory))]
 
 
 # The rows that change the store come last.

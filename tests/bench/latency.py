@@ -16,14 +16,13 @@ from engine_servers import HOST, VALUE_BYTES, Ours, free_ports
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from servers import Failed, Meter, Server, machine, measure_command
 from session import add_keys, conduct, parser_of, say
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "gateway/python"))
 import distrikv  # noqa: E402
 
 FOLDERS = ("ours", "echo")
 LANGUAGES = ("C++", "Python")
-GOAL = 0.8
 PREPARED_KEYS = 100_000  # so that Python does not format keys while it is timed
 ECHO_TIMEOUT_MS = 10_000
 
@@ -105,10 +104,10 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 
 def table(report: Figures) -> str:
-    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio", "goal")]
+    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio")]
     for row in report["rows"]:
         lines += [(row["language"],), ("  bare libzmq round trip", *load_cells(row["bare"])),
-                  ("  synchronous GET", *load_cells(row["get"]), ratio_text(row["ratio"]), goal_text(row["ratio"], GOAL))]
+                  ("  synchronous GET", *load_cells(row["get"]), ratio_text(row["ratio"]))]
     return "\n".join([*aligned(lines), "", LOAD_NOTES])
 
 

@@ -11,13 +11,12 @@ from rounds import SPREAD_NOTE, Figures, spread_text, summarize, turns
 from servers import machine, measure_command
 from session import conduct, is_quick, parser_of, say
 from swarm import Swarm, new_topology
-from tables import aligned, verdict
+from tables import aligned
 
 FOLDER = "nodes"
 SIZES, QUICK_SIZES = (4, 8, 16, 32, 64), (4, 8)
 REST_SECONDS = 15  # by then the links that only the start needed are closed
 CALLERS_PER_SHARD = 8
-GOAL_READY_SECONDS, GOAL_IDLE_CPU = 15, 0.4  # for the largest size
 
 
 def packets() -> int:
@@ -51,13 +50,7 @@ def table(report: Figures) -> str:
     lines = [("nodes", "ready after, s", "idle CPU per node, %", "idle packets/s per node", "CPU us per write, all nodes")]
     lines += [(str(row["nodes"]), spread_text(row, "ready_seconds"), spread_text(row, "idle_cpu", 100 / row["nodes"]),
                spread_text(row, "packets_per_second", 1 / row["nodes"]), spread_text(row, "write_cpu_us")) for row in report["rows"]]
-    text = [*aligned(lines), "", SPREAD_NOTE]
-    last = report["rows"][-1]
-    if last["nodes"] == SIZES[-1]:
-        text.append(f"Goals for {last['nodes']} nodes: ready within {GOAL_READY_SECONDS} s "
-                    f"({verdict(last['ready_seconds'] <= GOAL_READY_SECONDS)}), at most {GOAL_IDLE_CPU:.0%} of a core when idle "
-                    f"({verdict(last['idle_cpu'] <= GOAL_IDLE_CPU)}).")
-    return "\n".join(text)
+    return "\n".join([*aligned(lines), "", SPREAD_NOTE])
 
 
 def sizes(text: str) -> list[int]:

@@ -12,7 +12,7 @@ from typing import Any
 from cluster import RING, Cluster
 from servers import machine
 from session import add_baseline, conduct, parser_of, say
-from tables import aligned, verdict
+from tables import aligned
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "gateway/python"))
@@ -20,7 +20,6 @@ import distrikv  # noqa: E402
 from distrikv.slots import slot_of  # noqa: E402
 
 FOLDER = "restart"
-GOAL_SECONDS = 0.5
 PAUSE_SECONDS = 0.005
 SLOTS = 16384
 
@@ -64,8 +63,7 @@ def roll(cluster: Cluster, rounds: int) -> dict[str, Any]:
     waits = [max((end - start for start, end, _ in writes if start < ended and end > began), default=0.0)
              for began, ended in restarts]
     errors = sum(not succeeded for _, _, succeeded in writes)
-    return {"longest_wait_seconds": waits, "writes": len(writes), "errors": errors,
-            "met": errors == 0 and max(waits) <= GOAL_SECONDS}
+    return {"longest_wait_seconds": waits, "writes": len(writes), "errors": errors}
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
@@ -79,11 +77,11 @@ def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
 
 
 def table(report: dict[str, Any]) -> str:
-    rows = [("longest write during a restart, seconds", "median", "min", "max", "writes", "errors", "goal")]
+    rows = [("longest write during a restart, seconds", "median", "min", "max", "writes", "errors")]
     for name, result in report["results"].items():
         waits = result["longest_wait_seconds"]
         rows.append((name, f"{statistics.median(waits):.2f}", f"{min(waits):.2f}", f"{max(waits):.2f}", f"{result['writes']:,}",
-                     str(result["errors"]), f"<= {GOAL_SECONDS:g} {verdict(result['met'])}"))
+                     str(result["errors"])))
     return "\n".join(aligned(rows))
 
 

@@ -11,11 +11,10 @@ from http_api import SCRIPT, parse_wrk
 from rounds import Figures, ratio, ratio_text, summarize, turns
 from servers import Failed, Meter, machine, measure_command, run
 from session import add_keys, conduct, parser_of, say
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 FOLDER = "secure"
 GETS, FRAMES = "keep-alive GET over HTTP, 32 connections", "durable SET, 32 frames of 64"
-GOALS = {GETS: 0.75, FRAMES: 0.8}
 
 
 class Open(Ours):
@@ -66,7 +65,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         nodes = {"open": plain, "secure": secure}
         for node in nodes.values():
             node.fill(options.keys)
-        for title in GOALS:
+        for title in (GETS, FRAMES):
             rounds: dict[str, list[Figures]] = {name: [] for name in nodes}
             for label, name in turns(nodes, options.rounds):
                 rounds[name].append(measure_work(title, nodes[name], options))
@@ -78,10 +77,10 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 def table(report: Figures) -> str:
     measured: list[tuple[str, ...]] = [("", *LOAD_HEADINGS)]
-    ratios = [("secure / open", "ratio", "goal")]
+    ratios = [("secure / open", "ratio")]
     for row in report["rows"]:
         measured += [(row["title"],), *((f"  {name}", *load_cells(row[name])) for name in ("open", "secure"))]
-        ratios.append((row["title"], ratio_text(row["ratio"]), goal_text(row["ratio"], GOALS[row["title"]])))
+        ratios.append((row["title"], ratio_text(row["ratio"])))
     return "\n".join([*aligned(measured), "", *aligned(ratios), "", LOAD_NOTES])
 
 

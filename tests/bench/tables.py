@@ -27,11 +27,3 @@ def load_cells(summary: Figures) -> tuple[str, ...]:
     """The cells under LOAD_HEADINGS, for a summary of the figures of servers.Meter."""
     return (spread_text(summary), f"{summary['p50_ms']:.3f}", f"{summary['p99_ms']:.3f}",
             *(f"{summary[share]:.0%}" for share in ("server_cpu", "client_cpu", "others_share")))
-
-
-def verdict(met: bool) -> str:
-    return "met" if met else "missed"
-
-
-def goal_text(ratio: Figures, least: float | None) -> str:
-    return f">= {least:g} {verdict(ratio['median'] >= least)}" if least else ""

@@ -16,11 +16,10 @@ from engine_servers import HOST, Etcd, EtcdCluster, OurCluster, version_of
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from servers import Meter, machine, run
 from session import add_baseline, conduct, is_quick, parser_of, positive, say
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 OURS, BASELINE, ETCD = "ours", "baseline", "etcd"
 HOT_ACCOUNTS = 10
-PLAIN_GOAL = 0.97
 NOTES = """\
 The servers are all three nodes. Our transfers between shards are idempotent, and the batch refuses an overdraft.
 etcd is asked at its leader. It has no increment, so it reads first. Its Txn of two puts is no transfer, but a limit for any.
@@ -35,7 +34,6 @@ class Row:
 
     name: str
     title: str
-    goal: float
     forms: dict[str, dict[str, Command]]
 
 
@@ -44,7 +42,7 @@ def plain_rows(keys: int) -> list[Row]:
         ("get", "plain reads, 32 batches of 64 on one client", ("load", "--gets", "--batch", 64, "--keys", keys)),
         ("set", "plain writes, 32 batches of 64 on one client", ("load", "--batch", 64, "--keys", keys)),
         ("one-slot", "transfers within a slot, 32 clients", ("transfers", "--pairs", "one-slot", "--accounts", keys))]
-    return [Row(name, title, PLAIN_GOAL, {system: {"C++ client": command} for system in (OURS, BASELINE)})
+    return [Row(name, title, {system: {"C++ client": command} for system in (OURS, BASELINE)})
             for name, title, command in works]
 
 
@@ -52,13 +50,13 @@ def transfer_rows(accounts: int) -> list[Row]:
     spread, hot = ("transfers", "--accounts", accounts), ("transfers", "--accounts", HOT_ACCOUNTS)
     across, many, puts = (*spread, "--pairs", "across-shards"), ("--in-flight", 16), ("etcd", "--batch", 2, "--value-bytes", 7)
     return [
-        Row("across", "transfers across shards, 32 clients", 0.8,
+        Row("across", "transfers across shards, 32 clients",
             {OURS: {"batch": across, "transact": (*across, "--transact")},
              ETCD: {"compare and retry": (*spread, "--etcd"), "two puts": (*puts, "--keys", accounts)}}),
-        Row("in-flight", "transfers across shards, 32 clients with 16 in flight each", 2,
+        Row("in-flight", "transfers across shards, 32 clients with 16 in flight each",
             {OURS: {"batch": (*across, *many)},
              ETCD: {"compare and retry": (*spread, "--etcd", *many), "two puts": (*puts, "--keys", accounts, *many)}}),
-        Row("hot", f"transfers among {HOT_ACCOUNTS} accounts, 32 clients", 2,
+        Row("hot", f"transfers among {HOT_ACCOUNTS} accounts, 32 clients",
             {OURS: {"batch": hot, "transact": (*hot, "--transact")}, ETCD: {"compare and retry": (*hot, "--etcd")}})]
 
 
@@ -113,18 +111,18 @@ def compare(row: Row, rounds: dict[str, dict[str, list[Figures]]]) -> Figures:
     for system in systems.keys() - {OURS}:
         for summary in systems[system].values():
             summary["ratio"] = ratio(ours, summary)
-    return {"name": row.name, "title": row.title, "goal": row.goal, "systems": systems}
+    return {"name": row.name, "title": row.title, "systems": systems}
 
 
 def table(report: Figures) -> str:
-    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "slowest client", "ours / this", "goal")]
+    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "slowest client", "ours / this")]
     for row in report["rows"]:
         lines.append((row["title"],))
         for system, forms in row["systems"].items():
             for form, one in forms.items():
                 share = "" if one["slowest_share"] is None else f"{one['slowest_share']:.2f}"
-                compared = (ratio_text(one["ratio"]), goal_text(one["ratio"], row["goal"])) if "ratio" in one else ()
-                lines.append((f"  {system}, {form}", *load_cells(one), share, *compared))
+                compared = ratio_text(one["ratio"]) if "ratio" in one else ""
+                lines.append((f"  {system}, {form}", *load_cells(one), share, compared))
     return "\n".join([*aligned(lines), "", LOAD_NOTES, NOTES, *([] if report["etcd"] else ["etcd is not installed."])])
 
 

@@ -15,13 +15,12 @@ from cluster import PAIR, Cluster
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from servers import Failed, machine, measure_command, raise_file_limit
 from session import add_keys, conduct, parser_of, say
-from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, goal_text, load_cells
+from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 FOLDER = "watch"
 PRIMARY = next(iter(PAIR.values()))[0]
 MODES = ("unwatched", "watched")
 STREAMS, SUBSCRIPTIONS = 2_000, 10_000
-GOAL = 0.9  # watched, relative to unwatched
 OPEN_SECONDS = 60
 WATCH_PORT = 7004
 BATCHES = {"32 callers on one client": 1, "32 batches of 64 on one client": 64}
@@ -91,10 +90,10 @@ def measure(options, run_dir: Path) -> Figures:
 
 
 def table(report: Figures) -> str:
-    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio", "goal")]
+    lines: list[tuple[str, ...]] = [("", *LOAD_HEADINGS, "ratio")]
     for row in report["rows"]:
         lines += [(row["title"],), ("  unwatched", *load_cells(row["unwatched"])),
-                  ("  watched", *load_cells(row["watched"]), ratio_text(row["ratio"]), goal_text(row["ratio"], GOAL))]
+                  ("  watched", *load_cells(row["watched"]), ratio_text(row["ratio"]))]
     return "\n".join([*aligned(lines), "", LOAD_NOTES,
                       f"watched: the primary has {STREAMS:,} HTTP event streams and {SUBSCRIPTIONS:,} ZeroMQ subscriptions, "
                       "none of which matches a written key."])

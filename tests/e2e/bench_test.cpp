@@ -202,7 +202,7 @@ TEST_F(Bench, CalmLoadsTheClusterAndKillsNobody) {
   const Finished done = quick({"bench", "failover", "--calm", "0.05"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
   const Json calm = found()["calm"];
-  // A busy machine may cause a failover. The report must then say that the goal is missed.
+  // A busy machine may cause a failover. The report must then say so.
   const bool was_calm = calm["take_overs"] == 0 && calm["epochs_begun"] == 0 && calm["problems"].empty();
   EXPECT_EQ(calm["met"], was_calm) << calm.dump();
   EXPECT_TRUE(!was_calm || calm["operations_per_second"] > 1.0) << calm.dump();
@@ -529,7 +529,7 @@ TEST_F(Bench, RefusesWrongUsageAndNamesTheCause) {
       {"--write cannot be combined with --quick", {"race", "--quick", "--write"}},
       {"--write cannot be combined with --only", {"race", "--only", "get-1", "--write"}},
       {"cannot be combined with --quick", {"bench", "many-shards", "--quick", "--write"}},
-      {"needs --baseline", {"bench", "gateway"}},
+      {"--baseline is required", {"bench", "checks"}},
       {"unknown row set-33", {"bench", "engine", "--only", "set-33"}},
       {"engine has no option --fast", {"bench", "engine", "--fast"}},
       {"--rounds: must be a number above 0", {"bench", "shards", "--rounds", "0"}},
