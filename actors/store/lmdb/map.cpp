@@ -1,5 +1,6 @@
 #include "actors/store/lmdb/map.hpp"
 
+#include <algorithm>
 #include <array>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -7,6 +8,24 @@
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv::lmdb {
+namespace {
+
+/// The offset of `value` in its leaf. The map is aligned only to this machine's pages, and a file from
+/// another machine may have larger ones. Then the leaf starts at one of several boundaries.
+std::size_t offset_in_leaf(const char* value, std::size_t page_bytes) {
+  const std::size_t step = std::min(page_bytes, static_cast<std::size_t>(::sysconf(_SC_PAGESIZE)));
+  std::size_t offset = reinterpret_cast<std::uintptr_t>(value) % step;
+  for (; offset + step < page_bytes; offset += step) {
+    const std::string_view page(value - offset, page_bytes);
+    const std::size_t upper = lmdb_layout::u16(page, lmdb_layout::kUpperAt);
+    if (lmdb_layout::node_count(page) > 0 && lmdb_layout::u16(page, lmdb_layout::kLowerAt) <= upper &&
+        upper < offset)
+      break;
+  }
+  return offset;
+}
+
+}  // namespace
 
 Map::Map(MDB_env* env, const lmdb_layout::Library& library) {
   std::array<char, lmdb_layout::kFormatBytes> head{};
@@ -25,7 +44,7 @@ void Map::locate(std::string_view first, std::string_view second) {
   if (env_ == nullptr || mdb_env_info(env_, &info) != 0) return;
   const auto start_by = [&](std::string_view value) -> char* {
     // Every page starts with its number.
-    const std::size_t in_page = reinterpret_cast<std::uintptr_t>(value.data()) % page_bytes_;
+    const std::size_t in_page = offset_in_leaf(value.data(), page_bytes_);
     const auto page = get_little_endian<std::uint64_t>({value.data() - in_page, sizeof(std::uint64_t)});
     const std::uint64_t offset = page * page_bytes_ + in_page;
     return offset < info.me_mapsize ? const_cast<char*>(value.data()) - offset : nullptr;
