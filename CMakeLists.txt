@@ -5,6 +5,7 @@ project(distrikv VERSION 0.3.0 LANGUAGES CXX
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and the scan would preprocess every source twice
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 
 # A project that takes this one in, by FetchContent or add_subdirectory, gets distrikv::client; the rest if it asks.
@@ -29,28 +30,62 @@ if(PROJECT_IS_TOP_LEVEL)
   endif()
 endif()
 
-# GLOBAL: what the client is linked with must be known where a project links the client.
 include(GNUInstallDirs)
-find_package(Threads REQUIRED GLOBAL)
 find_package(PkgConfig REQUIRED)
+
+# dkv_find(NAME MODULE [PACKAGE name | HEADER file]): defines PkgConfig::NAME for a library that not every distribution
+# describes to pkg-config. Without MODULE, it takes the library's CMake package, or else its header and libNAME.
+function(dkv_find NAME MODULE)
+  cmake_parse_arguments(ARG "" "PACKAGE;HEADER" "" ${ARGN})
+  pkg_check_modules(${NAME} QUIET IMPORTED_TARGET GLOBAL ${MODULE})
+  if(TARGET PkgConfig::${NAME})
+    return()
+  endif()
+  add_library(PkgConfig::${NAME} INTERFACE IMPORTED GLOBAL)
+  if(ARG_PACKAGE)
+    unset(${NAME}_FOUND CACHE) # find_package would take it for the answer of the package
+    find_package(${ARG_PACKAGE} CONFIG REQUIRED GLOBAL)
+    target_link_libraries(PkgConfig::${NAME} INTERFACE ${ARG_PACKAGE}::${ARG_PACKAGE})
+  else()
+    find_path(DKV_${NAME}_INCLUDE_DIR ${ARG_HEADER} REQUIRED)
+    find_library(DKV_${NAME}_LIBRARY ${NAME} REQUIRED)
+    target_include_directories(PkgConfig::${NAME} INTERFACE ${DKV_${NAME}_INCLUDE_DIR})
+    target_link_libraries(PkgConfig::${NAME} INTERFACE ${DKV_${NAME}_LIBRARY})
+  endif()
+endfunction()
+
+# GLOBAL: what the client is linked with must be known where a project links the client.
+find_package(Threads REQUIRED GLOBAL)
 pkg_check_modules(zmq REQUIRED IMPORTED_TARGET GLOBAL libzmq)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET GLOBAL libxxhash)
-pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET GLOBAL tomlplusplus)
 pkg_check_modules(openssl REQUIRED IMPORTED_TARGET GLOBAL openssl>=3)
+dkv_find(tomlplusplus tomlplusplus PACKAGE tomlplusplus)
 find_package(nlohmann_json REQUIRED GLOBAL)
+find_path(DKV_cppzmq_INCLUDE_DIR zmq.hpp HINTS ${zmq_INCLUDE_DIRS} REQUIRED)
+find_path(DKV_msgpack_INCLUDE_DIR msgpack.hpp REQUIRED)
 if(DKV_PROGRAMS)
-  # The store checks LMDB's pages itself. Their format changes with 0.9.90, the development version of 1.0.
-  pkg_check_modules(lmdb REQUIRED IMPORTED_TARGET lmdb<0.9.90)
-  pkg_check_modules(spdlog REQUIRED IMPORTED_TARGET spdlog)
-  pkg_check_modules(httplib REQUIRED IMPORTED_TARGET cpp-httplib)
-  pkg_check_modules(simdjson REQUIRED IMPORTED_TARGET simdjson)
-  pkg_check_modules(systemd REQUIRED IMPORTED_TARGET libsystemd)
+  dkv_find(lmdb lmdb HEADER lmdb.h)
+  dkv_find(spdlog spdlog PACKAGE spdlog)
+  dkv_find(httplib cpp-httplib PACKAGE httplib)
+  dkv_find(simdjson simdjson PACKAGE simdjson)
+  dkv_find(unistring libunistring HEADER unistr.h)
   find_package(CLI11 REQUIRED)
+
+  if(NOT lmdb_FOUND)
+    file(STRINGS ${DKV_lmdb_INCLUDE_DIR}/lmdb.h lmdb_VERSION REGEX "^#define[ \t]+MDB_VERSION_(MAJOR|MINOR|PATCH)[ \t]")
+    string(REGEX MATCHALL "[0-9]+" lmdb_VERSION "${lmdb_VERSION}")
+    list(JOIN lmdb_VERSION . lmdb_VERSION)
+  endif()
+  # The store checks LMDB's pages itself. Their format changes with 0.9.90, the development version of 1.0.
+  if(NOT lmdb_VERSION VERSION_LESS 0.9.90)
+    message(FATAL_ERROR "LMDB ${lmdb_VERSION} has another file format. Install a version before 0.9.90.")
+  endif()
 endif()
 
 # What every target of ours is compiled with, and no other; libraries' headers come in as system headers.
 add_library(dkv_options INTERFACE)
 target_include_directories(dkv_options INTERFACE ${PROJECT_SOURCE_DIR})
+target_include_directories(dkv_options SYSTEM INTERFACE ${DKV_cppzmq_INCLUDE_DIR} ${DKV_msgpack_INCLUDE_DIR})
 if(DKV_SANITIZE)
   # The analyses behind warnings take time, and instrumentation causes false ones. The other builds check the same sources.
   target_compile_options(dkv_options INTERFACE -w -fno-omit-frame-pointer)

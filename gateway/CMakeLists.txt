@@ -1,7 +1,6 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
-  find_library(UNISTRING_LIBRARY unistring REQUIRED)
-  dkv_library(dkv_utf8 SOURCES escaping.cpp utf8.cpp USES ${UNISTRING_LIBRARY})
+  dkv_library(dkv_utf8 SOURCES escaping.cpp utf8.cpp USES PkgConfig::unistring)
   add_subdirectory(backup)
   add_subdirectory(coordinator)
   add_subdirectory(ui)

@@ -9,7 +9,7 @@ dkv_library(dkv_node
 
 add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)
 target_link_libraries(dkv_node_main PRIVATE dkv_options
-  dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::systemd PkgConfig::tomlplusplus)
+  dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
 dkv_cold(dkv_node_main -Og)
 # main() is in a library, because a program's own sources are linked before the HOT libraries.
 file(CONFIGURE OUTPUT empty.cpp CONTENT "")

@@ -7,7 +7,7 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
+#include <syslog.h>
 #include <unistd.h>
 #include <utility>
 
@@ -42,10 +42,11 @@ bool logs_to_journal() {
 class JournalPriority final : public spdlog::custom_flag_formatter {
  public:
   void format(const spdlog::details::log_msg& line, const std::tm&, spdlog::memory_buf_t& out) override {
-    const std::string_view prefix = line.level >= spdlog::level::err    ? SD_ERR
-                                    : line.level == spdlog::level::warn ? SD_WARNING
-                                                                        : SD_INFO;
-    out.append(prefix.begin(), prefix.end());
+    const int priority = line.level >= spdlog::level::err    ? LOG_ERR
+                         : line.level == spdlog::level::warn ? LOG_WARNING
+                                                             : LOG_INFO;
+    const std::string prefix = "<" + std::to_string(priority) + ">";
+    out.append(prefix.data(), prefix.data() + prefix.size());
   }
   std::unique_ptr<custom_flag_formatter> clone() const override {
     return std::make_unique<JournalPriority>();

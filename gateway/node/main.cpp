@@ -1,16 +1,21 @@
 // distrikvd: runs one node of a cluster. gateway/docs/configuration.md has the options and the
 // exit codes.
 #include <cerrno>
+#include <cstddef>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <map>
 #include <optional>
 #include <pthread.h>
 #include <signal.h>
 #include <string>
-#include <systemd/sd-daemon.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "actors/runtime/descriptor.hpp"
 #include "gateway/node/data_folder.hpp"
 #include "gateway/node/first_topology.hpp"
 #include "gateway/node/logging.hpp"
@@ -39,13 +44,20 @@ constexpr int kNotOurs = 3;  // a port or data folder in use, of another node, n
 constexpr timespec kHealthInterval{1, 0};
 /// Other threads send this to end that interval early.
 constexpr int kWakeSignal = SIGURG;
+/// The other signals that the node takes. glibc can name them only since 2.32.
+const std::map<int, std::string> kSignalNames{{SIGTERM, "SIGTERM"},
+                                              {SIGINT, "SIGINT"},
+                                              {SIGHUP, "SIGHUP"},
+                                              {SIGUSR1, "SIGUSR1"},
+                                              {SIGUSR2, "SIGUSR2"}};
 
 /// Before the first thread, so that all inherit it: signals are taken by sigtimedwait only. SIGHUP and those
 /// for users come from tools that mean well, and would end the process.
 sigset_t block_signals() {
   sigset_t taken;
   sigemptyset(&taken);
-  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kWakeSignal}) sigaddset(&taken, number);
+  sigaddset(&taken, kWakeSignal);
+  for (const auto& [number, name] : kSignalNames) sigaddset(&taken, number);
   pthread_sigmask(SIG_BLOCK, &taken, nullptr);
   signal(SIGPIPE, SIG_IGN);
   handle_unreadable_pages(kInternalFailure);
@@ -58,9 +70,18 @@ int exit_code(const Node::Failure& failure) {
   return failure.error.code == Errc::bad_request ? kUsage : kInternalFailure;
 }
 
-/// Sends sd_notify(3) assignments and a status line. Does nothing outside systemd.
+/// Sends assignments and a status line in the protocol of sd_notify(3). Does nothing outside systemd.
 void notify_systemd(const std::string& assignments, const std::string& status) {
-  sd_notify(0, (assignments + "STATUS=" + single_line(status)).c_str());
+  const char* const variable = std::getenv("NOTIFY_SOCKET");
+  const std::string_view path = variable != nullptr ? variable : "";
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (path.empty() || path.size() > sizeof address.sun_path) return;
+  path.copy(address.sun_path, path.size());
+  if (path.front() == '@') address.sun_path[0] = '\0';  // an abstract socket
+  const std::string message = assignments + "STATUS=" + single_line(status);
+  const Descriptor sender(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  ::sendto(sender.get(), message.data(), message.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address),
+           static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
 }
 
 int end_as_removed() {
@@ -78,7 +99,7 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
   for (;;) {
     const int number = sigtimedwait(&taken, nullptr, &kHealthInterval);
     if (number > 0 && number != kWakeSignal) {
-      const std::string name = std::string("SIG") + sigabbrev_np(number);
+      const std::string& name = kSignalNames.at(number);
       if (number == SIGTERM || number == SIGINT) {
         log_line(LogLevel::info, "stopping on " + name);
         notify_systemd("STOPPING=1\n", "handing over and stopping");

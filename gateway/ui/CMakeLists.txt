@@ -1,12 +1,16 @@
+# Below each prefix: where Debian puts them, and where `npm install --global` does.
 find_file(DKV_CHART_JS NAMES chart.umd.min.js chart.min.js chart.umd.js
-  PATHS /usr/share/javascript/chart.js /usr/share/nodejs/chart.js/dist NO_DEFAULT_PATH
+  PATH_SUFFIXES share/javascript/chart.js share/nodejs/chart.js/dist lib/node_modules/chart.js/dist
   DOC "The browser bundle of Chart.js 3 or 4")
 if(NOT DKV_CHART_JS)
-  message(FATAL_ERROR "Chart.js is missing. Install libjs-chart.js, or pass -DDKV_CHART_JS=/path/to/chart.min.js")
+  message(FATAL_ERROR "Chart.js is missing. Install libjs-chart.js, or run `npm install --global chart.js@4`, "
+    "or pass -DDKV_CHART_JS=/path/to/chart.min.js")
 endif()
-find_file(DKV_DIFF_JS NAMES diff.js PATHS /usr/share/nodejs/diff/dist NO_DEFAULT_PATH DOC "The browser bundle of jsdiff 5 or newer")
+find_file(DKV_DIFF_JS NAMES diff.js PATH_SUFFIXES share/nodejs/diff/dist lib/node_modules/diff/dist
+  DOC "The browser bundle of jsdiff 5 or newer")
 if(NOT DKV_DIFF_JS)
-  message(FATAL_ERROR "jsdiff is missing. Install node-diff, or pass -DDKV_DIFF_JS=/path/to/diff.js")
+  message(FATAL_ERROR "jsdiff is missing. Install node-diff, or run `npm install --global diff@5`, "
+    "or pass -DDKV_DIFF_JS=/path/to/diff.js")
 endif()
 
 set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js login.js main.js route.js theme.js

@@ -93,6 +93,13 @@ class NodeOptions(SystemTest):
         self.assertEqual(systemd.recv(4096), b"STATUS=starting")
         self.assertEqual(systemd.recv(4096), b"READY=1\nSTATUS=removed from the cluster")
 
+    def test_systemd_hears_on_an_abstract_socket(self) -> None:
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        systemd.bind(f"\0{self.folder}")
+        systemd.settimeout(PATIENCE_S)
+        self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=f"@{self.folder}")
+        self.assertEqual(systemd.recv(4096), b"STATUS=starting")
+
     def test_systemd_hears_when_the_node_is_ready_and_when_it_stops(self) -> None:
         systemd = self.listen_as_systemd()
         node = self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=str(self.folder / "notify"))
