@@ -28,6 +28,21 @@ fail() {
   exit 1
 }
 
+# Before anything else fails less clearly: macOS has bash 3, and the programs need glibc.
+if [[ $OSTYPE != linux* || $OSTYPE == *musl* ]]; then
+  fail "distri-kv needs Linux with glibc, not $OSTYPE. Here, run it in a container or a virtual machine, and use it over HTTP." \
+    "For example: docker compose --file scripts/docker/compose.yaml up --build --wait"
+fi
+
+# logged LOG COMMAND...: appends the command's output to the file LOG, and shows it only if the command fails.
+logged() {
+  local before
+  before=$(wc -c <"$1")
+  "${@:2}" >>"$1" 2>&1 && return
+  tail -c "+$((before + 1))" -- "$1" >&2
+  return 1
+}
+
 # usage_error MESSAGE: ends the script with exit code 2.
 usage_error() {
   printf '%serror:%s %s\n       %s --help shows the options.\n' "$red" "$plain2" "$1" "$(display_path "$0")" >&2

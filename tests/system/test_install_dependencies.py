@@ -2,33 +2,44 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 
-SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "scripts" / "install-dependencies"
+SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
 STAND_INS = {
     "dpkg-query": 'cat "$SYSTEM/installed"',
     "apt-cache": '[[ $UNAVAILABLE =~ $3 ]] || echo "a package"',
-    "sudo": 'echo sudo >>"$SYSTEM/calls"; exec "$@"',
-    "apt-get": """echo "$2" >>"$SYSTEM/calls"
+    "sudo": '[[ $1 == --prompt ]] || exit 1; echo sudo >>"$SYSTEM/calls"; exec "${@:3}"',
+    "apt-get": """[[ $1 != --simulate ]] || { [[ " $* " != *" $UNAVAILABLE "* ]]; exit; }
+        echo "$2" >>"$SYSTEM/calls"
+        echo "output of $2"
         [[ $FAILING != *$2* ]] || exit 100
         [[ $2 == install ]] || exit 0
         [[ " $* " != *" $UNAVAILABLE "* ]] || exit 100
         printf 'installed %s \\n' "${@:5}" >>"$SYSTEM/installed" """,
 }
+CONDA = """echo "${0##*/}" >>"$SYSTEM/calls"
+    [[ $FAILING != conda ]] || { echo "output of conda"; exit 1; }
+    [[ $* =~ --prefix\\ ([^ ]+) ]] && mkdir -p "${BASH_REMATCH[1]}" """
 
 
 class InstallDependencies(unittest.TestCase):
     def setUp(self) -> None:
         self.system = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for tool in ("bash", "cat", "dirname", "env", "readlink", "sed", "tr"):
+        for tool in "bash cat cp dirname env flock mkdir mktemp readlink rm sed tail tr wc".split():
             (self.system / tool).symlink_to(shutil.which(tool))
         for name, body in STAND_INS.items():
             self.add_program(name, body)
         self.database = self.system / "installed"
         self.database.touch()
+        self.scripts = shutil.copytree(SCRIPTS, self.system / "checkout/scripts")
+
+    def add_conda(self, name: str = "micromamba") -> None:
+        self.add_program(name, CONDA)
+        self.add_program("npm")
 
     def add_program(self, name: str, body: str = "") -> None:
         (self.system / name).write_text(f"#!/usr/bin/env bash\n{body}\n")
@@ -36,8 +47,8 @@ class InstallDependencies(unittest.TestCase):
 
     def install(self, *options: str, **environment: str) -> subprocess.CompletedProcess[str]:
         (self.system / "calls").write_text("")
-        return subprocess.run([SCRIPT, *options], capture_output=True, text=True, check=False,
-                              env={"PATH": str(self.system), "SYSTEM": str(self.system), **environment})
+        return subprocess.run([self.scripts / "install-dependencies", *options], capture_output=True, text=True, check=False,
+                              env={"PATH": str(self.system), "SYSTEM": str(self.system), "TMPDIR": str(self.system), **environment})
 
     def calls(self) -> list[str]:
         return (self.system / "calls").read_text().split()
@@ -73,10 +84,53 @@ class InstallDependencies(unittest.TestCase):
             self.database.write_text("")
             refused = self.install(UNAVAILABLE=package)
             self.assertEqual(refused.returncode, 1)
-            self.assertIn(f"do not have: {package}\n", refused.stderr)
+            self.assertEqual(refused.stdout, "")
+            self.assertIn(f"cannot be built here, because its apt sources lack {package}. It can with micromamba",
+                          refused.stderr.splitlines()[0])
             self.assertIn(f"DISTRIKV_SKIP_PACKAGES='{package}'", refused.stderr)
             self.assertEqual(self.install(UNAVAILABLE=package, DISTRIKV_SKIP_PACKAGES=package).returncode, 0)
             self.assertIn("cmake", self.installed())
+
+    def test_the_output_of_apt_goes_to_a_log_unless_it_fails(self) -> None:
+        failed = self.install(FAILING="install")
+        self.assertIn("output of install", failed.stderr)
+        self.assertNotIn("output of update", failed.stderr)
+        done = self.install()
+        self.assertNotIn("output of", done.stdout + done.stderr)
+        [log] = re.findall(r"log: (\S+)\)", done.stdout)
+        self.assertEqual(pathlib.Path(log).read_text(), "output of update\noutput of install\n")
+
+    def test_conda_is_not_used_where_apt_can_install_everything(self) -> None:
+        self.add_conda()
+        self.add_program("sudo", '[[ $1 != --prompt ]] || exec "${@:3}"')  # needs no password
+        self.assertEqual((self.install().returncode, self.calls()), (0, ["update", "install"]))
+
+    def test_conda_is_used_once_where_apt_lacks_a_package(self) -> None:
+        self.add_conda()
+        self.assertEqual(self.install(UNAVAILABLE="cppzmq-dev").returncode, 0)
+        self.assertEqual((self.calls()[-1], self.installed()), ("micromamba", []))
+        again = self.install()
+        self.assertEqual((again.returncode, again.stdout, again.stderr, self.calls()), (0, "", "", []))
+
+    def test_each_conda_is_used_without_apt_and_again_when_the_environment_file_changes(self) -> None:
+        (self.system / "apt-get").unlink()
+        for name in ("conda", "mamba", "micromamba"):
+            self.add_conda(name)
+            (self.scripts / "environment.yml").write_text(f"# for {name}\n")
+            self.assertEqual((self.install().returncode, self.calls()), (0, [name]))
+
+    def test_a_failure_of_conda_is_shown_and_does_not_count_as_an_installation(self) -> None:
+        self.add_conda()
+        failed = self.install("--conda", FAILING="conda")
+        self.assertEqual(failed.returncode, 1)
+        self.assertIn("output of conda", failed.stderr)
+        self.assertEqual((self.install("--conda").returncode, self.calls()), (0, ["micromamba"]))
+
+    def test_the_first_line_on_another_system_says_what_works_there(self) -> None:
+        for system in ("darwin24", "linux-musl"):
+            refused = self.install(OSTYPE=system)
+            self.assertEqual((refused.returncode, refused.stdout, self.calls()), (1, "", []))
+            self.assertRegex(refused.stderr, f"^error: .*needs Linux with glibc, not {system}.*container")
 
     def test_old_package_lists_are_used_if_the_update_fails(self) -> None:
         self.assertEqual(self.install(FAILING="update").returncode, 0)
@@ -95,13 +149,18 @@ class InstallDependencies(unittest.TestCase):
         self.assertEqual((refused.returncode, self.calls()), (1, []))
         self.assertIn("apt-get install --no-install-recommends g++", refused.stderr)
 
+    @unittest.skipIf(os.geteuid() == 0, "needs a user other than root")
+    def test_a_user_with_conda_is_not_asked_for_a_password(self) -> None:
+        self.add_conda()
+        self.assertEqual((self.install().returncode, self.calls()), (0, ["micromamba"]))
+
     def test_without_apt_the_packages_are_listed_and_the_tools_checked(self) -> None:
         (self.system / "apt-get").unlink()
         for tool in ("clang++", "cmake", "pkg-config", "curl"):
             self.add_program(tool)
         refused = self.install(CXX="clang++")
         self.assertEqual(refused.returncode, 1)
-        self.assertIn("ninja is missing", refused.stderr)
+        self.assertRegex(refused.stderr, "^error: .*ninja is missing.*micromamba")
         self.add_program("ninja")
         accepted = self.install(CXX="clang++")
         self.assertEqual(accepted.returncode, 0)
