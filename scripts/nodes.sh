@@ -7,6 +7,9 @@
 # shellcheck shell=bash
 
 : "${root:?the script that sources this sets it to the top of the tree}"
+# The portable tarball has the programs in bin/. Where conda-forge's packages are used, curl may be only among them.
+if [[ -x $root/bin/distrikvd ]]; then DISTRIKV_BIN=${DISTRIKV_BIN:-$root/bin}; fi
+PATH+=:$root/build/environment/bin
 run_marker=.distrikv-run
 node_list=.distrikv-nodes
 # What stands before a command that asks nodes something; empty where they are reached from here.

@@ -20,6 +20,14 @@ start_missing() {
   fi
 }
 
+# next_after_start LINE...: next_lines, after the load test. The portable tarball lacks that.
+next_after_start() {
+  if [[ -e $here/load-test ]]; then
+    set -- "$(script load-test)$(run_dir_option "$run_dir") | write and read back 1,000 random pairs" "$@"
+  fi
+  next_lines "$@"
+}
+
 # knows_cluster NODE: from the topology file, or from its data folder.
 knows_cluster() { [[ -z ${joined[$1]} || -f $run_dir/$1/data/topology ]]; }
 

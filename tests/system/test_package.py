@@ -30,13 +30,16 @@ class Package(SystemTest):
         [deb], [cls.wheel] = cls.folder.glob("*.deb"), cls.folder.glob("*.whl")
         cls.tree = cls.folder / "tree"
         output("dpkg-deb", "--raw-extract", deb, cls.tree)
+        cls.portable = cls.folder / "portable copy"
+        cls.portable.mkdir()
+        output("tar", "--extract", "--strip-components=1", "--directory", cls.portable, "--file", *cls.folder.glob("*.tar.gz"))
 
     def read(self, path: str) -> str:
         content = (self.tree / path).read_bytes()
         return (gzip.decompress(content) if path.endswith(".gz") else content).decode()
 
     def test_it_declares_its_libraries_and_its_configuration(self) -> None:
-        for package in ("libzmq5", "liblmdb0", "libsystemd0", r"libsimdjson\d+", "adduser"):
+        for package in ("libzmq5", "liblmdb0", r"libsimdjson\d+", "adduser"):
             self.assertRegex(self.read("DEBIAN/control"), rf"(?m)^Depends:.* {package}\b")
         self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/distrikvd.toml\n")
         self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))
@@ -58,6 +61,33 @@ class Package(SystemTest):
         self.assertEqual([f"{page.name}: {link}" for page in pages for link in Page(page).broken_links()], [])
         self.assertIn("data folder (`gateway/node/README.md` in the sources)",
                       self.read("usr/share/doc/distrikv/docs/configuration.md"))
+
+    def test_the_package_and_the_portable_tarball_have_the_site(self) -> None:
+        for site in (self.tree / "usr/share/doc/distrikv/html", self.portable / "html"):
+            self.assertIn("<html", (site / "index.html").read_text())
+            self.assertEqual(list(site.rglob("*.gz")), [])
+
+    def test_the_portable_programs_take_only_the_c_and_cpp_runtime_from_the_system(self) -> None:
+        found = re.findall(r"(\S+) => (.*)", output("ldd", *self.portable.glob("bin/*")))
+        outside = {name.partition(".so")[0] for name, path in found if not path.startswith(str(self.portable))}
+        self.assertLessEqual(outside, {"libc", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
+        self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
+        self.assertLessEqual({"libzmq5", "liblmdb0", "cppzmq-dev", "libjs-chart.js"}, set(os.listdir(self.portable / "licenses")))
+
+    def test_an_ordinary_user_runs_the_readme_with_the_portable_tarball(self) -> None:
+        if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode != 0:
+            self.skipTest("namespaces need root")
+        os.chown(self.portable, NOBODY, NOBODY)
+        examples = [example for example in Page(ROOT / "README.md").examples() if example.command.startswith("curl")]
+        self.assertTrue(examples)
+        script = "\n".join([f"scripts/run-multi --timeout {PATIENCE_S} >&2",
+                            *(f"{example.command}; printf '\\0'" for example in examples), "scripts/remove-all >&2"])
+        # The nodes end with the namespace's first process.
+        answers = output("unshare", "--net", "--pid", "--mount-proc", "--kill-child", f"--wd={self.portable}", "sh", "-ec",
+                         f"ip link set lo up; exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups "
+                         'env --ignore-environment PATH=/usr/bin:/bin bash -ec "$0"', script)
+        for example, answer in zip(examples, answers.split("\0")[:-1], strict=True):
+            self.assertTrue(example.accepts(answer), f"{example.command}: {answer}")
 
     def test_the_wheel_works_without_the_sources(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"])
