@@ -73,7 +73,7 @@ void SimWorld::start(NodeId id) {
   options.machine = machine_time(node);
   options.copy.ledger = std::make_shared<DiskLedger>();
   options.crash_loop = node.crashes >= kCrashLoop;
-  options.scrub.next_step_at = std::make_shared<std::atomic<TimePoint>>();
+  options.scrub.turns = std::make_shared<ScrubTurns>();
   options.track_health = [this, id](const ShardInfo& shard) { return track_health(id, shard.id); };
   options.open_clock = [this, &node](const ShardInfo& shard) {
     return node.clocks[shard.id] = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));

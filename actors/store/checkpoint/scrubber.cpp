@@ -12,6 +12,7 @@ constexpr Duration kScrubStartDelay = 10s;
 // A crash repeats at most this much of a pass.
 constexpr Duration kScrubSaveInterval = 10s;
 constexpr Duration kScrubRetry = 1s;
+constexpr Duration kScrubTurnRetry = 50ms;
 }  // namespace
 
 Scrubber::Scrubber(Address member, Store& store, ScrubOptions options,
@@ -49,14 +50,20 @@ TimePoint Scrubber::reserve_step(TimePoint now, std::uint64_t bytes) const {
   const std::chrono::duration<double> seconds(static_cast<double>(bytes) /
                                               static_cast<double>(options_.bytes_per_second));
   const auto cost = std::chrono::duration_cast<Duration>(seconds);
-  TimePoint before = options_.next_step_at->load();
-  while (!options_.next_step_at->compare_exchange_weak(before, std::max(before, now) + cost)) {
+  TimePoint before = options_.turns->next_step_at.load();
+  while (!options_.turns->next_step_at.compare_exchange_weak(before, std::max(before, now) + cost)) {
   }
   return std::max(before, now) + cost;
 }
 
 void Scrubber::tick(TimePoint now, Effects& out) {
   if (now < due_at_) return;
+  std::unique_lock turn(options_.turns->step, std::defer_lock);
+  // Waiting for the lock would delay this shard's checkpoints.
+  if (!request_ && !turn.try_lock()) {
+    due_at_ = now + kScrubTurnRetry;
+    return;
+  }
   std::string& resume_at = request_ ? request_->resume_at : progress_.resume_at;
   auto step = store_.scrub(resume_at, request_ ? Store::ScrubReads::cached : Store::ScrubReads::direct);
   if (!step && step.error().code != Errc::corrupt) {

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 
@@ -13,13 +14,20 @@
 
 namespace dkv {
 
+/// What the background passes of a node's shards share.
+struct ScrubTurns {
+  /// When the next step may start.
+  std::atomic<TimePoint> next_step_at{};
+  /// A step holds a whole value in memory, so only one runs at a time.
+  std::mutex step;
+};
+
 struct ScrubOptions {
   /// From the end of one background pass to the start of the next. Zero: there are none.
   Duration interval{};
   /// Of all background passes of a node together.
   std::uint64_t bytes_per_second = std::uint64_t{8} << 20;
-  /// Shared by a node's shards: when the next background step may start.
-  std::shared_ptr<std::atomic<TimePoint>> next_step_at = std::make_shared<std::atomic<TimePoint>>();
+  std::shared_ptr<ScrubTurns> turns = std::make_shared<ScrubTurns>();
   /// Converts a TimePoint to Unix time.
   Duration unix_time_at_zero{};
 };

@@ -3,7 +3,10 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <gtest/gtest.h>
+#include <thread>
+#include <utility>
 
 #include "actors/store/memory_store.hpp"
 
@@ -15,6 +18,7 @@ class SteppedStore : public MemoryStore {
  public:
   Result<ScrubStep> scrub(std::string_view resume_at, ScrubReads reads) override {
     if (error) return *error;
+    if (during_step) std::thread(std::exchange(during_step, nullptr)).join();
     ++(reads == ScrubReads::direct ? direct_steps : cached_steps);
     return ScrubStep{std::string((resume_at.size() + 1) % 100, '.'), std::uint64_t{1} << 20};
   }
@@ -22,6 +26,7 @@ class SteppedStore : public MemoryStore {
   void save_scrub_progress(const ScrubProgress& progress) override { saved = progress; }
 
   std::optional<Error> error;
+  std::function<void()> during_step;  // runs once, on another thread
   ScrubProgress saved;
   int direct_steps = 0;
   int cached_steps = 0;
@@ -90,6 +95,17 @@ TEST_F(Scrubbing, TheShardsOfANodeShareTheRate) {
   restart(stores_.size());
   pass(10s + 100s);
   for (const SteppedStore& store : stores_) EXPECT_NEAR(store.direct_steps, 26, 1);
+}
+
+TEST_F(Scrubbing, OneShardOfANodeReadsAtATime) {
+  restart(2);
+  now_ += 10s;
+  store_.during_step = [&] { scrubbers_.back()->tick(now_, out_); };
+  scrubbers_.front()->tick(now_, out_);
+  EXPECT_EQ(stores_[0].direct_steps, 1);
+  EXPECT_EQ(stores_[1].direct_steps, 0);
+  pass(1h);
+  EXPECT_EQ(stores_[1].direct_steps, 100);
 }
 
 TEST_F(Scrubbing, APassFromTheFutureDoesNotDelayTheNext) {
