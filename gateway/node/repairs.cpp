@@ -24,16 +24,6 @@ std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) 
   return entries;
 }
 
-/// The folders that were set aside, and have the marker.
-std::vector<fs::path> marked_folders_of(const DataFolder& data, const std::string& shard) {
-  std::vector<fs::path> folders = set_aside_folders(data.path(), shard, {"damaged-", "replaced-"});
-  std::erase_if(folders, [](const fs::path& folder) {
-    std::error_code code;
-    return fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
-  });
-  return folders;
-}
-
 std::uintmax_t store_bytes_in(const fs::path& folder) {
   std::error_code code;
   const std::uintmax_t bytes = fs::file_size(folder / "store/data.mdb", code);
@@ -69,6 +59,15 @@ std::vector<fs::path> set_aside_folders(const std::string& data, const std::stri
   return folders;
 }
 
+std::vector<fs::path> marked_folders_of(const std::string& data, const std::string& shard) {
+  std::vector<fs::path> folders = set_aside_folders(data, shard, {"damaged-", "replaced-"});
+  std::erase_if(folders, [](const fs::path& folder) {
+    std::error_code code;
+    return fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
+  });
+  return folders;
+}
+
 Repairs::Repairs(const DataFolder& data, Actions actions)
     : data_(data), actions_(std::move(actions)), history_(data.path()) {
   history_.refresh(std::chrono::system_clock::now());
@@ -78,7 +77,7 @@ Repairs::Repairs(const DataFolder& data, Actions actions)
 std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
   Copy copy{shard.name, shard.store == StoreKind::memory, std::make_shared<CopyHealth>(actions_.wake)};
   if (!copy.is_volatile) {
-    copy.old_folders = marked_folders_of(data_, shard.name);
+    copy.old_folders = marked_folders_of(data_.path(), shard.name);
     const std::string marker = data_.shard_paths(shard.name).log + "/" + kMarkerFile;
     std::error_code code;
     copy.has_marker = fs::exists(marker, code);

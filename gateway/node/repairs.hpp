@@ -27,6 +27,8 @@ namespace dkv {
 /// ascend by N.
 std::vector<std::filesystem::path> set_aside_folders(const std::string& data, const std::string& shard,
                                                      std::initializer_list<const char*> kinds);
+/// The shard's set-aside folders that Repairs deletes once the new copy is in sync.
+std::vector<std::filesystem::path> marked_folders_of(const std::string& data, const std::string& shard);
 
 class Repairs {
  public:

@@ -37,9 +37,7 @@ std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& dat
   }
   if (folders.empty()) return folders;
   for (const std::string& shard : shards) {
-    for (const auto& folder : set_aside_folders(data.string(), shard, {"damaged-", "replaced-"})) {
-      if (std::filesystem::exists(folder / Repairs::kMarkerFile, code)) folders.erase(folder);
-    }
+    for (const auto& folder : marked_folders_of(data.string(), shard)) folders.erase(folder);
   }
   return folders;
 }
