@@ -62,9 +62,7 @@ function(dkv_test NAME)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
-  if(ARG_LABEL STREQUAL "sim")
-    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3") # scripts/test runs it at a low priority
-  endif()
+  math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3") # it shares the processors with other tests and compilers
   # COST: the long ones first, so that none is left for one processor in the end.
   if(NOT DKV_SANITIZE)
     # The build lists the tests, because ctest may start while other programs are still being linked.

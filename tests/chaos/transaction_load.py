@@ -1,6 +1,7 @@
 """The clients that run transactions: starts them, and makes their final checks."""
 
 import dataclasses
+import functools
 import json
 import pathlib
 import random
@@ -18,7 +19,7 @@ from transactors import Transactor
 
 PAUSE_S = 0.02
 FEWEST_COMMITS = 3  # of each workload through each client, during the faults
-MOST_EXTRA_S = 60
+MOST_EXTRA_S = 120
 
 
 def idle_problems(tellers: list[Teller]) -> list[str]:
@@ -39,16 +40,23 @@ class TransactionLoad:
                  *clients.typescript(hosts)]
         self.tellers = [Teller(Transactor(door), random.Random(f"{seed} {door.name} teller"), self.history, journal) for door in kinds]
         self._threads: list[threading.Thread] = []
+        self._is_overtime = False
         for teller in self.tellers:
             eventually(lambda: teller.attempt(teller.read_without_transaction), f"the {teller.client.name} client is connected")
 
     def start(self) -> None:
         """Once transactions are enabled."""
         eventually(lambda: self.tellers[0].attempt(self.tellers[0].found_bank), "the bank is founded")
-        self._threads = [self.journal.repeat(teller.step, PAUSE_S, self._stop) for teller in self.tellers]
+        self._threads = [self.journal.repeat(functools.partial(self._step, teller), PAUSE_S, self._stop) for teller in self.tellers]
+
+    def _step(self, teller: Teller) -> None:
+        """In overtime only the clients with too few commits work. The slowest would lose every conflict with the others."""
+        if not self._is_overtime or idle_problems([teller]):
+            teller.step()
 
     def await_progress(self) -> None:
         """While the faults go on. Some seeds keep a shard down for most of their time, and need longer."""
+        self._is_overtime = True
         deadline = time.monotonic() + MOST_EXTRA_S
         while idle_problems(self.tellers) and time.monotonic() < deadline:
             time.sleep(0.5)

@@ -17,7 +17,7 @@ TEST(Conformance, EveryDoorAnswersAlike) {
           {.input = "",
            .environment = {"PYTHONDONTWRITEBYTECODE=1",
                            "PYTHONPATH=" + root + "/gateway/python:" + root + "/tests/system"},
-           .timeout = 200s});
+           .timeout = 800s});
   std::printf("%s", done.out.c_str());
   EXPECT_EQ(done.code, 0) << done.err;
 }

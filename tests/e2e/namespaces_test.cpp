@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 #include <sstream>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "tests/paths.hpp"
@@ -173,17 +172,17 @@ TEST_F(NamespacesScript, WhoMayNotMakeNamespacesIsToldSo) {
 }
 
 TEST(NamespaceCluster, RemovesTheNamespacesOfTestsThatWereKilled) {
-  const pid_t ended = ::fork();
-  if (ended == 0) ::_exit(0);
-  ASSERT_EQ(::waitpid(ended, nullptr, 0), ended);
-  const std::string dead = "dkvtest" + std::to_string(ended) + "n0";
+  // The owner lives until its namespaces exist, or a test beside this one would remove them too early.
+  Process owner({"sleep", "600"}, "/dev/null");
+  const std::string dead = "dkvtest" + std::to_string(owner.pid()) + "n0";
   const Finished up = namespaces_script({"up", "--no-build", "--network-only", "--prefix", dead});
   if (up.code == 3) GTEST_SKIP() << up.err;
   ASSERT_EQ(up.code, 0) << up.out << up.err;
   ASSERT_TRUE(namespace_exists(dead + "-switch"));
+  owner.kill();
   const NamespaceCluster cluster;
-  EXPECT_FALSE(namespace_exists(dead + "-switch"));
-  EXPECT_FALSE(namespace_exists(dead + "-node-1"));
+  EXPECT_TRUE(eventually(
+      30s, [&] { return !namespace_exists(dead + "-switch") && !namespace_exists(dead + "-node-1"); }));
 }
 
 TEST(NamespaceCluster, TwoOfOneTopologyHaveNothingToDoWithEachOther) {

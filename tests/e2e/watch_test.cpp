@@ -150,40 +150,21 @@ TEST_F(WatchedCity, IsToldOfAGapWhenTheLogNoLongerReachesBack) {
 
 TEST_F(WatchedCity, WhoDoesNotReadHoldsUpNobodyAndLosesNothing) {
   start(kCity, 0);
-  Socket stuck(cluster_.http("witness"), 30s);
-  ASSERT_TRUE(stuck.send("GET /v1/watch?prefix=w HTTP/1.1\r\nHost: w\r\n\r\n"));
-  std::string got = stuck.receive();
-  ASSERT_TRUE(eventually(30s, [&] {
-    if (got.find("event: open") == std::string::npos) got += stuck.receive();
-    return got.find("event: open") != std::string::npos;
-  }));
+  // It reads only in next(). If the writes take half a minute, the node cuts it, and it resumes.
+  auto stuck = watch({"witness"}, "w");
+  expect_open(stuck);
   auto other = watch({"witness"}, "w");
   expect_open(other);
   const std::string large(std::size_t{1} << 20, 'v');
   constexpr int kWrites = 20;  // more than sockets and the node hold for it
+  std::vector<std::string> written;
   for (int i = 0; i < kWrites; ++i) {
-    const std::string key = "w-" + std::to_string(1000 + i);
+    const std::string& key = written.emplace_back("w-" + std::to_string(1000 + i));
     ASSERT_EQ(put(key, large), 201);
     // Told as it happens, though another one takes nothing.
-    const auto event = other.next(kReadyTimeout);
-    ASSERT_TRUE(event.has_value()) << event.error().message;
-    EXPECT_EQ(event->key, key);
+    EXPECT_EQ(keys(upto(other, key)), std::vector{key});
   }
-  std::size_t found = 0;
-  std::size_t at = 0;
-  while (found < kWrites) {
-    const std::string name = "\"w-" + std::to_string(1000 + found) + '"';
-    at = got.find(name, at);
-    if (at != std::string::npos) {
-      ++found;
-      continue;
-    }
-    got = got.substr(got.size() - std::min(got.size(), name.size()));
-    at = 0;
-    const std::string more = stuck.receive();
-    ASSERT_NE(more, "") << "after " << found << " events";
-    got += more;
-  }
+  EXPECT_EQ(keys(upto(stuck, written.back())), written);
 }
 
 TEST_F(WatchedCity, ZeroMqSubscribersGetWhatBeginsWithTheirPrefix) {
