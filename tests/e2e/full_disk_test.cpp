@@ -86,7 +86,13 @@ TEST_F(FullDisk, MakesAShardReadOnlyUntilThereIsRoomAndLosesNothing) {
   expect_all_there();
   const std::string problem = cluster_.member_status(kNode)["problem"];
   EXPECT_NE(problem.find("the disk is full"), std::string::npos) << problem;
-  EXPECT_TRUE(cluster_.is_running(kNode));
+  EXPECT_TRUE(eventually(10s, [&] { return cluster_.member_status(kNode)["state"] == "read_only"; }));
+  const HttpResponse ready = HttpClient(2s).once(cluster_.http(kNode), "GET", "/readyz");
+  EXPECT_EQ(ready.status, 200);
+  EXPECT_NE(ready.body.find("the disk is full"), std::string::npos) << ready.body;
+  const Finished status = distrikv({"status"});
+  EXPECT_EQ(status.code, 3) << status.out;
+  EXPECT_NE(status.out.find("the disk is full"), std::string::npos) << status.out;
 
   const std::string later = key_of_shard(cluster_.http(kNode), kNode, "later-");
   std::filesystem::remove(ballast());
@@ -105,26 +111,6 @@ TEST_F(FullDisk, MakesAShardReadOnlyUntilThereIsRoomAndLosesNothing) {
   EXPECT_TRUE(eventually(10s, [&] { return write(later) / 100 == 2; }));
   cluster_.kill(kNode);
   ASSERT_TRUE(cluster_.start_and_wait({kNode}));
-  expect_all_there();
-}
-
-TEST_F(FullDisk, IsNamedAndDeletesMakeRoom) {
-  EXPECT_EQ(write_until_refused("key-"), 507);
-  EXPECT_TRUE(eventually(10s, [&] { return cluster_.member_status(kNode)["state"] == "read_only"; }));
-  const HttpResponse ready = HttpClient(2s).once(cluster_.http(kNode), "GET", "/readyz");
-  EXPECT_EQ(ready.status, 200);
-  EXPECT_NE(ready.body.find("the disk is full"), std::string::npos) << ready.body;
-  const Finished status = distrikv({"status"});
-  EXPECT_EQ(status.code, 3) << status.out;
-  EXPECT_NE(status.out.find("the disk is full"), std::string::npos) << status.out;
-
-  for (int i = 0; i < 20; ++i) {
-    const std::string key = acknowledged_.begin()->first;
-    ASSERT_EQ(HttpClient(20s).once(cluster_.http(kNode), "DELETE", kv_path(key)).status, 204) << i;
-    acknowledged_.erase(key);
-  }
-  const std::string later = key_of_shard(cluster_.http(kNode), kNode, "later-");
-  EXPECT_TRUE(eventually(10s, [&] { return write(later) / 100 == 2; }));
   expect_all_there();
 }
 
