@@ -2,7 +2,6 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/files/file_api.hpp"
-#include "gateway/http/files/terraform.hpp"
 
 namespace dkv::http {
 
@@ -73,13 +72,9 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
 
 KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait) {
   auto refusal = pages_.refusal(request, target);
-  // On any other route, a lock would replace or delete the state.
-  if (!target.path.starts_with(kFilePrefix) && has_terraform_headers(request) && !request.body.empty() &&
-      terraform_lock_method(request))
-    refusal = answer_to(Error{Errc::bad_request, "Terraform's addresses must start with /v1/files/"});
   auto begun =
       refusal ? KeyApi::Begun{.answer = std::move(refusal)}
-      : target.path.starts_with(kFilePrefix) || is_misplaced_terraform_state(request)
+      : target.path.starts_with(kFilePrefix) || request.terraform != TerraformAction::none
           ? begin_file(keys_, {options_, backend_for(request), answers_}, backend_, request, target, may_wait)
           : keys_.begin(backend_for(request), request, target, may_wait);
   const std::string_view reader = pages_.reader(request.fields);

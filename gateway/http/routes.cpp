@@ -106,9 +106,9 @@ const Route* find_route(std::string_view method, std::string_view path) {
 }
 
 const Route* route_of(const Request& request, std::string_view path) {
-  const bool takes_any_method =
-      path.starts_with(kFilePrefix) ? has_terraform_headers(request) : is_misplaced_terraform_state(request);
-  return find_route(takes_any_method ? std::string_view("POST") : request.method, path);
+  const bool is_terraform = request.terraform != TerraformAction::none ||
+                            (has_terraform_headers(request) && path.starts_with(kFilePrefix));
+  return is_terraform ? find_route("POST", kFilePrefix) : find_route(request.method, path);
 }
 
 std::string allowed_methods(std::string_view path) {

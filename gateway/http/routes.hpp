@@ -54,7 +54,7 @@ const std::vector<Route>& routes();
 
 /// Null if there is none. `path` is still percent-encoded.
 const Route* find_route(std::string_view method, std::string_view path);
-/// Like find_route(), but Terraform reaches /v1/files with whichever method its user has configured.
+/// Like find_route(), but Terraform reaches /v1/files with any method and path that its user has chosen.
 const Route* route_of(const Request& request, std::string_view path);
 
 /// The value of the Allow header. Empty for an unknown path.

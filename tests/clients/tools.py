@@ -36,6 +36,7 @@ GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
 GITLAB_ADDRESSES = """sed -i '/lock_address/s|prod"|prod/lock"|' backend.tf; tf init -reconfigure"""
 OTHER_SETTINGS = """export TF_HTTP_LOCK_METHOD=PATCH TF_HTTP_UPDATE_METHOD=PATCH
 sed -i '/lock_address/s|terraform/prod"|locks/other"|; / address/s|terraform/|ttl=7d/terraform/|' backend.tf; tf init -reconfigure"""
+REFUSED = """refused() { if tf apply -auto-approve -var 'command=touch created' >"$1" 2>&1; then exit 1; fi; }"""
 ZARR_CHANGES = """
 array[:50] = 0
 print(zarr.open_array(store, path="grid", mode="r")[:].sum())
@@ -246,7 +247,7 @@ class Tools(unittest.TestCase):
 
 
 class Secure(Tools):
-    """On an open cluster, OpenTofu and ccache run only in the tests of a failover."""
+    """On an open cluster, OpenTofu and ccache run only in the tests of a failover or of a wrong address."""
 
     secure = True
 
@@ -260,7 +261,21 @@ class Secure(Tools):
         self.terraform("tofu", OTHER_SETTINGS, "tf apply -auto-approve -var 'command=echo saved'")
         self.assertEqual(self.stored_command(), "echo saved")
         self.assertEqual([record.get("ttl_ms") for record in self.records("terraform/")], [None])
-        self.assertEqual(self.records("locks/") + self.records(".terraform"), [])
+        self.assertEqual(self.records("locks/other"), [])
+
+    def test_opentofu_creates_nothing_if_it_could_not_save_the_state(self):
+        user = self.home / "reader.json"
+        self.assertEqual(self.cluster.cli("user", "add", "reader", "--write=locks/", "--read=terraform/", f"--out={user}").returncode, 0)
+        nodes.eventually(lambda: self.cluster.http("a", "GET", STATE, credentials=user).status == 404, "the user is known")
+        self.terraform("tofu", REFUSED, f"""
+            TF_HTTP_LOCK_METHOD=UNLOCK refused unlock
+            TF_HTTP_LOCK_METHOD=DELETE refused delete
+            sed -i '/lock_address/s|terraform/prod"|locks/prod"|' backend.tf; tf init -reconfigure
+            TF_HTTP_PASSWORD={json.loads(user.read_text(encoding="utf-8"))["token"]} refused grant""")
+        for name, message in {"unlock": "code 412", "delete": "code 412", "grant": "invalid auth"}.items():
+            self.assertIn(message, " ".join(self.text_of(name).split()))
+        self.assertFalse((self.work / "created").exists())
+        self.assertEqual(self.records("locks/prod") + self.records("terraform/"), [])
 
     def test_terraform_with_the_methods_of_gitlab(self):
         self.check_locking("terraform", GITLAB_METHODS)
@@ -297,6 +312,17 @@ class Open(Tools):
         self.terraform("tofu" if shutil.which("tofu", path=PATH) else "terraform", f"tf apply -auto-approve -var 'command={kill}'")
         self.assertEqual(self.stored_command(), kill)
         self.assertEqual(len(self.records("terraform/")), 1)
+
+    def test_opentofu_refuses_a_wrong_address_and_saves_a_state_with_a_long_key(self):
+        name = "k" * 300
+        self.terraform("tofu", REFUSED, f"""
+            sed -i '/ address/s|/files/|/typo/|' backend.tf; tf init -reconfigure
+            refused path
+            sed -i '/ address/s|/typo/terraform/prod|/files/terraform/{name}|' backend.tf; tf init -reconfigure
+            tf apply -auto-approve""")
+        self.assertIn("code 400", " ".join(self.text_of("path").split()))
+        self.assertFalse((self.work / "created").exists())
+        self.assertEqual([record["key"] for record in self.records("terraform/")], [f"terraform/{name}"])
 
     def test_a_build_keeps_its_cache_through_a_failover(self):
         """Objects 2 and 3 are not cached if the failover outlasts a request's timeout."""

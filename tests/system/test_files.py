@@ -1,11 +1,12 @@
 """The locks and TTLs of /v1/files on real nodes. tests/clients/tools.py runs the programs that use them."""
 
 import concurrent.futures
+import contextlib
 import itertools
 import json
 import socket
 
-from nodes import PATIENCE_S, eventually
+from nodes import PATIENCE_S, connect, eventually
 from system_test import SystemTest
 
 STATE = "/v1/files/tf/prod"
@@ -13,8 +14,8 @@ TERRAFORM = {"Content-Type": "application/json", "Content-MD5": "unchecked", "Us
 STATE_JSON = json.dumps({"version": 4, "serial": 1, "lineage": "e3a0cb08", "resources": []}, indent=2).encode()
 
 
-def terraform_info(lock_id, who="ada@host"):
-    fields = {"ID": lock_id, "Operation": "", "Info": "", "Who": who, "Version": "", "Created": "2026-01-01T00:00:00Z", "Path": ""}
+def terraform_info(lock_id, who="ada@host", operation=""):
+    fields = {"ID": lock_id, "Operation": operation, "Info": "", "Who": who, "Version": "", "Created": "2026-01-01T00:00:00Z", "Path": ""}
     return json.dumps(fields, separators=(",", ":")).encode()
 
 
@@ -84,16 +85,21 @@ class Files(SystemTest):
             for status, method, rest, body in (
                     (200, lock, suffix, terraform_info("ada")), (423, lock, suffix, terraform_info("bob")),
                     (201, "POST", "?ID=ada", STATE_JSON), (200, unlock, suffix, terraform_info("ada")),
+                    (200, unlock, suffix, terraform_info("ada")), (412, "POST", "?ID=ada", STATE_JSON),
+                    (412, unlock, suffix, terraform_info("never locked")),
                     (200, lock, suffix, terraform_info("bob")), (200, unlock, suffix, None), (412, "POST", "?ID=bob", STATE_JSON)):
                 self.assertEqual(cluster.http(node, method, state + rest, body, TERRAFORM).status, status, (method, state + rest, body))
             saved = cluster.http(node, "GET", state)
             self.assertEqual((saved.body, saved.headers["X-TTL-Ms"]), (STATE_JSON, None))
             cluster.http(node, "DELETE", state)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv?prefix=tf/").json()["items"], [])
+        links = cluster.http("a", "GET", "/v1/kv?prefix=.terraform-lock-").json()["items"]
+        self.assertEqual({link["key"]: "ttl_ms" in link for link in links}, {".terraform-lock-ada": True, ".terraform-lock-bob": False})
 
     def test_terraform_saves_with_any_lock_address_and_any_method(self):
         cluster = self.cluster()
         layouts = [(STATE, "/v1/files/locks/prod"), (STATE, "/v1/files/ttl=1s/tf/prod-lock"), ("/v1/kv/tf/prod", STATE)]
+        layouts += [("/v1/files/" + "k" * 480, STATE), ("/v1/files/a%7Db", STATE)]  # these keys cannot have a lock of their own
         methods = ("LOCK", "POST"), ("PATCH", "PATCH"), ("GET", "GET"), ("POST", "PUT"), ("PUT", "DELETE")
         for node, (state, lock), (lock_method, save_method) in itertools.product(cluster.hosts, layouts, methods):
             for status, method, target, body in (
@@ -103,11 +109,43 @@ class Files(SystemTest):
                 self.assertEqual(cluster.http(node, method, target, body, TERRAFORM).status, status, (method, target, body))
             self.assertEqual(cluster.http(node, "GET", state).body, STATE_JSON)
             cluster.http(node, "DELETE", state)
-        self.assertEqual(cluster.http("a", "GET", "/v1/kv").json()["items"], [])
+        self.assertEqual([item["key"] for item in cluster.http("a", "GET", "/v1/kv").json()["items"]], [".terraform-lock-ada"])
         self.assertEqual(cluster.http("a", "POST", "/v1/kv/tf/prod", STATE_JSON, TERRAFORM).status, 201)
-        for method in "LOCK", "PUT", "POST", "DELETE":
-            self.assertIn(cluster.http("a", method, "/v1/kv/tf/prod", terraform_info("ada"), TERRAFORM).status, (400, 405))
+        for method, path in itertools.product(("LOCK", "GET", "PUT", "POST", "DELETE"), ("/v1/kv/tf/prod", "/healthz")):
+            self.assertEqual(cluster.http("a", method, path, terraform_info("ada"), TERRAFORM).status, 400, (method, path))
         self.assertEqual(cluster.http("a", "GET", STATE).body, STATE_JSON)
+
+    def test_a_lock_on_another_server_stops_no_save_unless_the_state_is_locked_here(self):
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", STATE_JSON, TERRAFORM).status, 201)
+        self.assertEqual(cluster.http("a", "LOCK", STATE, terraform_info("bob"), TERRAFORM).status, 200)
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", STATE_JSON, TERRAFORM).status, 423)
+
+    def test_an_apply_cannot_read_a_state_that_it_could_not_save(self):
+        cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
+        user = cluster.folder / "ci.json"
+        self.succeeds(cluster.cli("user", "add", "ci", "--write=locks/", "--read=tf/", f"--out={user}"))
+        eventually(lambda: cluster.http("a", "GET", STATE, credentials=user).status == 404, "the user is known")
+
+        def reads_after_lock(*states, operation="OperationTypeApply", headers=None, before=()):
+            with contextlib.closing(connect(f"{cluster.hosts['a']}:8080", PATIENCE_S, user)) as connection:
+                def ask(method, target, body=None):
+                    connection.request(method, target, body, {**(TERRAFORM if body else {}), **(headers or {})})
+                    reply = connection.getresponse()
+                    reply.read()
+                    return reply.status
+                for method in before:
+                    ask(method, STATE)
+                self.assertEqual(ask("LOCK", "/v1/files/locks/prod", terraform_info("ada", operation=operation)), 200)
+                return [ask("GET", state) for state in states]
+        self.assertEqual(reads_after_lock(STATE), [403])
+        self.assertEqual(reads_after_lock("/v1/kv/tf/prod", before=["GET"]), [403])
+        self.assertEqual(reads_after_lock("/v1/typo/locks/prod"), [400])
+        self.assertEqual(reads_after_lock("/v1/files/locks/prod", STATE), [404, 404])
+        self.assertEqual(reads_after_lock(STATE, operation="OperationTypePlan"), [404])
+        # Through a proxy, the read may be of another run, or of terraform_remote_state.
+        for proxy in {"headers": {"Via": "1.1 proxy"}}, {"headers": {"X-Forwarded-For": "127.0.0.1"}}, {"before": ["HEAD"]}:
+            self.assertEqual(reads_after_lock(STATE, **proxy), [404], proxy)
 
     def test_a_lock_whose_sender_has_left_does_not_run_late(self):
         cluster = self.cluster({"s": ["b", "c"]}, ["a", "b", "c"])

@@ -23,12 +23,34 @@ Result<void> add_file_parameters(Parameters& parameters, std::string_view query)
   return {};
 }
 
+std::string_view meant_method(const Request& request) {
+  switch (request.terraform) {
+    case TerraformAction::lock:
+      return "LOCK";
+    case TerraformAction::unlock:
+    case TerraformAction::force_unlock:
+      return "UNLOCK";
+    case TerraformAction::save:
+      return "PUT";
+    case TerraformAction::read_for_apply:
+    case TerraformAction::none:
+      break;
+  }
+  return request.method;
+}
+
 }  // namespace
 
 Result<FileCall> FileCall::read(const Request& request, const Target& target) {
   Parameters parameters;
   if (const auto added = add_file_parameters(parameters, target.query); !added) return added.error();
   const bool is_file = target.path.starts_with(kFilePrefix);
+  const std::string_view method = meant_method(request);
+  const bool is_lock_request =
+      request.terraform != TerraformAction::none && (method == "LOCK" || method == "UNLOCK");
+  // A state under /v1/kv works, but a lock there would replace it.
+  if (!is_file && (is_lock_request || !target.path.starts_with(kKeyPrefix)))
+    return Error{Errc::bad_request, "Terraform's addresses must start with /v1/files/"};
   std::string_view key = target.path.substr(is_file ? kFilePrefix.size() : kKeyPrefix.size());
   if (const std::size_t slash = key.find('/'); is_file && slash != std::string_view::npos) {
     // Some programs percent-encode the '='.
@@ -38,11 +60,8 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
       key.remove_prefix(slash + 1);
     }
   }
-  const auto lock_method = terraform_lock_method(request);
-  if (lock_method) key = without_lock_suffix(key);
-  const bool is_state = saves_terraform_state(request);
-  FileCall call{request, std::string(kKeyPrefix).append(key),
-                is_state ? std::string_view("PUT") : lock_method.value_or(request.method)};
+  if (is_lock_request) key = without_lock_suffix(key);
+  FileCall call{request, std::string(kKeyPrefix).append(key), method};
   if (find_route(call.method, target.path) == nullptr)
     return Error{Errc::bad_request, "this method takes only a Terraform state or lock; use PUT"};
   if (call.method != "GET" && call.method != "HEAD" && call.method != "DELETE") call.request.method = "PUT";
@@ -50,7 +69,7 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
   if (const std::string* text = parameters.find("ttl")) {
     const auto ttl = parse_ttl(*text);
     if (!ttl) return ttl.error();
-    if (!is_state) call.ttl = *ttl;
+    if (request.terraform != TerraformAction::save) call.ttl = *ttl;
   }
   return call;
 }
@@ -70,6 +89,12 @@ KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
   KeyRequest& asked = *begun.question;
   asked.origin = target.origin;
   asked.forward = true;
+  if (request.terraform == TerraformAction::read_for_apply) {
+    // A refusal of the save would come after the resources were created.
+    OnceId none{};
+    if (const auto allowed = context.backend.admit({OpCode::put, asked.owned->key, {}}, none); !allowed)
+      return {.answer = answer_to(allowed.error())};
+  }
   if (call->request.is_read()) {
     return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl, backend,
                                                    context.options.call_timeout)};

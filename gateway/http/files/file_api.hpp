@@ -14,8 +14,7 @@ inline constexpr std::string_view kFilePrefix = "/v1/files/";
 
 /// A request of /v1/files in the terms of /v1/kv.
 struct FileCall {
-  /// `target` must start with kFilePrefix or kKeyPrefix.
-  /// Errors: bad_request for an invalid `ttl`, `ID` or method.
+  /// Errors: bad_request for an invalid `ttl`, `ID` or method, or a path that Terraform cannot use.
   static Result<FileCall> read(const Request& request, const Target& target);
 
   /// Valid while this object is.
@@ -23,7 +22,7 @@ struct FileCall {
 
   Request request;  // POST and lock requests have become PUT
   std::string path;
-  std::string_view method;  // as the client means it: see terraform_lock_method()
+  std::string_view method;  // as the client means it
   Ttl ttl{};
   std::optional<std::string> lock_id{};  // the parameter ID
 };

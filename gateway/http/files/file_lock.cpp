@@ -16,6 +16,8 @@ constexpr std::size_t kMaxLockInfoBytes = std::size_t{8} << 10;
 constexpr JsonLimits kLockInfoLimits{.depth = 8, .elements = 256};
 constexpr std::string_view kLockInfix = ".lock{";
 constexpr std::size_t kMaxLockedKeyBytes = (kMaxKeyBytes - kLockInfix.size() - 1) / 2;
+/// Longer than Terraform repeats an unlock whose answer it has lost.
+constexpr Ttl kEndedLinkTtl{Ttl::Kind::limited, 600'000};
 
 /// Empty unless `info` is a JSON object with the string "ID".
 std::string id_of_lock(std::string_view info) {
@@ -50,13 +52,12 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
   const bool is_write = request.method != "LOCK" && request.method != "UNLOCK";
   const std::string key = write.owned->key;
   std::string lock_key = key + std::string(kLockInfix) + key + '}';
-  if (key.size() > kMaxLockedKeyBytes || slot_of(lock_key) != slot_of(key)) {
-    return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
-                                        " bytes, and no braces except those of a {hash tag}"};
-  }
+  const bool can_be_locked = key.size() <= kMaxLockedKeyBytes && slot_of(lock_key) == slot_of(key);
   auto asked = std::make_unique<FileLock>(std::move(write));
   asked->link_prefix_ = link_prefix_of(request.caller);
-  asked->is_terraform_ = is_write ? saves_terraform_state(request) : has_terraform_headers(request);
+  asked->is_terraform_ =
+      is_write ? request.terraform == TerraformAction::save : has_terraform_headers(request);
+  asked->is_holder_ = asked->is_terraform_ && request.terraform == TerraformAction::unlock;
   if (is_write) {
     asked->id_ = std::move(id);
   } else if (request.method == "UNLOCK" && request.body.empty()) {
@@ -69,6 +70,12 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
                    R"(the body must be a JSON object of at most 8 KiB, with a string "ID")"};
   }
   asked->set_keys(std::move(lock_key));
+  if (can_be_locked) return asked;
+  if (request.terraform != TerraformAction::save || asked->bytes_->link_key.empty()) {
+    return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
+                                        " bytes, and no braces except those of a {hash tag}"};
+  }
+  asked->step_ = Step::read_link;  // its lock must be elsewhere
   return asked;
 }
 
@@ -98,6 +105,11 @@ Operation FileLock::step_operation() const {
       return {OpCode::put, bytes_->link_key, bytes_->lock_key};
     case Step::remove_link:
       return {OpCode::remove, bytes_->link_key, {}};
+    case Step::expire_link: {
+      Operation touch{OpCode::touch, bytes_->link_key, {}};
+      touch.ttl = kEndedLinkTtl;
+      return touch;
+    }
     case Step::write:
       break;
   }
@@ -108,8 +120,8 @@ Operation FileLock::step_operation() const {
 }
 
 bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
-  // A link without its lock allows nothing, so a failure to remove it is not reported.
-  if (step_ == Step::remove_link) reply.body = std::vector<OperationResult>(1);
+  // A link without its lock allows nothing, so a failure to end it is not reported.
+  if (step_ == Step::remove_link || has_unlocked_) reply.body = std::vector<OperationResult>(1);
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results == nullptr || results->empty()) return false;
   OperationResult& first = results->front();
@@ -123,6 +135,10 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   } else if (step_ == Step::write_link && first.code == Errc::ok) {
     has_written_link_ = true;
     next = Step::write;
+  } else if (step_ == Step::expire_link && first.code == Errc::not_found) {
+    // Terraform may mean a lock by this request, and would take a success for that.
+    first = OperationResult::failed(Errc::condition_failed,
+                                    "no lock has had this ID; lock_method must not be UNLOCK or DELETE");
   }
   if (!next) return false;
   step_ = *next;
@@ -135,10 +151,6 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
 std::optional<FileLock::Step> FileLock::after_read(OperationResult& record) {
   const bool is_locked = record.code == Errc::ok;
   if (!is_locked && record.code != Errc::not_found) return std::nullopt;
-  if (is_locked && action_ == Action::force_unlock) {
-    id_ = id_of_lock(record.value);
-    set_keys(bytes_->lock_key);
-  }
   if (is_locked && (action_ == Action::force_unlock || (!id_.empty() && id_of_lock(record.value) == id_))) {
     unchanged_ = {Condition::Kind::version, record.version};
     if (action_ != Action::lock) return Step::write;
@@ -154,26 +166,27 @@ std::optional<FileLock::Step> FileLock::after_read(OperationResult& record) {
     unchanged_ = {Condition::Kind::missing};
     return uses_link ? Step::write_link : Step::write;
   }
-  if (uses_link) return action_ == Action::write ? Step::read_link : Step::remove_link;
+  if (uses_link && action_ == Action::write) return Step::read_link;
+  if (uses_link && is_holder_) return Step::expire_link;
   record = action_ == Action::write ? not_locked() : OperationResult{};
   return std::nullopt;
 }
 
 std::optional<FileLock::Step> FileLock::after_link_read(OperationResult& link) {
-  if (link.code == Errc::not_found) link = not_locked();
-  if (link.code != Errc::ok) return std::nullopt;
+  if (link.code != Errc::ok && link.code != Errc::not_found) return std::nullopt;
   is_lock_elsewhere_ = true;
+  if (link.code == Errc::not_found) return Step::write;  // another server has the lock
   set_keys(std::move(link.value));
   return Step::read_lock;
 }
 
-std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>& results) const {
+std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>& results) {
   if (results.front().code == Errc::condition_failed) return Step::read_lock;
   // Keeps the file's result, unless the touch has failed.
   if (results.size() == 2) results.erase(results.begin() + (results.back().code == Errc::aborted ? 1 : 0));
-  const bool is_unlock = action_ == Action::unlock || action_ == Action::force_unlock;
-  if (is_unlock && results.front().code == Errc::ok && !bytes_->link_key.empty()) return Step::remove_link;
-  return std::nullopt;
+  if (!is_holder_ || results.front().code != Errc::ok || bytes_->link_key.empty()) return std::nullopt;
+  has_unlocked_ = true;
+  return Step::expire_link;
 }
 
 Answer FileLock::finish(KeyApi& keys, rpc::Reply&& reply) const {

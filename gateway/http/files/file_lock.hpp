@@ -4,7 +4,8 @@
 // under the grant of KEY, and its hash tag into the slot of KEY.
 //
 // Terraform can lock at any address, and a save names only the lock's ID. So its lock also has a link: a
-// record that is named after the ID, and whose value is the lock's key.
+// record that is named after the ID, and whose value is the lock's key. The link outlives its lock, and so
+// tells a lock that has ended from one that was never taken here. It expires only after its holder's unlock.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +37,7 @@ class FileLock final : public KeyRequest {
 
  private:
   enum class Action : std::uint8_t { lock, unlock, force_unlock, write };
-  enum class Step : std::uint8_t { read_lock, read_link, write_link, write, remove_link };
+  enum class Step : std::uint8_t { read_lock, read_link, write_link, write, remove_link, expire_link };
   /// What the operations point into.
   struct Bytes {
     std::shared_ptr<const Owned> file;
@@ -49,16 +50,18 @@ class FileLock final : public KeyRequest {
   /// These return the next step. If there is none, they leave the final result in their argument.
   std::optional<Step> after_read(OperationResult& record);
   std::optional<Step> after_link_read(OperationResult& link);
-  std::optional<Step> after_write(std::vector<OperationResult>& results) const;
+  std::optional<Step> after_write(std::vector<OperationResult>& results);
 
   Action action_ = Action::write;
   Step step_ = Step::read_lock;
   std::string id_;
   std::string link_prefix_;
   bool is_terraform_ = false;  // its lock writes a link, and its save follows one
+  bool is_holder_ = false;     // Terraform unlocks, and not by force
   bool has_written_link_ = false;
-  /// A link has led to the lock. That is in another slot, and perhaps outside the caller's grant, so the
-  /// write only compares the ID first.
+  bool has_unlocked_ = false;
+  /// The lock is in another slot, and perhaps outside the caller's grant, so the write only compares the ID
+  /// first. Or it is on another server, and is not checked.
   bool is_lock_elsewhere_ = false;
   std::shared_ptr<const Bytes> bytes_;
   Condition unchanged_;                // holds while the lock is as it was read

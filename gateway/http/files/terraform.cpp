@@ -1,7 +1,6 @@
 #include "gateway/http/files/terraform.hpp"
 
 #include <algorithm>
-#include <initializer_list>
 
 namespace dkv::http {
 
@@ -9,6 +8,8 @@ namespace {
 
 /// The fields that identify a lock or a state, also an encrypted one, come first.
 constexpr std::size_t kTerraformHeadBytes = 1024;
+
+}  // namespace
 
 bool has_json_fields(std::string_view json, std::initializer_list<std::string_view> fields) {
   const std::string_view head = json.substr(0, kTerraformHeadBytes);
@@ -27,37 +28,8 @@ bool has_terraform_agent(const Request& request) {
          agent.starts_with("Terraform/");
 }
 
-}  // namespace
-
 bool has_terraform_headers(const Request& request) {
   return request.fields.has_content_md5 && request.content_type == "application/json";
-}
-
-std::optional<std::string_view> terraform_lock_method(const Request& request) {
-  if (request.is_read() && request.body.empty()) return std::nullopt;
-  const std::string_view method = request.method;
-  const std::string_view body = request.body;
-  if (body.empty()) {
-    const bool is_forced =
-        has_terraform_headers(request) || (method == "UNLOCK" && has_terraform_agent(request));
-    if (is_forced && method != "LOCK") return "UNLOCK";
-    return std::nullopt;
-  }
-  if (request.content_type != "application/json" || !body.starts_with(R"({"ID":")") ||
-      !has_json_fields(body, {R"("Operation":)", R"("Info":)", R"("Who":)", R"("Created":)"}))
-    return std::nullopt;
-  // OpenTofu's force-unlock fills in only the ID.
-  const bool is_forced = method != "LOCK" && has_json_fields(body, {R"("Who":"")"});
-  return is_forced || method == "UNLOCK" || method == "DELETE" ? "UNLOCK" : "LOCK";
-}
-
-bool saves_terraform_state(const Request& request) {
-  return has_terraform_headers(request) && is_terraform_state(request.body);
-}
-
-bool is_misplaced_terraform_state(const Request& request) {
-  return saves_terraform_state(request) && request.target.starts_with(kKeyPrefix) &&
-         (request.method != "PUT" || request.target.find("?ID=") != std::string_view::npos);
 }
 
 std::string_view without_lock_suffix(std::string_view address) {

@@ -1,8 +1,8 @@
-// Recognizes the requests of Terraform's and OpenTofu's HTTP backend. Their users choose the methods and
-// addresses for locking, so a lock request can look like a write of the state.
+// The marks of Terraform's and OpenTofu's requests and states, and the guard that keeps a state from being
+// erased.
 #pragma once
 
-#include <optional>
+#include <initializer_list>
 #include <string_view>
 
 #include "gateway/http/kv/key_api.hpp"
@@ -12,14 +12,13 @@ namespace dkv::http {
 /// Terraform sends these with every body.
 bool has_terraform_headers(const Request& request);
 
-/// "LOCK" or "UNLOCK" if Terraform means that by `request`, whichever method it has.
-std::optional<std::string_view> terraform_lock_method(const Request& request);
+/// Also true for other Go programs.
+bool has_terraform_agent(const Request& request);
 
-bool saves_terraform_state(const Request& request);
+/// Whether the start of a JSON object contains all these texts. It parses nothing.
+bool has_json_fields(std::string_view json, std::initializer_list<std::string_view> fields);
 
-/// Whether Terraform saves a state under /v1/kv in a way that only /v1/files knows. A refusal would come
-/// after the resources were created.
-bool is_misplaced_terraform_state(const Request& request);
+bool is_terraform_state(std::string_view value);
 
 /// Removes a final "/lock", ".lock", "/unlock" or ".unlock".
 std::string_view without_lock_suffix(std::string_view address);

@@ -195,8 +195,10 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   }
 }
 
-Request Connection::request_of(const Head& head, std::string_view body) const {
-  return {head.method, head.target, head.content_type, body, head.fields, transport_.is_tls(), address_};
+Request Connection::request_of(const Head& head, std::string_view body) {
+  Request request{head.method, head.target, head.content_type, body, head.fields, transport_.is_tls(), address_};
+  request.terraform = terraform_.classify(request);
+  return request;
 }
 
 /// False: the request has been refused.

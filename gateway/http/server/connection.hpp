@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "gateway/http/access/authenticator.hpp"
+#include "gateway/http/files/terraform_classifier.hpp"
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/routes.hpp"
 #include "gateway/http/server/byte_budget.hpp"
@@ -151,7 +152,7 @@ class Connection {
   bool takes_requests() const { return phase_ == Phase::head || phase_ == Phase::body; }
   bool has_large_body() const;
   std::optional<Wait> detect_tls(bool timed_out);
-  Request request_of(const Head& head, std::string_view body) const;
+  Request request_of(const Head& head, std::string_view body);
   bool admit(Responder& responder, Request& request, bool awaits_body);
   bool take_request(Responder& responder);
   bool take_head(Responder& responder);
@@ -178,6 +179,7 @@ class Connection {
   Shared& shared_;
   std::string address_;
   Login login_;
+  TerraformClassifier terraform_;
   bool is_stranger_ = false;
   InputBuffer input_;
   std::string output_;

@@ -186,6 +186,8 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.fields.claims_same_origin = true;
   } else if (same_name(name, "Via")) {
     head_.fields.is_proxied = true;
+  } else if (same_name(name, "X-Forwarded-For")) {
+    head_.fields.has_forwarded_for = true;
   } else if (same_name(name, "Content-MD5")) {
     head_.fields.has_content_md5 = true;
   } else if (same_name(name, "Range")) {

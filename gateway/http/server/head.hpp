@@ -42,6 +42,7 @@ struct Fields {
   std::optional<std::string_view> if_range;
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
   bool has_content_md5 = false;
+  bool has_forwarded_for = false;
   // What browsers say of a page's request:
   std::optional<std::string_view> origin;
   std::optional<std::string_view> host;
@@ -76,6 +77,9 @@ struct Head {
   std::shared_ptr<const std::string> joined_if_none_match{};
 };
 
+/// What Terraform means by a request, whichever method it has. See files/terraform_classifier.hpp.
+enum class TerraformAction : std::uint8_t { none, lock, unlock, force_unlock, read_for_apply, save };
+
 /// A request as the API sees it: views into the bytes that were read.
 struct Request {
   std::string_view method;
@@ -86,6 +90,7 @@ struct Request {
   bool is_tls = false;
   std::string_view address{};  // the client's
   Caller caller{};             // set by Api::admit()
+  TerraformAction terraform = TerraformAction::none;
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
 };
