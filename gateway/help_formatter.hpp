@@ -10,6 +10,8 @@ namespace dkv {
 class HelpFormatter final : public CLI::Formatter {
  public:
   static constexpr std::size_t kColumns = 100;
+  /// The type name of a positional argument that stands for the words after `--`.
+  static constexpr const char* kAfterDashes = "--";
 
   /// Breaks lines at spaces. A word that is longer than `columns` stays whole.
   static std::string wrap(std::string text, std::size_t columns = kColumns) {
@@ -27,6 +29,11 @@ class HelpFormatter final : public CLI::Formatter {
 
   std::string make_option_opts(const CLI::Option* option) const override {
     return option->get_option_text().empty() ? "" : ' ' + option->get_option_text();
+  }
+
+  std::string make_option_usage(const CLI::Option* option) const override {
+    if (option->get_type_name() != kAfterDashes) return CLI::Formatter::make_option_usage(option);
+    return "-- " + make_option_name(option, true) + "...";
   }
 
   std::string make_option_desc(const CLI::Option* option) const override {

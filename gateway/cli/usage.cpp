@@ -3,6 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
+#include "gateway/help_formatter.hpp"
+
 namespace dkv::cli {
 
 namespace {
@@ -55,6 +57,10 @@ template Option Usage::option(const char*, const char*, std::int64_t&, const cha
 template Option Usage::option(const char*, const char*, std::uint16_t&, const char*);
 template Option Usage::option(const char*, const char*, std::uint32_t&, const char*);
 template Option Usage::option(const char*, const char*, std::uint64_t&, const char*);
+
+void Usage::trailing(const char* name, std::vector<std::string>& misplaced, const char* help) {
+  command_.add_option(name, misplaced, help)->type_name(HelpFormatter::kAfterDashes);
+}
 
 Option Usage::flag(const char* name, bool& target, const char* help) {
   return Option(command_.add_flag(name, target, help));

@@ -57,6 +57,9 @@ class Usage {
     return option(name, "", target, help).required();
   }
 
+  /// Shows a command's trailing_words() in its help. `misplaced` receives further words before `--`.
+  void trailing(const char* name, std::vector<std::string>& misplaced, const char* help);
+
   Option flag(const char* name, bool& target, const char* help);
   Option flag(const char* name, std::function<void()> on_set, const char* help);
 

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "gateway/client/client.hpp"
+#include "gateway/coordinator/errors.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -15,11 +16,16 @@ namespace {
 // Longer than a failover. It counts from the first failure.
 constexpr std::chrono::seconds kLeaseRetryTime{4};
 constexpr std::chrono::milliseconds kLeaseRetryPause{100};
+constexpr int kLeaseQueriesPerDeadline = 4;
+constexpr std::chrono::milliseconds kLeastLeaseQuery{500};
 constexpr std::size_t kKeysPerListedLease = 5;
 constexpr std::size_t kKeysOfOneLease = 1'000;
 
-bool is_passing(Errc code) {
-  return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::overloaded;
+/// Otherwise one dead primary would use up the time that a failover needs.
+ClientOptions for_one_lease_query(ClientOptions options) {
+  options.deadline =
+      std::max(options.deadline / kLeaseQueriesPerDeadline, std::min(options.deadline, kLeastLeaseQuery));
+  return options;
 }
 
 std::uint64_t full_coverage(const Topology& topology) {
@@ -43,6 +49,15 @@ void add_shard_part(const lease_admin::Entry& part, const std::string& shard, Li
 }
 
 }  // namespace
+
+LeaseOperator::LeaseOperator(Client& client) : client_(client) {}
+
+LeaseOperator::LeaseOperator(const ClientOptions& options)
+    : own_client_(std::make_unique<Client>(for_one_lease_query(options))),
+      client_(*own_client_),
+      limit_(options.deadline) {}
+
+LeaseOperator::~LeaseOperator() = default;
 
 Result<LeasePage> LeaseOperator::list(const LeaseListing& listing) {
   if (const auto begun = begin(); !begun) return begun.error();
@@ -117,7 +132,7 @@ Result<std::vector<lease_admin::Entry>> LeaseOperator::revoke(std::span<const Le
       query.leases.push_back(id);
     }
     for (const auto& [shard, answer] : ask(queries)) {
-      if (!answer && !is_passing(answer.error().code)) return answer.error();
+      if (!answer && !is_transient(answer.error())) return answer.error();
       if (!answer) {
         failure = answer.error();
         continue;
@@ -204,7 +219,7 @@ Result<LeaseOperator::Answers> LeaseOperator::ask_all(const lease_admin::Query& 
     silent.clear();
     std::uint64_t coverage = 0;
     for (const auto& [shard, answer] : answers) {
-      if (!answer && !is_passing(answer.error().code) && answer.error().code != Errc::corrupt)
+      if (!answer && !is_transient(answer.error()) && answer.error().code != Errc::corrupt)
         return answer.error();
       if (!answer) silent.push_back(topology_->find_shard(shard)->name);
       if (answer) coverage += answer->coverage;

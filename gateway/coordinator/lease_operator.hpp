@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -15,6 +16,7 @@
 namespace dkv {
 
 class Client;
+struct ClientOptions;
 
 inline constexpr std::size_t kDefaultLeasePage = 100;
 
@@ -39,9 +41,11 @@ struct LeasePage {
 
 class LeaseOperator {
  public:
-  /// A call starts no retry after `limit`. Without one, it retries for as long as a failover takes.
-  explicit LeaseOperator(Client& client, std::optional<std::chrono::milliseconds> limit = {})
-      : client_(client), limit_(limit) {}
+  /// A call retries for as long as a failover takes.
+  explicit LeaseOperator(Client& client);
+  /// Creates its own client. A call starts no retry after the deadline of `options`.
+  explicit LeaseOperator(const ClientOptions& options);
+  ~LeaseOperator();
 
   /// Errors: forbidden; unavailable; bad_request from an older release; lease_ended for `only`.
   Result<LeasePage> list(const LeaseListing& listing);
@@ -60,6 +64,7 @@ class LeaseOperator {
   Result<void> describe(const LeaseListing& listing, LeasePage& page);
   Result<void> name_owners(LeasePage& page);
 
+  std::unique_ptr<Client> own_client_;
   Client& client_;
   std::optional<std::chrono::milliseconds> limit_;
   TopologyPtr topology_;

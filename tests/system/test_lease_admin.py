@@ -58,7 +58,7 @@ class LeaseAdmin(SystemTest):
             self.assertEqual([leases[waiting][name] for name in ("owner", "key_count", "waits_for")], ["admin", 0, "own/7"])
             self.assertEqual(len(leases[held]["keys"]), 5)
             self.assertEqual(self.listed("show", held)[held]["keys"], [{"key": key} for key in keys])
-            self.assertRegex(self.succeeds(self.nodes.cli("lease", "list", "--owner=ada")), rf"\n{held} +ada +60m +60m +live +1 +8 +own/0\n$")
+            self.assertRegex(self.succeeds(self.nodes.cli("lease", "list", "--owner=ada")), rf"\n{held} +ada +1h 00m +\d+[hm] \d\d[ms] +live +1 +8 +own/0\n$")
             for user in ada, monitor:
                 self.expect(403, "GET", "/v1/leases", credentials=user)
                 self.expect(403, "POST", f"/v1/revoke-lease/{held}", credentials=user)

@@ -133,6 +133,9 @@ class LockCommand(unittest.TestCase):
         words = ["--ttl", "", "--", "[a,b]", "++", "get", "--help", "--x="]
         self.assertEqual(self.nodes.cli("lock", self.key, "--", "printf", "%s|", *words).stdout, "|".join(words) + "|")
 
+    def test_the_help_shows_the_command_as_required(self):
+        self.assertIn(" NAME -- COMMAND...\n", self.nodes.cli("lock", "--help").stdout)
+
     def test_signals_reach_the_command(self):
         holder = self.start(self.words("trap 'echo hup' HUP; trap 'exit 9' TERM; echo; while :; do sleep 0.02; done"))
         holder.stdout.readline()

@@ -7,6 +7,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/coordinator/errors.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/user_plan.hpp"
@@ -24,11 +25,6 @@ constexpr std::chrono::milliseconds kObserverDeadline = 2s;
 constexpr std::chrono::milliseconds kCommandDeadline = 6s;
 constexpr std::chrono::milliseconds kSpreadsWithin = 3s;
 constexpr std::chrono::milliseconds kRetryPause = 50ms;
-
-bool is_transient(const Error& error) {
-  return error.code == Errc::unavailable || error.code == Errc::unknown_outcome ||
-         error.code == Errc::overloaded;
-}
 
 }  // namespace
 

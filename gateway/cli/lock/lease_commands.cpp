@@ -15,8 +15,6 @@ namespace dkv::cli {
 namespace {
 
 constexpr CommandGroup kLeaseGroup{"lease", "Create, list or revoke leases, which keep keys alive"};
-constexpr int kLeaseQueriesPerTimeout = 4;
-constexpr std::chrono::milliseconds kLeastLeaseQuery{500};
 
 class LeaseCommand : public Command {
  public:
@@ -25,14 +23,9 @@ class LeaseCommand : public Command {
   }
 
   Result<int> run(const GlobalOptions& options) final {
-    auto settings = client_options(options);
+    const auto settings = client_options(options);
     if (!settings) return settings.error();
-    timeout_ = settings->deadline;
-    // Otherwise one dead primary would use up the time that a failover needs.
-    if (is_for_admins())
-      settings->deadline = std::max(timeout_ / kLeaseQueriesPerTimeout, std::min(timeout_, kLeastLeaseQuery));
-    Client client(std::move(*settings));
-    return send(client, options.json);
+    return send(*settings, options.json);
   }
 
  protected:
@@ -52,15 +45,10 @@ class LeaseCommand : public Command {
     return kOk;
   }
 
-  LeaseOperator operator_of(Client& client) const { return LeaseOperator(client, timeout_); }
-
   LeaseId lease_;
 
  private:
-  virtual bool is_for_admins() const { return false; }
-  virtual Result<int> send(Client& client, bool json) = 0;
-
-  std::chrono::milliseconds timeout_{};
+  virtual Result<int> send(const ClientOptions& settings, bool json) = 0;
 };
 
 class CreateLeaseCommand final : public LeaseCommand {
@@ -74,8 +62,8 @@ class CreateLeaseCommand final : public LeaseCommand {
     usage.duration("TTL", ttl_, kLeaseTtlRange, "How long it lasts without a renewal: 2s to 24h").required();
   }
 
-  Result<int> send(Client& client, bool json) override {
-    const auto lease = client.grant_lease(ttl_);
+  Result<int> send(const ClientOptions& settings, bool json) override {
+    const auto lease = Client(settings).grant_lease(ttl_);
     if (!lease) return lease.error();
     lease_ = *lease;
     if (!json) print_escaped(to_string(lease_));
@@ -91,7 +79,9 @@ class RenewLeaseCommand final : public LeaseCommand {
                    "while distrikv lease renew \"$lease\"; do sleep 3; done\n");
   }
 
-  Result<int> send(Client& client, bool json) override { return finish(client.renew_lease(lease_), json); }
+  Result<int> send(const ClientOptions& settings, bool json) override {
+    return finish(Client(settings).renew_lease(lease_), json);
+  }
 };
 
 class RevokeLeaseCommand final : public LeaseCommand {
@@ -109,22 +99,23 @@ class RevokeLeaseCommand final : public LeaseCommand {
                "With --admin: delete the keys at once. A holder that still runs may not notice in time");
   }
 
-  Result<int> send(Client& client, bool json) override {
+  Result<int> send(const ClientOptions& settings, bool json) override {
     std::vector<LeaseId> leases;
     for (const std::string& id : ids_) {
       const auto lease = read_lease_id(id);
       if (!lease) return lease.error();
       leases.push_back(*lease);
     }
-    if (as_admin_) return revoke_as_admin(client, leases, json);
+    if (as_admin_) return revoke_as_admin(settings, leases, json);
     if (ends_now_ || leases.size() != 1)
       return Error{Errc::bad_request, "--now, or more than one lease, needs --admin"};
     lease_ = leases.front();
-    return finish(client.revoke_lease(lease_), json);
+    return finish(Client(settings).revoke_lease(lease_), json);
   }
 
-  Result<int> revoke_as_admin(Client& client, std::span<const LeaseId> leases, bool json) const {
-    LeaseOperator admin = operator_of(client);
+  Result<int> revoke_as_admin(const ClientOptions& settings, std::span<const LeaseId> leases,
+                              bool json) const {
+    LeaseOperator admin(settings);
     Json revoked = Json::array();
     int exit_code = kOk;
     while (!leases.empty()) {
@@ -145,8 +136,6 @@ class RevokeLeaseCommand final : public LeaseCommand {
     if (json) print({{"revoked", revoked}});
     return exit_code;
   }
-
-  bool is_for_admins() const override { return as_admin_; }
 
   std::vector<std::string> ids_;
   bool as_admin_ = false;
@@ -177,8 +166,8 @@ class ListLeasesCommand final : public LeaseCommand {
     usage.flag("--ids", prints_ids_, "Print only the ids");
   }
 
-  Result<int> send(Client& client, bool json) override {
-    LeaseOperator admin = operator_of(client);
+  Result<int> send(const ClientOptions& settings, bool json) override {
+    LeaseOperator admin(settings);
     LeasePage all;
     all.next = lease_;
     do {
@@ -196,8 +185,6 @@ class ListLeasesCommand final : public LeaseCommand {
     if (all.next && !json) print_escaped("To continue, add: --after " + to_string(all.next), stderr);
     return exit_code_of_leases(all);
   }
-
-  bool is_for_admins() const override { return true; }
 
   void add_matches(LeasePage page, LeasePage& all) const {
     all.next = page.next;
@@ -225,14 +212,12 @@ class ShowLeaseCommand final : public LeaseCommand {
     return help_of("show", "Show one lease and up to 1,000 of its keys", "distrikv lease show \"$lease\"\n");
   }
 
-  Result<int> send(Client& client, bool json) override {
-    const auto page = operator_of(client).list({.only = lease_});
+  Result<int> send(const ClientOptions& settings, bool json) override {
+    const auto page = LeaseOperator(settings).list({.only = lease_});
     if (!page) return page.error();
     json ? print(http::lease_page_json(*page)) : print_lease(page->leases.front());
     return exit_code_of_leases(*page);
   }
-
-  bool is_for_admins() const override { return true; }
 };
 
 }  // namespace

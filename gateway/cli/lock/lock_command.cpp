@@ -125,7 +125,7 @@ class LockCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.argument("NAME", key_, "The lock's key");
-    usage.argument("COMMAND", misplaced_, "After --: the command and its arguments").optional();
+    usage.trailing("COMMAND", misplaced_, "The command and its arguments");
     usage.duration(
         "--ttl", ttl_, kLeaseTtlRange,
         "How long the lock outlives a crash: 2s to 24h (default: 15s, or five times a longer --grace)");
