@@ -79,21 +79,24 @@ required_value() { (($2 >= 2)) || usage_error "$1 needs a value."; }
 
 # seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of gateway/duration_text.hpp.
 seconds_of() {
-  awk 'BEGIN {
+  LC_ALL=C awk 'BEGIN {
     split("second 1 minute 60 hour 3600 hr 3600 day 86400 week 604800", units)
-    text = ARGV[1] ~ /^[ 0-9.]*$/ ? ARGV[1] "s" : ARGV[1]
-    for (; match(text, /^ *([0-9]+\.?[0-9]*|\.[0-9]+) *[a-z]+ */); text = substr(text, RLENGTH + 1)) {
-      unit = count = substr(text, 1, RLENGTH)
-      gsub(/[^a-z]/, "", unit)
-      gsub(/[^0-9.]/, "", count)
+    number = "^[ \t]*[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]+)?[ \t]*"
+    text = ARGV[1] ~ (number "$") ? ARGV[1] "s" : ARGV[1]
+    while (match(text, number)) {
+      count = substr(text, 1, RLENGTH)
+      text = substr(text, RLENGTH + 1)
+      if (!match(text, /^[a-z]+/)) exit 1
+      unit = substr(text, 1, RLENGTH)
+      text = substr(text, RLENGTH + 1)
       if (length(unit) > 2) sub(/s$/, "", unit)
-      seconds = unit == "ms" ? 0.001 : 0
-      for (i = 1; !seconds && i in units; i += 2) if (index(units[i], unit) == 1) seconds = units[i + 1]
-      if (!seconds) exit 1
-      total += count * seconds
+      unit_ms = unit == "ms"
+      for (i = 1; !unit_ms && i in units; i += 2) if (index(units[i], unit) == 1) unit_ms = 1000 * units[i + 1]
+      if (!unit_ms) exit 1
+      ms += count * unit_ms
     }
-    if (text != "" || total <= 0) exit 1
-    printf "%.0f\n", int(total) + (total > int(total))
+    if (text !~ /^[ \t]*$/ || !(ms >= 0.5 && ms <= 9e18)) exit 1
+    printf "%.0f\n", int((ms + 999.5) / 1000)
   }' "$2" || usage_error "$1 must be a positive number of seconds, or a duration such as 90s or 2m, not $2."
 }
 

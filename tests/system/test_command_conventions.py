@@ -11,8 +11,8 @@ from nodes import PATIENCE_S, ROOT
 from system_test import SystemTest
 
 ONE_NODE = {"s1": ["a"]}
-HALF_A_MINUTE = "30", "30.0", "3e1", "30s", "30000ms", "0.5m", "29s1000ms", "30 seconds"
-MALFORMED = "", "s", "-1", "nan", "inf", "1M", "1h30", "5 parsecs", "1e30d", "0.0001"
+HALF_A_MINUTE = "30", "30.0", "3e1", "30s", "30000ms", "0.5m", "29s1000ms", "30 seconds", "+.3E+2s", "3e4\tms"
+MALFORMED = "", "s", "-1", "nan", "inf", "1M", "1h30", "5 parsecs", "1e30d", "0.0001", "3e", "1m-1s"
 
 
 class Durations(SystemTest):
@@ -34,9 +34,12 @@ class Durations(SystemTest):
 
     def test_the_scripts_take_them_too(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        for form in {*HALF_A_MINUTE, *MALFORMED} - {"3e1", "0.0001"}:
+        for form in *HALF_A_MINUTE, *MALFORMED:
             done = subprocess.run([ROOT / "scripts/stop", "--run-dir", folder, "--timeout", form], capture_output=True, check=False)
             self.assertEqual(done.returncode, 2 if form in MALFORMED else 0, form)
+        script = 'source scripts/terminal.sh; for form; do seconds_of --timeout "$form"; done'
+        printed = subprocess.check_output(["bash", "-c", script, "", *HALF_A_MINUTE, "29.001"], cwd=ROOT, text=True)
+        self.assertEqual(printed.split(), ["30"] * (len(HALF_A_MINUTE) + 1))
 
     def test_the_node_takes_them_too(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"], start=False)
