@@ -11,7 +11,9 @@ import {
   type Conditional, type IncrementOptions, type IncrementResult, op, type Operation, type PutOptions, type PutResult, type TouchOptions,
 } from "./operations.js";
 import { checkedOptions, operationOptions } from "./options.js";
+import { reserveRequest, withReservedRequest } from "./request_limit.js";
 import { deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
+import { onAbort } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
 import type { Version } from "./versions.js";
 import { wait, type WaitOptions, waitPrefix } from "./wait.js";
@@ -106,18 +108,23 @@ export class Client {
   }
 
   /** Connects when the first event is requested, and resumes at another node without loss. Ends with `break` or the signal. */
-  watch(prefixes: Bytes | readonly Bytes[], options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
-    return watch(this.#nodes, prefixes, options);
+  async *watch(prefixes: Bytes | readonly Bytes[], options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
+    const free = reserveRequest();
+    try {
+      yield* watch(this.#nodes, prefixes, options);
+    } finally {
+      free();
+    }
   }
 
   /** Waits while the key has this version or, without one, while it is missing. Returns its state, also at the timeout. */
   async wait(key: Bytes, version?: Version, options: WaitOptions = {}): Promise<Entry | undefined> {
-    return wait(this.#nodes, key, version, checkedOptions("wait", options));
+    return withReservedRequest(() => wait(this.#nodes, key, version, checkedOptions("wait", options)));
   }
 
   /** Waits while the prefix has this ETag or, without one, while it is empty. Returns its state, also at the timeout. */
   async waitPrefix(prefix: Bytes, etag?: Version, options: WaitOptions = {}): Promise<Listing> {
-    return waitPrefix(this.#nodes, prefix, etag, checkedOptions("wait", options));
+    return withReservedRequest(() => waitPrefix(this.#nodes, prefix, etag, checkedOptions("wait", options)));
   }
 
   /** A lease of 2 s to 24 h. The signal applies only to this call. */
@@ -127,7 +134,15 @@ export class Client {
 
   /** Waits its turn, or throws LockTimeout. The signal applies only to the wait. The caller must release the lock. */
   async lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#nodes, key, checkedOptions("lock", options));
+    const free = reserveRequest();
+    try {
+      const lock = await Lock.acquire(this.#nodes, key, checkedOptions("lock", options));
+      onAbort(lock.signal, free); // a holder follows its key
+      return lock;
+    } catch (error) {
+      free();
+      throw error;
+    }
   }
 
   /** Runs `body` with the lock, and releases it. A failed release is ignored, because the lock then expires. */

@@ -15,7 +15,7 @@ export interface ClientOptions {
   timeoutMs?: number | undefined;
   /** "local" waits only for the primary's disk; a failover may lose the write. */
   ack?: "committed" | "local" | undefined;
-  /** False sends plain writes without an idempotency key. They cost less, but cannot be resent. Default: true. */
+  /** Each write's result then stays on disk for ten minutes. False saves that, but such a write cannot be resent. Default: true. */
   exactlyOnce?: boolean | undefined;
   /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
   maxConnections?: number | undefined;
@@ -34,7 +34,8 @@ export interface HttpRequest {
 }
 
 export class Reply {
-  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch) {}
+  /** `abort` ends a stream. Cancelling its body is not enough, because Bun then keeps the request open. */
+  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch, readonly abort: () => void) {}
 
   header(name: string): string | undefined {
     return this.response.headers.get(name) ?? undefined;
@@ -139,11 +140,11 @@ export class Nodes {
     if (bytes > 0 && waitMs === 0) void late.followUpload(() => this.#uploadBytes, (any) => this.#isAlive(node, any));
     const sent = new Stopwatch();
     try {
-      return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any) => {
+      return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any, abort) => {
         const response = await (this.#options.fetch ?? fetch)(url, { ...init, signal: any });
         const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
         this.#failures.delete(node);
-        return new Reply(response, body, sent);
+        return new Reply(response, body, sent, abort);
       });
     } catch (error) {
       signal?.throwIfAborted();

@@ -37,12 +37,13 @@ export function onAbort(signal: AbortSignal | undefined, react: () => void): () 
   return () => all.delete(react);
 }
 
-/** Runs `work` with a signal that any of `signals` aborts. AbortSignal.any() is missing before Node 20.3. */
-export async function withAnySignal<T>(signals: (AbortSignal | undefined)[], work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+/** Runs `work` with a signal that any of `signals` aborts, and that `abort` does later too. AbortSignal.any() is missing before Node 20.3. */
+export async function withAnySignal<T>(signals: (AbortSignal | undefined)[],
+  work: (signal: AbortSignal, abort: () => void) => Promise<T>): Promise<T> {
   const any = new AbortController();
   const cancels = signals.map((signal) => onAbort(signal, () => { any.abort(signal?.reason); }));
   try {
-    return await work(any.signal);
+    return await work(any.signal, () => { any.abort(); });
   } finally {
     for (const cancel of cancels) cancel();
   }

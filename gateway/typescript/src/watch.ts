@@ -46,10 +46,18 @@ const RECONNECT_TIMEOUT_MS = 30_000;
 /** Another node may already know a new user or grant, or be upgraded. */
 const REFUSAL_GRACE_MS = 1000;
 
+interface Stream {
+  body: ReadableStream<Uint8Array>;
+  abort: () => void;
+}
+
 /** Yields the fields of each event. Ends when the stream ends, fails or is silent, or the signal is aborted. */
-async function* fieldsOf(stream: ReadableStream<Uint8Array>, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
-  const reader = stream.getReader();
-  const close = (): void => { reader.cancel().catch(() => undefined); };
+async function* fieldsOf({ body, abort }: Stream, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
+  const reader = body.getReader();
+  const close = (): void => {
+    reader.cancel().catch(() => undefined);
+    abort();
+  };
   const cancel = onAbort(signal, close);
   const decoder = new TextDecoder();
   let fields = new Map<string, string>();
@@ -88,11 +96,11 @@ function changeOf(kind: string | undefined, data = "{}"): Change | undefined {
   }
 }
 
-function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<ReadableStream<Uint8Array>> {
+function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<Stream> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
     const { body } = reply.expect(200).response;
-    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return body;
-    body?.cancel().catch(() => undefined);
+    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return { body, abort: reply.abort };
+    reply.abort();
     throw reply.error();
   }, retryMs);
 }

@@ -22,6 +22,7 @@ from nodes import PATIENCE_S, ROOT, Cluster  # noqa: E402
 from system_test import RING, SystemTest  # noqa: E402
 
 MANUAL = Page(ROOT / "gateway/docs/typescript.md")
+PATH = f"{os.environ['PATH']}:{ROOT}/build/tools/bin"  # see scripts/install-dependencies
 COMMONJS = """
 import { Client } from "distrikv";
 declare const process: { argv: string[] };
@@ -50,7 +51,8 @@ class Package(SystemTest):
     @classmethod
     def output(cls, *command: str | pathlib.Path, cluster: Cluster | None = None) -> str:
         nodes = [{"url": f"http://{cluster.hosts[name]}:8080", "pid": process.pid} for name, process in cluster.processes.items()] if cluster else []
-        environment = {**os.environ, "NODES": json.dumps(nodes), "NO_COLOR": "1", "PATH": f"{cls.folder}/node_modules/.bin:{os.environ['PATH']}"}
+        environment = {**os.environ, "NODES": json.dumps(nodes), "NO_COLOR": "1", "PATH": f"{cls.folder}/node_modules/.bin:{PATH}",
+                       "DENO_DIR": f"{cls.folder}/deno", "DENO_NO_UPDATE_CHECK": "1", "DO_NOT_TRACK": "1"}
         done = subprocess.run(command, cwd=cls.folder, env=environment, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False)
         assert done.returncode == 0, f"{command} failed:\n{done.stdout}{done.stderr}"
         return done.stdout
@@ -86,6 +88,24 @@ class Package(SystemTest):
     def test_the_client(self) -> None:
         self.addCleanup(self.print_logs, self.shared)
         self.output("node", "client.test.js", cluster=self.shared)
+
+    def require(self, program: str) -> None:
+        if not shutil.which(program, path=PATH):
+            self.skipTest(f"{program} is neither in PATH nor in build/tools")
+
+    def test_deno(self) -> None:
+        self.require("deno")
+        self.output("deno", "run", "--allow-net", "--allow-env", "--no-lock", "runtime.js", cluster=self.shared)
+
+    def test_bun(self) -> None:
+        self.require("bun")
+        self.output("bun", "runtime.js", cluster=self.shared)
+        self.output("env", "BUN_CONFIG_MAX_HTTP_REQUESTS=1000", "bun", "runtime.js", cluster=self.shared)
+
+    def test_jest(self) -> None:
+        settings = {"testMatch": ["<rootDir>/jest.test.cjs"], "transform": {}, "modulePathIgnorePatterns": ["<rootDir>/sources"],
+                    "cacheDirectory": "<rootDir>/cache", "testTimeout": 120_000, "watchman": False}
+        self.output("jest", "--runInBand", f"--config={json.dumps(settings)}", cluster=self.shared)
 
     def test_a_failover(self) -> None:
         cluster = self.cluster()

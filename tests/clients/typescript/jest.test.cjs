@@ -1,0 +1,16 @@
+// Jest loads only CommonJS, and runs it in a context whose Uint8Array, Object and Error differ from those of fetch.
+const { Client, ConditionFailed, ifMissing } = require("distrikv");
+
+const [{ url }] = JSON.parse(process.env.NODES);
+
+test("the client works in Jest", async () => {
+  let attempts = 0;
+  const nodes = () => [attempts++ === 0 ? url.replace(/\d+:8080/, "99:8080") : url];
+  const client = new Client({ nodes, timeoutMs: 60_000, exactlyOnce: false });
+  await client.put("jest/bytes", Buffer.from([255, 0]));
+  expect((await client.getEntry("jest/bytes")).valueBytes).toEqual(Uint8Array.of(255, 0));
+  await expect(client.put("jest/bytes", "again", { condition: ifMissing() })).rejects.toThrow(ConditionFailed);
+  const entry = await client.withLock("jest/lock", () => client.wait("jest/lock"), { value: "me", ttlMs: 60_000 });
+  expect([entry.value, entry.valueBytes]).toEqual(["me", Uint8Array.of(109, 101)]);
+  expect((await client.getEntry("jest/bytes")).keyBytes).toEqual(Uint8Array.from(Buffer.from("jest/bytes")));
+});
