@@ -7,4 +7,4 @@ dkv_library(dkv_runtime
           zmq/range_deletes.cpp zmq/paused_input.cpp disk_faults.cpp failed_reads.cpp
           copy_latency.cpp request_trace.cpp slow_log.cpp timed_disk.cpp traffic_sampler.cpp
   LINKS dkv_messages dkv_topology
-  USES PkgConfig::zmq)
+  USES PkgConfig::zmq ${CMAKE_DL_LIBS})

@@ -94,7 +94,8 @@ Result<std::string> prepare_next_ca(const CredentialsFolder& folder, const std::
   const Result<Identity> next = own->empty() ? new_authority() : Identity{*own, ""};
   if (!next) return next.error();
   const Path key_path = folder.path() / kNextCaKeyFile;
-  Result<void> stored = next->key.empty() ? remove_file(key_path) : replace_files({{key_path, next->key}});
+  const std::vector<FileContents> key_file{{key_path, next->key}};
+  Result<void> stored = next->key.empty() ? remove_file(key_path) : replace_files(key_file);
   if (stored)
     stored = replace_files(
         {{folder.path() / kPreviousCaFile, folder.ca(), false}, {path, next->certificates, false}});
