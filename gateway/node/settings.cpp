@@ -139,6 +139,13 @@ void apply_config_file(CLI::App& app, const std::string& path) {
   }
 }
 
+/// Older versions of CLI11 do this for every option. A template, because they lack the call.
+template <class Option>
+void call_before_requirements(Option& option) {
+  if constexpr (requires { option.get_callback_priority(); })
+    option.callback_priority(decltype(option.get_callback_priority())::PreRequirementsCheck);
+}
+
 }  // namespace
 
 void add_settings(CLI::App& app, std::vector<std::string>& warnings) {
@@ -149,11 +156,13 @@ void add_settings(CLI::App& app, std::vector<std::string>& warnings) {
     if (path != kNoConfigFile) apply_config_file(app, path);
   };
   const char* variable = std::getenv(kConfigVariable);
-  app.add_option_function<std::string>("--config", apply, "Read options from this TOML file")
-      ->option_text("FILE")
+  CLI::Option* const config =
+      app.add_option_function<std::string>("--config", apply, "Read options from this TOML file");
+  config->option_text("FILE")
       ->check([](const std::string& path) { return path.empty() ? "must name a file" : ""; })
       ->default_str(variable != nullptr && *variable != '\0' ? variable : kNoConfigFile)
       ->force_callback();
+  call_before_requirements(*config);
 }
 
 }  // namespace dkv
