@@ -46,11 +46,20 @@ bool has_too_much_structure(std::string_view text) {
   return false;
 }
 
+/// Newer versions of simdjson have a code for integers over 64 bits. A template, because the others lack it.
+template <class Code>
+Code with_one_number_error(Code code) {
+  if constexpr (requires { Code::BIGINT_ERROR; }) {
+    if (code == Code::BIGINT_ERROR) return Code::NUMBER_ERROR;
+  }
+  return code;
+}
+
 Error batch_syntax_error(simdjson::error_code code) {
   const auto with_cause = [](const std::string& cause) {
     return Error{Errc::bad_request, R"(the body must be a JSON object: {"operations": [...]})" + cause};
   };
-  switch (code) {
+  switch (with_one_number_error(code)) {
     case simdjson::MEMALLOC:
       throw std::bad_alloc();
     case simdjson::DEPTH_ERROR:
