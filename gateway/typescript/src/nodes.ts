@@ -143,6 +143,7 @@ export class Nodes {
       return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any, abort) => {
         const response = await (this.#options.fetch ?? fetch)(url, { ...init, signal: any });
         const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
+        any.throwIfAborted(); // Bun ends the body of an aborted request without an error
         this.#failures.delete(node);
         return new Reply(response, body, sent, abort);
       });

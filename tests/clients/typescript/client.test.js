@@ -174,6 +174,11 @@ test("a node that Deno or Bun cannot connect to has not received the write", asy
   assert.equal((await connect({ fetch, exactlyOnce: false }).increment("other-runtimes")).value, 1n);
 });
 
+test("the empty body that Bun gives an aborted request is no value", async () => {
+  const cutShort = (_, { signal }) => once(signal, "abort").then(() => new Response("", { headers: { ETag: '"1-1"' } }));
+  await assert.rejects(connect({ fetch: cutShort, timeoutMs: 50 }).wait("k", undefined, { timeoutMs: 0 }), kv.Unavailable);
+});
+
 test("calls share a limited number of connections", async () => {
   let [open, most] = [0, 0];
   const counted = (url, init) => ((most = Math.max(most, ++open)), fetch(url, init).finally(() => open--));
@@ -385,8 +390,7 @@ test("L3: a holder counts from sending a confirmed renewal, and trusts 60% of th
   renewals[0](await revoked());
   await eventually(() => renewals.length === 2);
   assert.equal(short.alive(), false, "the renewal was confirmed, but sent too long ago");
-  renewals[1](await refusal(410, "lease_ended")());
-  await once(short.signal, "abort");
+  await eventually(async () => (renewals.at(-1)(await refusal(410, "lease_ended")()), short.signal.aborted));
 });
 
 test("a lease renews itself", async () => {
