@@ -26,6 +26,8 @@ struct MemberRules {
   SafetyRule drop_early{};        // G3: a sick replica is dropped before its lease ends
   SafetyRule keep_two{};          // G3: only while two sound copies remain
   SafetyRule probation{};         // G3: it returns after it has kept pace
+  SafetyRule excuse_pauses{};     // G3: a pause of the primary does not count against it
+  SafetyRule probation_ends{};    // G3: rare hiccups do not keep it out for ever
   SafetyRule leave_sick_disk{};   // G4: a primary with a sick disk gives way
   SafetyRule back_off{};          // G5: a constant fault moves a shard at most twice in ten minutes
   SafetyRule live_heir{};        // a stopping primary hands over only to a replica that has answered since

@@ -40,7 +40,8 @@ void SickPolicy::tick(TimePoint now, Effects& out) {
     const bool delays_writes =
         in_sync_.counted_for(node, now) >= view_.verdicts->stall_limit() && pace_.lags(node);
     if (condition.is_slow || condition.is_full || delays_writes) probation.begin(now);
-    if (condition.is_full || pace_.lags(node) || !has_fresh_grant(node, now)) probation.restart(now);
+    if (condition.is_full || pace_.lags(node) || misses_heartbeats(node, now)) probation.restart(now);
+    if (view_.rules.probation_ends) probation.relent(now);
   }
   if (suspected_at_) review_suspicion(now, out);
   review_own_disk(now, out);
@@ -66,6 +67,12 @@ const char* SickPolicy::sickness_of(NodeId node, TimePoint now) const {
 
 bool SickPolicy::has_fresh_grant(NodeId node, TimePoint now) const {
   return now < term_.grants_due_at() || now + view_.timing.lease / 2 < in_sync_.grant_ends_at(node);
+}
+
+/// A grant also gets old while the primary pauses, and then it says nothing about the replica.
+bool SickPolicy::misses_heartbeats(NodeId node, TimePoint now) const {
+  const bool has_answered = in_sync_.grant_ends_at(node) >= term_.recent_heartbeat_at() + view_.timing.lease;
+  return !has_fresh_grant(node, now) && !(has_answered && view_.rules.excuse_pauses);
 }
 
 bool SickPolicy::is_responsive(NodeId node, TimePoint now) const {

@@ -66,6 +66,7 @@ class SickPolicy {
   peer::CopyCondition condition_of(NodeId node, TimePoint now) const;
   const char* sickness_of(NodeId node, TimePoint now) const;
   bool has_fresh_grant(NodeId node, TimePoint now) const;
+  bool misses_heartbeats(NodeId node, TimePoint now) const;
   bool is_responsive(NodeId node, TimePoint now) const;
   bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
   bool may_spare(NodeId node, TimePoint now) const;

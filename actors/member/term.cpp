@@ -29,6 +29,7 @@ void Term::tick(TimePoint now, Effects& out) {
   if (now < heartbeat_at_) return;
   heartbeat_at_ = now + view_.timing.heartbeat;
   if (is_stuck(now)) return;
+  sent_heartbeats_ = {sent_heartbeats_[1], sent_heartbeats_[2], now};
   const ShardId shard = view_.self.shard;
   const auto now_ns = static_cast<std::uint64_t>(now.time_since_epoch().count());
   for (const NodeId node : view_.shard->replicas)

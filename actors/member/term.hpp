@@ -2,6 +2,7 @@
 // progress.
 #pragma once
 
+#include <array>
 #include <optional>
 
 #include "actors/member/shard_view.hpp"
@@ -37,6 +38,8 @@ class Term {
   std::optional<TimePoint> sent_at(const peer::LeaseGrant& grant, TimePoint now) const;
   /// Until then a missing grant proves nothing: the term has just begun, or this process was paused.
   TimePoint grants_due_at() const;
+  /// When the third heartbeat from the last was sent. A pause of this process does not age it.
+  TimePoint recent_heartbeat_at() const { return sent_heartbeats_.front(); }
   /// R18: no progress for so long that a replica should be allowed to take over.
   bool is_stuck(TimePoint now) const;
   /// There is just enough time left to drop a slow replica before is_stuck().
@@ -49,6 +52,7 @@ class Term {
   TimePoint began_at_{};
   TimePoint serves_from_{};
   TimePoint heartbeat_at_{};
+  std::array<TimePoint, 3> sent_heartbeats_{};  // oldest first
   TimePoint progress_at_{};
   TimePoint ticked_at_{};
   TimePoint awake_since_{};

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <vector>
 
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/scenario_steps.hpp"
@@ -202,6 +203,42 @@ void follower_flaps(Trio& trio) {
   trio.expect_no_failover();
 }
 
+/// The nodes pause together at this interval. Returns whether C was in sync at some time.
+bool returns_despite_pauses(Trio& trio, const std::vector<NodeId>& nodes, Duration pause, Duration interval,
+                            Duration within) {
+  for (const TimePoint end = trio.world.now() + within; trio.world.now() < end;) {
+    for (const NodeId node : nodes) trio.world.freeze(node, trio.world.now() + pause);
+    trio.writer.write_for(interval);
+    if (in_sync(trio.cluster, kC)) return true;
+  }
+  return false;
+}
+
+void drop_c(Trio& trio) {
+  trio.await_all_in_sync();
+  trio.world.freeze(kC, trio.world.now() + 1500ms);
+  trio.writer.write_for(1500ms);
+  trio.expect_out(kC);
+}
+
+void probation_ends_on_a_starved_machine(Trio& trio) {
+  drop_c(trio);
+  trio.expect(returns_despite_pauses(trio, {kA, kB, kC}, 490ms, 800ms, 10s), "the replica returns");
+}
+
+void probation_ends_despite_rare_hiccups(Trio& trio) {
+  for (int relapse = 0; relapse < 4; ++relapse) drop_c(trio);
+  trio.expect(returns_despite_pauses(trio, {kC}, 700ms, 4s, 28s), "the replica returns");
+}
+
+/// For longer than any probation lasts on a healthy machine.
+void slow_replica_stays_out(Trio& trio) {
+  trio.world.set_sickness(kB, {.sync_time = 700ms});
+  trio.writer.write_for(5s);
+  trio.expect_at_most(trio.writer.write_for(30s).stalled, {});
+  trio.expect_out(kB);
+}
+
 void primary_hangs(Trio& trio) {
   trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 12s});
   trio.expect_at_most(trio.writer.write_for(10s).longest_stall, 2500ms);
@@ -299,6 +336,9 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<all_disks_are_slow>("all-disks-are-slow"),
       on_trio<follower_hangs>("follower-hangs"),
       on_trio<follower_flaps>("follower-flaps"),
+      on_trio<probation_ends_on_a_starved_machine>("probation-ends-on-a-starved-machine"),
+      on_trio<probation_ends_despite_rare_hiccups>("probation-ends-despite-rare-hiccups"),
+      on_trio<slow_replica_stays_out>("slow-replica-stays-out"),
       on_trio<primary_hangs>("primary-hangs"),
       on_trio<primary_hangs_briefly>("primary-hangs-briefly"),
       on_trio<slow_replica_is_needed>("slow-replica-is-needed", 0),
