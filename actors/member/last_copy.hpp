@@ -13,7 +13,7 @@ namespace dkv {
 struct Replacement {
   bool is_primary_checked = false;
   bool is_check_overdue = false;    // the primary is alive, but may be unable to scrub
-  bool is_replica_checked = false;  // another one
+  bool is_replica_checked = false;  // another one. It may be out of sync, if it has a longer log
   bool has_room_for_both = false;
   bool may_be_unique = false;  // the files may hold records that even sound copies lack
   bool is_ordered = false;     // an operator allows their destruction

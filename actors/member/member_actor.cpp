@@ -277,6 +277,7 @@ bool MemberActor::handle(peer::CopyQuery& message, const Address& from, TimePoin
 }
 
 bool MemberActor::handle(peer::CopyState& message, const Address& from, TimePoint, Effects&) {
+  repair_.on_copy_state(from.node, message);
   surveyor_.on_answer(from.node, std::move(message));
   return true;
 }
@@ -342,7 +343,8 @@ void MemberActor::tick_repair(TimePoint now, Effects& out) {
   const bool serves = is_leading() && !term_.is_deposed() && in_sync_->is_serving(now);
   const bool follows =
       replica_ && replica_->is_level() && !view_.is_registered_primary() && view_.is_eligible();
-  sources_.tick(serves || (follows && !repair_.is_wanted()), now, out);
+  const bool is_outdated = replica_ && repair_.keeps_outdated_copy(*replica_);
+  sources_.tick(serves || (follows && !repair_.is_wanted()) || is_outdated, now, out);
   repair_.observe(replica_.get(), now);
   const bool was_leaving = repair_.is_leaving();
   const bool is_at_rest = !primary_ && !proposer_.pending() && !stop_.is_active();

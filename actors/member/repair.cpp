@@ -1,6 +1,7 @@
 #include "actors/member/repair.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,8 @@ constexpr Duration kCancellationShownFor = 5s;
 // older than 0.2.0 never answers, nor does one whose LMDB cannot be scrubbed.
 constexpr Duration kScrubWait = 600s;
 constexpr Duration kScrubWaitAmongOldNodes = 2s;
+// Surveys number their queries from 1.
+constexpr std::uint64_t kHeadQuery = 0;
 }  // namespace
 
 Result<void> Repair::request(Epoch epoch, bool overwrites, Effects& out) {
@@ -38,6 +41,7 @@ void Repair::restart_checks() {
   ++attempt_;
   checked_in_ = {};
   checked_replicas_.clear();
+  other_heads_.clear();
 }
 
 /// D5: a forced promotion, a contest or a salvage makes the register forget all folders but the new
@@ -62,6 +66,32 @@ void Repair::on_checked(NodeId from, const peer::SourceChecked& answer) {
   }
 }
 
+void Repair::on_copy_state(NodeId from, const peer::CopyState& state) {
+  if (state.request != kHeadQuery || state.process != view_.process + attempt_) return;
+  if (state.part == peer::CopyPart::follows && !state.epochs.empty()) {
+    other_heads_[from] = {state.epochs.back().epoch, state.epochs.back().last};
+  } else {  // its last scrub may have been of other files
+    other_heads_.erase(from);
+    checked_replicas_.erase(from);
+  }
+}
+
+/// D8: a longer log has every acknowledged write of this copy, or a later version. The order is strict, so
+/// two copies never rely on each other.
+bool Repair::may_rely_on(NodeId node) const {
+  if (view_.is_in_sync(node)) return true;
+  const auto other = other_heads_.find(node);
+  if (need_ != Need::snapshot || other == other_heads_.end() || !contains(view_.shard->replicas, node))
+    return false;
+  return std::tie(other->second, node) > std::tie(head_, view_.self.node) || !view_.rules.older_first;
+}
+
+bool Repair::keeps_outdated_copy(const ReplicaActor& replica) const {
+  const bool may_go = is_leaving_ || is_released_ || requested_in_ || overwrite_in_ == view_.shard->epoch;
+  return !may_go && !view_.is_in_sync(view_.self.node) && !view_.is_registered_primary() &&
+         !is_history_cut() && replica.can_lead() && replica.holds_data() && view_.rules.in_turn;
+}
+
 void Repair::on_heartbeat(const Address& primary, TimePoint now, Effects& out) {
   heartbeat_at_ = now;
   report(primary, now, out);
@@ -76,7 +106,13 @@ void Repair::report(const Address& primary, TimePoint now, Effects& out) {
              peer::DamageReport{view_.self.shard, view_.process + attempt_, view_.incarnation});
   };
   send_to(primary.node);
-  if (lacks_room()) std::ranges::for_each(view_.shard->in_sync, send_to);
+  if (!lacks_room()) return;
+  for (const NodeId node : view_.shard->replicas) {
+    if (may_rely_on(node)) send_to(node);
+    if (need_ != Need::snapshot || node == view_.self.node || view_.is_in_sync(node)) continue;
+    out.send({node, Role::member, view_.self.shard},
+             peer::CopyQuery{view_.self.shard, view_.process + attempt_, kHeadQuery});
+  }
 }
 
 void Repair::observe(const ReplicaActor* replica, TimePoint now) {
@@ -91,6 +127,7 @@ void Repair::observe(const ReplicaActor* replica, TimePoint now) {
     }
     if (replica->needs_replacement() && overwrite_in_ != view_.shard->epoch) {
       need = Need::snapshot;
+      head_ = replica->head();
     } else if (view_.health->has_old_files() && replica->is_paused_for_room(now)) {
       need = Need::room;
     }
@@ -112,7 +149,7 @@ Replacement Repair::replacement() const {
   const Epoch epoch = view_.shard->epoch;
   const bool has_sound_primary = epoch != Epoch{} && refused_in_ != epoch;
   const Duration wait = view_.topology->resilience ? kScrubWait : kScrubWaitAmongOldNodes;
-  const auto is_checked = [&](const auto& one) { return one.second == epoch && view_.is_in_sync(one.first); };
+  const auto is_checked = [&](const auto& one) { return one.second == epoch && may_rely_on(one.first); };
   return {.is_primary_checked = has_sound_primary && checked_in_ == epoch,
           .is_check_overdue =
               has_sound_primary && need_ == Need::snapshot && heartbeat_at_ >= needed_since_ + wait,
@@ -216,8 +253,12 @@ void Repair::explain(bool has_successor, TimePoint now, MemberStatus& status) co
 
 std::string Repair::room_advice() const {
   const std::string& shard = view_.shard->name;
+  const bool may_be_unique = replacement().may_be_unique;
+  const bool awaits_replica = !may_be_unique && view_.shard->replicas.size() > 1;
   return obstacle_.value_or(std::string(kNoRoomForBoth) + ". Free some space") +
-         (replacement().may_be_unique
+         (awaits_replica ? ". Or wait for another replica to pass a scrub, and start its node if that is down"
+                         : "") +
+         (may_be_unique
               ? ". Or save its folder elsewhere, because it may hold writes that the primary lacks, and run: "
               : ". Or, to rely on the primary alone once that has passed a scrub, run: ") +
          "distrikv verify " + shard + " --repair " + view_.node_name(view_.self.node) + " --overwrite";

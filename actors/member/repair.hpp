@@ -31,6 +31,8 @@ class Repair {
     return !view_.is_eligible() && !view_.shard->folders.empty() && view_.health->is_salvaged();
   }
   void on_checked(NodeId from, const peer::SourceChecked& answer);
+  /// Ignores the answers to surveys.
+  void on_copy_state(NodeId from, const peer::CopyState& state);
   /// Call before each lease grant, so that the primary never takes this copy for a sound one.
   void on_heartbeat(const Address& primary, TimePoint now, Effects& out);
   /// Call before tick(). `replica` is null if the member has another role.
@@ -47,6 +49,8 @@ class Repair {
   Epoch overwrite_epoch() const { return overwrite_in_; }
   /// The member must revoke its lease instead of granting one.
   bool is_leaving() const { return is_leaving_; }
+  /// D8: this copy is out of sync, but complete, and stays for now. So an older one may rely on it.
+  bool keeps_outdated_copy(const ReplicaActor& replica) const;
   /// The member must never lead again.
   bool is_released() const { return is_released_; }
 
@@ -63,6 +67,7 @@ class Repair {
 
   bool is_history_cut() const;
   bool lacks_room() const;
+  bool may_rely_on(NodeId node) const;
   Replacement replacement() const;
   void restart_checks();
   void report(const Address& primary, TimePoint now, Effects& out);
@@ -90,6 +95,8 @@ class Repair {
   Epoch checked_in_;  // the epoch whose primary has passed its scrub
   Epoch refused_in_;  // the epoch whose primary is damaged
   std::map<NodeId, Epoch> checked_replicas_;
+  Position head_;                           // of this copy, while it needs a snapshot
+  std::map<NodeId, Position> other_heads_;  // of the complete copies that are out of sync
   bool is_leaving_ = false;
   bool is_released_ = false;
 };

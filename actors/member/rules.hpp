@@ -38,6 +38,8 @@ struct MemberRules {
   SafetyRule trusted_only{};      // D6: an unreadable copy lets only a trusted one lead
   SafetyRule keep_old{};          // D7: a snapshot does not overwrite a complete copy
   SafetyRule two_checked{};       // D8: without room for both, old files go only if two copies are checked
+  SafetyRule in_turn{};           // D8: an outdated copy counts as checked for an older one
+  SafetyRule older_first{};       // D8: and not for a newer one
   SafetyRule keep_after_salvage{};  // D9: the other copies keep their files when a salvaged one leads
   SafetyRule retry_reads{};         // D10: a read error is damage only if it lasts
   SafetyRule readable_end{};        // D11: an unreadable sector is not the end of a log

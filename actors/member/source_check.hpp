@@ -1,6 +1,5 @@
 // The primary's side of a repair. It knows which replicas report damage, and tells each when a scrub that
-// began after its first report has found the local store sound (D2). An in-sync replica does the same when
-// asked (D8).
+// began after its first report has found the local store sound (D2). A replica does the same when asked (D8).
 #pragma once
 
 #include <cstdint>
@@ -24,7 +23,7 @@ class SourceCheck {
   /// Call when a term begins. A scrub from before it says nothing about the data that it serves.
   void begin_term();
   /// Call at the end of each turn. `serves`: this member is primary in the view's epoch, and has a lease, or
-  /// it is an in-sync replica.
+  /// it is a replica whose copy will stay.
   void tick(bool serves, TimePoint now, Effects& out);
 
   /// `node` has reported damage lately, to the folder `incarnation`, or to any if that is 0.

@@ -206,6 +206,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     state_.copy.disk().set_uncommitted(commits_.in_flight_bytes());
     state_.copy.note_low_replicas(replicas_.low_replicas());
     state_.copy.end_turn(commits_.commit(), now, out);
+    log_hold_.tick(now);
     // A checkpoint must end where a frame ends.
     if (is_leading() && !was_frozen && state_.copy.is_frozen()) commits_.flush(now, out);
     if (is_serving() && state_.copy.settle_if_idle(now, out)) trim_log(state_.copy.disk_is_low(), out, true);
@@ -492,7 +493,7 @@ void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint n
 
 /// Neither recovery nor a counted replica needs events that are checkpointed and synced everywhere.
 void PrimaryActor::trim_log(bool disk_is_full, Effects& out, bool is_idle) {
-  const Seq upto = std::min(state_.copy.store_applied().seq, synced_everywhere());
+  const Seq upto = std::min({state_.copy.store_applied().seq, synced_everywhere(), log_hold_.needed_after()});
   // D4: a damaged primary sends no snapshot, so a replica can catch up only from the log.
   const bool keeps_all = state_.copy.health().is_damaged() && !state_.shard->replicas.empty();
   const Seq followed =

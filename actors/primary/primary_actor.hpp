@@ -22,6 +22,7 @@
 #include "actors/primary/commit_queue.hpp"
 #include "actors/primary/heartbeat_publisher.hpp"
 #include "actors/primary/key_waits.hpp"
+#include "actors/primary/log_hold.hpp"
 #include "actors/primary/primary_options.hpp"
 #include "actors/primary/pull_server.hpp"
 #include "actors/primary/replica_tracker.hpp"
@@ -182,6 +183,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   CommitQueue commits_;
   ReplicaTracker replicas_;
   ReplicaWaits replica_waits_{state_, replicas_, options_.slow_request};
+  LogHold log_hold_{state_, commits_, replicas_, options_.log_hold};
   HeartbeatPublisher heartbeats_;
   PullServer pulls_;
   Executor executor_;

@@ -45,6 +45,7 @@ struct PrimaryOptions {
   SafetyRule connection_order{};  // R26: no request overtakes one of its connection that waits for the disk
   SafetyRule stored_outcomes{};   // R19: after a restart, outcomes are looked up in the store
   SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot
+  SafetyRule log_hold{};          // F7: a low disk keeps its log for a dropped replica
   MoveRules moves{};
   CutRules cuts{};
   WaitRules waits{};

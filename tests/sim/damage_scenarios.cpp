@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "messages/repair.hpp"
 #include "messages/verify.hpp"
@@ -192,6 +193,43 @@ void full_disk_waits_for_two_checked_copies(FailoverCluster& cluster) {
   cluster.run_until("C is rebuilt", 15s, [&] { return !cluster.world().is_damaged(kC, kShard); });
 }
 
+/// Both are down, and need a snapshot for which they have no room.
+void leave_both_behind(FailoverCluster& cluster, NodeId older, NodeId newer) {
+  for (const NodeId node : {older, newer}) {
+    cluster.world().set_repair_obstacle(node, kNoRoomForBoth);
+    cluster.crash(node);
+    cluster.run_for(2s);
+    write_padding(cluster, kA);
+  }
+}
+
+void older_copy_is_overwritten_first(FailoverCluster& cluster) {
+  store_cold_key(cluster);
+  for (const auto& [older, newer] : {std::pair(kB, kC), std::pair(kC, kB)}) {
+    leave_both_behind(cluster, older, newer);
+    const std::uint64_t snapshots = cluster.result().copies;
+    cluster.world().start_all();
+    cluster.run_until("the older copy is in sync", 15s, [&, node = older] { return in_sync(cluster, node); });
+    if (cluster.result().copies != snapshots + 1 || in_sync(cluster, newer))
+      return cluster.violated("the newer copy was given up before the older one was in sync");
+    cluster.run_until("the newer copy is in sync", 15s, [&, node = newer] { return in_sync(cluster, node); });
+  }
+}
+
+/// C has the longer log, but is down at first, and then fails its scrub.
+void outdated_copy_needs_a_sound_newer_one(FailoverCluster& cluster) {
+  store_cold_key(cluster);
+  leave_both_behind(cluster, kB, kC);
+  const std::uint64_t snapshots = cluster.result().copies;
+  expect_b_untouched(cluster, "start its node");
+  cluster.damage(kC, kShard, kColdKeyDamage);
+  cluster.world().start(kC);
+  expect_no_rebuild_for(cluster, 8s);
+  if (cluster.result().copies > snapshots) cluster.violated("a copy has relied on a damaged one");
+  order_overwrite_of_b(cluster);
+  cluster.run_until("C is rebuilt", 15s, [&] { return !cluster.world().is_damaged(kC, kShard); });
+}
+
 void overwrite_on_command_needs_a_sound_primary(FailoverCluster& cluster) {
   leave_b_behind(cluster);
   cluster.world().set_repair_obstacle(kB, kNoRoomForBoth);
@@ -324,6 +362,8 @@ const std::vector<Scenario>& damage_scenarios() {
       {"outdated-copy-outlasts-unnoticed-damage", outdated_copy_outlasts_unnoticed_damage},
       {"old-files-outlast-a-stalled-snapshot", old_files_outlast_a_stalled_snapshot},
       {"full-disk-waits-for-two-checked-copies", full_disk_waits_for_two_checked_copies, 3},
+      {"older-copy-is-overwritten-first", older_copy_is_overwritten_first, 3},
+      {"outdated-copy-needs-a-sound-newer-one", outdated_copy_needs_a_sound_newer_one, 3},
       {"overwrite-on-command-needs-a-sound-primary", overwrite_on_command_needs_a_sound_primary},
       {"salvage-keeps-the-other-copies", salvage_keeps_the_other_copies},
       {"promoted-empty-copy-keeps-old-files", promoted_empty_copy_keeps_old_files},

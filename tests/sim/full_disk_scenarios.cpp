@@ -1,13 +1,15 @@
-// Full disks (rules F1 to F6). The scripts check progress: reads, deletes, expiry and locks go on, replicas
+// Full disks (rules F1 to F7). The scripts check progress: reads, deletes, expiry and locks go on, replicas
 // stay in sync, and deleting keys lets writes resume.
 #include <algorithm>
 #include <deque>
 #include <memory>
 #include <optional>
 
+#include "messages/repair.hpp"
 #include "tests/linearizability/batches.hpp"
 #include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/lease_client.hpp"
+#include "tests/sim/scenario_steps.hpp"
 
 namespace dkv::sim {
 
@@ -90,11 +92,29 @@ class DiskStage {
     cluster_.run_for(4s);
   }
 
-  void check_service() {
+  /// As a real node does if its store takes more than half of the disk.
+  void deny_room_for_second_copies() {
+    for (std::uint32_t node = 1; node <= volumes_.size(); ++node)
+      world_.set_repair_obstacle(NodeId{node}, kNoRoomForBoth);
+  }
+
+  /// The primary commits these writes alone, but does not acknowledge them.
+  void lose_replicas_during_writes() {
+    for (const NodeId node : {kB, kC}) cluster_.crash(node);
+    for (int i = 0; i < 4; ++i) {
+      rpc::Request request;
+      request.operations = {new_put(kLargestFillBytes)};
+      world_.ask(kA, std::move(request), [](const rpc::Reply&) {});
+    }
+    cluster_.run_until("both are dropped", 10s, [&] { return cluster_.newest_of(kShard).in_sync.empty(); });
+  }
+
+  void check_service(std::uint64_t snapshots = 0) {
     for (const std::string_view key : stored_) expect(linear::op::get(key), Errc::ok);
     if (!std::ranges::all_of(holders_, &LeaseClient::trusts_lock)) cluster_.violated("a held lock is lost");
     if (!is_in_sync()) cluster_.violated("a replica is out of sync");
-    if (cluster_.result().copies != 0) cluster_.violated("a replica has discarded its copy");
+    if (cluster_.result().copies != snapshots)
+      cluster_.violated(std::to_string(cluster_.result().copies) + " replicas have discarded their copies");
   }
 
   void check_no_write_failed() {
@@ -196,10 +216,87 @@ void nodes_restart_on_full_disks(FailoverCluster& cluster) {
     cluster.crash(node);
     cluster.run_for(5s);
     stage.delete_a_quarter();
+    if (node == kC) cluster.run_for(25s);  // until F7 no longer holds the log
     cluster.world().start(node);
     stage.await_in_sync();
     stage.check_service();
   }
+}
+
+/// Each node starts as the primary of one shard, so a stall causes both a failover and drops.
+void nodes_stall_while_disks_fill(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kVolumeBytes, kVolumeBytes, kVolumeBytes});
+  stage.deny_room_for_second_copies();
+  stage.fill();
+  for (const NodeId node : {kA, kB}) {
+    stage.delete_a_quarter();
+    cluster.world().freeze(node, cluster.world().now() + 10s);
+    cluster.run_for(4s);
+    stage.fill();
+    stage.await_in_sync();
+    stage.check_service();
+  }
+  stage.check_no_write_failed();
+}
+
+/// The held log takes half of the room that the deletes have made.
+void log_is_not_held_for_ever(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kVolumeBytes, kVolumeBytes, kVolumeBytes});
+  stage.deny_room_for_second_copies();
+  stage.fill();
+  stage.delete_a_quarter();
+  cluster.crash(kC);
+  cluster.run_for(2s);
+  stage.fill();
+  cluster.run_for(32s);
+  stage.write(kLargestFillBytes);
+  cluster.world().start(kC);
+  stage.await_in_sync();
+  stage.check_service(1);
+}
+
+void held_log_yields_to_deletes(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kVolumeBytes, kAmpleVolumeBytes});
+  cluster.crash(kB);
+  cluster.run_for(2s);
+  stage.fill();
+  stage.volume(1).leave_free(0);
+  cluster.run_for(2s);
+  stage.write(kLargestFillBytes);
+  stage.delete_a_quarter();
+}
+
+void lone_primary_keeps_its_log(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kVolumeBytes, kVolumeBytes, kVolumeBytes});
+  stage.deny_room_for_second_copies();
+  stage.fill();
+  stage.delete_a_quarter();
+  stage.lose_replicas_during_writes();
+  cluster.run_for(40s);
+  cluster.world().start(kB);
+  cluster.run_until("one replica returns without the other", 10s, [&] { return in_sync(cluster, kB); });
+  cluster.world().start(kC);
+  stage.await_in_sync();
+  stage.check_service();
+}
+
+/// Another program makes the primary give up its log.
+void full_replicas_are_rebuilt_in_turn(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kVolumeBytes, kVolumeBytes, kVolumeBytes});
+  stage.deny_room_for_second_copies();
+  stage.fill();
+  stage.delete_a_quarter();
+  stage.lose_replicas_during_writes();
+  cluster.run_for(2s);
+  stage.volume(1).leave_free(0);
+  cluster.run_for(2s);
+  stage.volume(1).foreign_bytes = 0;
+  cluster.world().start_all();
+  cluster.run_until("a replica is in sync", 20s, [&] { return !cluster.newest_of(kShard).in_sync.empty(); });
+  if (cluster.result().copies > 1) cluster.violated("both replicas have discarded their copies at once");
+  stage.await_in_sync();
+  stage.delete_a_quarter();
+  stage.check_service(2);
 }
 
 void checkpoint_does_not_fit(FailoverCluster& cluster) {
@@ -270,6 +367,12 @@ Scenario on_volumes(const char* name, void (*script)(FailoverCluster&), std::siz
           .set_limits = scale_limits_to_volume};
 }
 
+/// So that two copies can fail.
+Scenario with_other_keepers(Scenario scenario) {
+  scenario.first_keeper = 0;
+  return scenario;
+}
+
 }  // namespace
 
 const std::vector<Scenario>& full_disk_scenarios() {
@@ -280,6 +383,12 @@ const std::vector<Scenario>& full_disk_scenarios() {
       on_volumes("one-disk-of-three-fills", one_disk_of_three_fills, 3, 3),
       on_volumes("expiry-frees-a-full-disk", expiry_frees_a_full_disk, 2, 2),
       on_volumes("nodes-restart-on-full-disks", nodes_restart_on_full_disks, 3, 3),
+      on_volumes("nodes-stall-while-disks-fill", nodes_stall_while_disks_fill, 3, 3),
+      on_volumes("log-is-not-held-for-ever", log_is_not_held_for_ever, 3, 1),
+      on_volumes("held-log-yields-to-deletes", held_log_yields_to_deletes, 2, 1),
+      with_other_keepers(on_volumes("lone-primary-keeps-its-log", lone_primary_keeps_its_log, 3, 1)),
+      with_other_keepers(
+          on_volumes("full-replicas-are-rebuilt-in-turn", full_replicas_are_rebuilt_in_turn, 3, 1)),
       on_volumes("checkpoint-does-not-fit", checkpoint_does_not_fit, 1, 1),
       on_volumes("replica-catches-up-on-a-low-disk", replica_catches_up_on_a_low_disk, 2, 1),
       on_volumes("keepers-have-no-byte-left", keepers_have_no_byte_left, 2, 2),

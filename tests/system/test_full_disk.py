@@ -53,9 +53,9 @@ class FullDisk(SystemTest):
             self.skipTest(f"cannot mount {kind}")
         self.addCleanup(subprocess.run, ["umount", "-n", "--lazy", folder], check=True)
 
-    def small_cluster(self, shards, kind="tmpfs", programs=None, larger=(), launcher=()):
+    def small_cluster(self, shards, kind="tmpfs", programs=None, larger=(), launcher=(), keepers=None):
         nodes = sorted({node for members in shards.values() for node in members})
-        cluster = self.cluster(shards, nodes if len(nodes) == 3 else ["a"], start=False)
+        cluster = self.cluster(shards, keepers or (nodes if len(nodes) == 3 else ["a"]), start=False)
         cluster.programs = programs or cluster.programs
         cluster.launcher = lambda _: list(launcher)
         for node in nodes:
@@ -64,21 +64,22 @@ class FullDisk(SystemTest):
         cluster.wait_ready(*nodes)
         return cluster
 
-    def put(self, cluster, size, timeout_s=PATIENCE_S):
+    def put(self, cluster, size, timeout_s=PATIENCE_S, ack="committed"):
         key = f"k{next(self.numbers)}"
         try:
-            status = request(f"{cluster.hosts['a']}:8080", "PUT", f"/v1/kv/{key}", VALUE[:size], timeout_s=timeout_s).status
+            status = request(f"{cluster.hosts['a']}:8080", "PUT", f"/v1/kv/{key}?ack={ack}", VALUE[:size], timeout_s=timeout_s).status
         except NO_ANSWER:
             return None
         if status == 201:
             self.sizes[key] = size
         return status
 
-    def fill(self, cluster, largest=LARGEST, timeout_s=PATIENCE_S):
+    def fill(self, cluster, largest=LARGEST, timeout_s=PATIENCE_S, ack="committed"):
         """Eight writers of mixed sizes go on until each gets 507."""
         def write(seed):
             choice = random.Random(seed)
-            eventually(lambda: self.put(cluster, largest >> choice.randrange(6), timeout_s) == 507, "the disk is full", 3 * PATIENCE_S)
+            eventually(lambda: self.put(cluster, largest >> choice.randrange(6), timeout_s, ack) == 507, "the disk is full",
+                       3 * PATIENCE_S)
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(write, range(8)))
@@ -258,6 +259,74 @@ class FullDisk(SystemTest):
         self.expect_values(cluster)
         for node in "abc":
             self.assertNotRegex(cluster.log(node), "fetching a snapshot|No space left")
+
+    def await_drop(self, cluster, node):
+        def is_out():
+            return all(node not in (shard["primary"], *shard["in_sync"]) for shard in cluster.http("a", "GET", "/v1/topology").json()["shards"])
+
+        eventually(is_out, f"{node} is out of every shard")
+
+    def nearly_full(self, cluster):
+        """Leaves room for a few large values, and none for a second store. Returns the path of a lease."""
+        lease = eventually(lambda: cluster.http("a", "POST", "/v1/leases?ttl=1h").headers.get("Location"), "a lease is granted")
+        self.fill(cluster)
+        self.delete_a_quarter(cluster)
+        self.expect_writes(cluster)
+        return lease
+
+    def expect_deletes_and_renewals(self, cluster, lease):
+        eventually(lambda: cluster.http("a", "POST", lease).status == 204, "the lease is renewed")
+        self.delete_a_quarter(cluster)
+
+    def test_a_full_cluster_recovers_from_a_stall_and_a_crash(self):
+        cluster = self.small_cluster(THREE_NODES)
+        lease = self.nearly_full(cluster)
+        cluster.freeze("c")
+        self.await_drop(cluster, "c")
+        self.fill(cluster)
+        cluster.kill("b")
+        cluster.thaw("c")
+        self.await_drop(cluster, "b")
+        cluster.start("b")
+        self.expect_deletes_and_renewals(cluster, lease)
+        self.expect_writes(cluster)
+        self.expect_values(cluster)
+
+    def fill_without_replicas(self):
+        cluster = self.small_cluster({"s1": ["a", "b", "c"]}, keepers=["a"])
+        lease = self.nearly_full(cluster)
+        cluster.kill("b", "c")
+        for node in "bc":
+            self.await_drop(cluster, node)
+        self.fill(cluster, ack="local")
+
+        def is_checkpointed():
+            (member,) = cluster.http("a", "GET", "/v1/status").json()["members"]
+            return member["head"] - member["applied"] < 3
+
+        eventually(is_checkpointed, "the store has the new values")
+        return cluster, lease
+
+    def test_a_full_primary_keeps_its_log_for_dropped_replicas(self):
+        cluster, lease = self.fill_without_replicas()
+        cluster.start("b")
+        self.expect_deletes_and_renewals(cluster, lease)
+        self.assertNotIn("fetching a snapshot", cluster.log("b"))
+
+    def test_full_replicas_that_the_log_does_not_reach_are_rebuilt_in_turn(self):
+        cluster, lease = self.fill_without_replicas()
+        cluster.kill("a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        cluster.start("b")
+        eventually(lambda: "verify s1 --repair b --overwrite" in cluster.cli("status").stdout, "status says what to do while c is down")
+        cluster.start("c")
+        cluster.wait_ready("b", "c")
+        self.expect_deletes_and_renewals(cluster, lease)
+        self.expect_writes(cluster)
+        self.expect_values(cluster)
+        for node in "bc":
+            self.assertIn("two other copies have passed a scrub", cluster.log(node))
 
     def test_a_full_replica_stops_growth_and_stays_in_sync(self):
         cluster = self.small_cluster({"s1": ["a", "b"], "s2": ["a", "b"]}, larger=["a"])
