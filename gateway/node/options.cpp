@@ -75,7 +75,7 @@ void add_limits(CLI::App& app, NodeOptions& limits) {
   add_limit(app, "--in-flight", limits.primary.max_in_flight_bytes, kOptionMiB, kOptionMiB << 10,
             "Pending writes above which writes are rejected as overloaded");
   add_limit(app, "--owed-replies", limits.primary.max_owed_bytes, kOptionMiB, kMost,
-            "Pending replies above which requests are rejected as overloaded");
+            "A shard's limit for pending replies, and for leases; half of it for open transactions");
   add_limit(app, "--max-value", limits.primary.max_value_bytes, 1, kMaxValueBytes, "Maximum value size");
 }
 
@@ -175,7 +175,7 @@ void add_address_options(CLI::App& app, DaemonOptions& options) {
 
 void add_port_options(CLI::App& app, ServicePorts& ports) {
   constexpr const char* kUses[] = {"HTTP clients", "The CLI and the client libraries", "Replication",
-                                   "Coordination between nodes", "Watches of the client libraries"};
+                                   "Coordination between nodes", "Changes for ZeroMQ subscribers"};
   const auto defaults = node_addresses("localhost");
   for (std::size_t i = 0; i < ports.size(); ++i) {
     app.add_option(std::string("--") + kPortNames[i] + "-port", ports[i], kUses[i])

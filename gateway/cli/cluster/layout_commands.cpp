@@ -117,8 +117,7 @@ void declare_rebalance(Usage& usage, LayoutInput& input) {
 }
 
 void declare_min_in_sync(Usage& usage, LayoutInput& input) {
-  usage.argument("N", input.copies, "Copies, including the primary's; a new cluster has 1")
-      .range(1, kMaxMinInSync);
+  usage.argument("N", input.copies, "Copies, including the primary's").range(1, kMaxMinInSync);
 }
 
 /// Moves the values that parsing has left beside the request into it.
