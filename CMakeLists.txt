@@ -11,7 +11,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 # A project that takes this one in, by FetchContent or add_subdirectory, gets distrikv::client; the rest if it asks.
 option(DKV_PROGRAMS "Build distrikvd, distrikv and the load programs" ${PROJECT_IS_TOP_LEVEL})
 option(DKV_TESTS "Build the tests, and with them the programs" ${PROJECT_IS_TOP_LEVEL})
-option(DKV_STRICT "Treat compiler warnings and linter findings as errors" OFF)
+option(DKV_STRICT "Turn on compiler warnings, and treat them and linter findings as errors" OFF)
 set(DKV_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize= takes them")
 if(DKV_TESTS)
   set(DKV_PROGRAMS ON)
@@ -89,12 +89,11 @@ endif()
 add_library(dkv_options INTERFACE)
 target_include_directories(dkv_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_include_directories(dkv_options SYSTEM INTERFACE ${DKV_cppzmq_INCLUDE_DIR} ${DKV_msgpack_INCLUDE_DIR})
-if(DKV_SANITIZE)
-  # The analyses behind warnings take time, and instrumentation causes false ones. The other builds check the same sources.
+if(DKV_SANITIZE OR (PROJECT_IS_TOP_LEVEL AND NOT DKV_STRICT))
+  # The analyses behind warnings take time, and instrumentation causes false ones. Strict builds check the same sources.
   target_compile_options(dkv_options INTERFACE -w -fno-omit-frame-pointer)
 elseif(PROJECT_IS_TOP_LEVEL)
-  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion $<$<BOOL:${DKV_STRICT}>:-Werror>
-    -fno-omit-frame-pointer
+  target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion -Werror -fno-omit-frame-pointer
     # GCC 12 reports strings inside std::variant and Result as maybe uninitialized where they are not.
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 else()
