@@ -65,7 +65,9 @@ class MachineLimitsTest(SystemTest):
             self.assertEqual(cluster.http("a", "GET", "/v1/kv/missing").status, 404)
         attributes = subprocess.check_output(["lsattr", f"{volume}/shard-s/store/lock.mdb"], text=True).split()[0]
         self.assertIn("C", attributes, "a write to the mapped lock file may need space")
-        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/large", bytes(8 << 20)).status, 507)
+        answer = eventually(lambda: {cluster.http("a", "PUT", "/v1/kv/large", bytes(8 << 20)).status} - {429},
+                            "the node has reclaimed what it can")
+        self.assertEqual(answer, {507})
         self.assertEqual(cluster.http("a", "GET", "/v1/kv/k").status, 200)
 
     def test_a_file_system_without_a_size_is_not_full(self) -> None:

@@ -427,8 +427,8 @@ class LmdbError : public LmdbCrash {
   }
 
   /// Writes checkpoints, each until that succeeds, with a reader beside; the calls from `first` on fail. How
-  /// many calls there were.
-  std::size_t live_through(std::size_t first, std::size_t fails) {
+  /// many calls there were. The reader keeps pages from being reused, so with it that number varies.
+  std::size_t live_through(std::size_t first, std::size_t fails, bool has_reader = true) {
     const auto place = folder_ / "live";
     std::filesystem::remove_all(place);
     std::filesystem::create_directory(place);
@@ -449,7 +449,7 @@ class LmdbError : public LmdbCrash {
     recorder.fails = fails;
     std::atomic<bool> is_over{false};
     std::thread reader([&] {
-      while (!is_over) {
+      while (has_reader && !is_over) {
         const auto found = store.get("key-1");
         store.end_batch();
         EXPECT_TRUE(found.has_value() || fails > 2) << when << ": " << found.error().message;
@@ -495,7 +495,12 @@ TEST_F(LmdbError, AtAnyWriteOrSyncLosesNothingAcknowledgedAndTheStoreGoesOn) {
   for (const std::size_t fails : {1U, 2U, 3U, 5U}) {
     for (std::size_t first = 0; first < calls && !HasFailure(); ++first) live_through(first, fails);
   }
-  EXPECT_GE(failures_, 4 * calls);
+  EXPECT_GT(failures_, 0U);
+  // Without the reader, each call fails in one of the runs, and so each write of a meta page.
+  failures_ = done_all_the_same_ = 0;
+  const std::size_t fixed_calls = live_through(SIZE_MAX, 0, false);
+  for (std::size_t first = 0; first < fixed_calls && !HasFailure(); ++first) live_through(first, 2, false);
+  EXPECT_GE(failures_, fixed_calls);
   EXPECT_GT(done_all_the_same_, 0U);
   std::cout << calls << " writes and syncs, " << failures_ << " failed checkpoints, " << images_
             << " power failures after them\n";
