@@ -33,6 +33,7 @@
 #include "gateway/node/set_aside_folder.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "gateway/node/unreadable_files.hpp"
+#include "gateway/open_file_limit.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
@@ -59,6 +60,19 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
   return std::unique_ptr<Disk>(std::make_unique<PosixDisk>(std::move(*folder)));
 }
 
+/// HTTP clients must not take the descriptors that stores, logs and other nodes need.
+void fit_to_open_file_limit(HttpServerOptions& options, const NodeSetup& setup) {
+  constexpr std::size_t kSparedDescriptors = 2048;
+  const std::size_t limit = open_file_limit();
+  const std::size_t left = limit - std::min(limit / 2, kSparedDescriptors);
+  if (left >= options.max_connections) return;
+  setup.log(LogLevel::warning, "the limit of " + std::to_string(limit) + " open files allows only " +
+                                   std::to_string(left) + " HTTP connections; raise it to " +
+                                   std::to_string(options.max_connections + kSparedDescriptors) + " (ulimit -n)");
+  options.max_connections = left;
+  options.max_streams = std::min(options.max_streams, left / 2);
+}
+
 HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
                                const std::optional<ForeignNodes>& foreign) {
   const auto endpoint = parse_endpoint(self.http);
@@ -79,6 +93,7 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   options.access = setup.security.access();
   options.allowed_origins = setup.options.allowed_origins;
   options.own_host = endpoint->host;
+  fit_to_open_file_limit(options, setup);
   return options;
 }
 

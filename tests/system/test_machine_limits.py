@@ -5,9 +5,10 @@ import errno
 import http.client
 import os
 import pathlib
+import socket
 import subprocess
 
-from nodes import Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from sickness import without_system_call
 from system_test import SystemTest
 
@@ -41,6 +42,18 @@ class MachineLimitsTest(SystemTest):
 
     def test_many_shards_fit_into_39_address_bits(self) -> None:
         self.one_node("prlimit", f"--as={1 << 39}", shards=16)
+
+    def test_waiting_clients_leave_the_node_its_descriptors(self) -> None:
+        cluster = self.one_node("prlimit", "--nofile=256")
+        self.assertIn("the limit of 256 open files allows only 128 HTTP connections", cluster.log("a"))
+        for _ in range(300):
+            waiter = self.enterContext(socket.create_connection((cluster.hosts["a"], 8080), PATIENCE_S))
+            with contextlib.suppress(ConnectionError):
+                waiter.sendall(b"GET /v1/kv/missing?wait=5m HTTP/1.1\r\nHost: a\r\n\r\n")
+        eventually(lambda: cluster.http("a", "GET", "/v1/kv/missing?wait=1s").status == 429, "further waits are refused")
+        self.succeeds(cluster.cli("compact"))  # opens new files
+        self.assertNotIn("Too many open files", cluster.log("a"))
+        self.assertLess(len(os.listdir(f"/proc/{cluster.processes['a'].pid}/fd")), 230)
 
     def test_a_node_serves_and_sleeps_without_epoll_pwait2(self) -> None:
         cluster = self.one_node(*without_system_call(EPOLL_PWAIT2, errno.EPERM))
