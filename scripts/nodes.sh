@@ -28,8 +28,14 @@ lock_run_folder() {
 
 unlock_run_folder() { exec {run_lock}>&-; }
 
-# The topology file that a run folder was made with; nothing when there is none.
-topology_of_run() { if [[ -f $1/$run_marker ]]; then head -n 1 -- "$1/$run_marker"; fi; }
+# The topology file that a run folder was made with; nothing when there is none. One of ours moves with this tree.
+topology_of_run() {
+  local file
+  [[ -f $1/$run_marker ]] || return 0
+  file=$(head -n 1 -- "$1/$run_marker")
+  if [[ ! -e $file && $file == */topology/"${file##*/}" && -f $root/topology/${file##*/} ]]; then file=$root/topology/${file##*/}; fi
+  printf '%s\n' "$file"
+}
 
 # find_cluster: sets topology to that of the cluster which was started in run_dir; ends the script when there is none.
 find_cluster() {

@@ -72,16 +72,21 @@ class Package(SystemTest):
         outside = {name.partition(".so")[0] for name, path in found if not path.startswith(str(self.portable))}
         self.assertLessEqual(outside, {"libc", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
         self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
+        self.assertTrue((self.portable / "clients" / self.wheel.name).is_file())
+        self.assertIn("nginx.conf", os.listdir(self.portable / "examples"))
         self.assertLessEqual({"libzmq5", "liblmdb0", "cppzmq-dev", "libjs-chart.js"}, set(os.listdir(self.portable / "licenses")))
 
     def test_an_ordinary_user_runs_the_readme_with_the_portable_tarball(self) -> None:
         if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode != 0:
             self.skipTest("namespaces need root")
-        os.chown(self.portable, NOBODY, NOBODY)
+        for path in self.portable, *self.portable.iterdir():
+            os.chown(path, NOBODY, NOBODY)
         examples = [example for example in Page(ROOT / "README.md").examples() if example.command.startswith("curl")]
         self.assertTrue(examples)
         script = "\n".join([f"scripts/run-multi --timeout {PATIENCE_S} >&2",
-                            *(f"{example.command}; printf '\\0'" for example in examples), "scripts/remove-all >&2"])
+                            *(f"{example.command}; printf '\\0'" for example in examples), "scripts/stop >&2",
+                            "mkdir moved; mv .run bin lib scripts topology moved", f"moved/scripts/run-multi --timeout {PATIENCE_S} >&2",
+                            "moved/scripts/remove-all >&2", "mv moved/* ."])
         # The nodes end with the namespace's first process.
         answers = output("unshare", "--net", "--pid", "--mount-proc", "--kill-child", f"--wd={self.portable}", "sh", "-ec",
                          f"ip link set lo up; exec setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups "
