@@ -17,7 +17,7 @@ import unittest
 
 import sickness
 from named_machines import CLONE_NEWNS
-from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, request
+from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request
 from system_test import SystemTest
 
 MIB = 1 << 20
@@ -366,8 +366,13 @@ class FullDisk(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a")
         self.expect_values(cluster)
+        for key in set(self.succeeds(cluster.cli("scan", "k", "--keys-only")).split()) - set(self.sizes):  # these puts timed out
+            eventually(lambda key=key: cluster.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
         self.delete_a_quarter(cluster)
         self.delete_a_quarter(cluster)
+        # The release may have left any share of the values only in its logs. These need room in the stores first.
+        while self.sizes and not poll(lambda: self.put(cluster, LARGEST) == 201, 15):
+            self.delete_a_quarter(cluster)
         self.expect_writes(cluster)
         self.expect_values(cluster)
 
