@@ -495,7 +495,7 @@ TEST_F(LmdbError, AtAnyWriteOrSyncLosesNothingAcknowledgedAndTheStoreGoesOn) {
   for (const std::size_t fails : {1U, 2U, 3U, 5U}) {
     for (std::size_t first = 0; first < calls && !HasFailure(); ++first) live_through(first, fails);
   }
-  EXPECT_GT(failures_, 0U);
+  EXPECT_GE(failures_, 4 * calls);
   // Without the reader, each call fails in one of the runs, and so each write of a meta page.
   failures_ = done_all_the_same_ = 0;
   const std::size_t fixed_calls = live_through(SIZE_MAX, 0, false);
