@@ -370,8 +370,13 @@ class FullDisk(SystemTest):
             eventually(lambda key=key: cluster.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
         self.delete_a_quarter(cluster)
         self.delete_a_quarter(cluster)
-        # The release may have left any share of the values only in its logs. These need room in the stores first.
-        while self.sizes and not poll(lambda: self.put(cluster, LARGEST) == 201, 15):
+
+        def has_room():
+            """Values that are only in the logs must fit into the stores before the logs can go."""
+            logs = sum(segment.stat().st_blocks * 512 for segment in cluster.data("a").glob("**/log-*"))
+            return sum(self.sizes.values()) + logs <= 0.75 * DISK_BYTES
+
+        while self.sizes and not poll(has_room, 10):
             self.delete_a_quarter(cluster)
         self.expect_writes(cluster)
         self.expect_values(cluster)
