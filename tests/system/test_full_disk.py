@@ -347,6 +347,15 @@ class FullDisk(SystemTest):
         self.expect_writes(cluster)
         self.expect_values(cluster)
 
+    def test_a_node_starts_without_room_for_its_pid(self):
+        cluster = self.small_cluster(ONE_NODE)
+        self.assertEqual(self.put(cluster, 100), 201)
+        cluster.kill("a")
+        os.truncate(cluster.data("a") / "lock", 0)
+        self.take_last_byte(cluster)
+        cluster.start("a")
+        self.expect_values(cluster)
+
     def recover_from_release(self, kind):
         cluster = self.small_cluster(ONE_NODE, kind, self.release("2bd0112"))
 
