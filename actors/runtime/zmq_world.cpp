@@ -15,11 +15,11 @@
 #include <zmq.hpp>
 
 #include "actors/runtime/zmq/actor_thread.hpp"
-#include "actors/runtime/zmq/authenticator.hpp"
 #include "actors/runtime/zmq/local_door.hpp"
 #include "actors/runtime/zmq/ports.hpp"
-#include "actors/runtime/zmq/sockets.hpp"
-#include "actors/runtime/zmq/watch_door.hpp"
+#include "actors/runtime/zmq/socket/authenticator.hpp"
+#include "actors/runtime/zmq/socket/sockets.hpp"
+#include "actors/runtime/zmq/watch/watch_door.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv {

@@ -1,9 +1,9 @@
 dkv_library(dkv_node
-  SOURCES addresses.cpp clock_files.cpp data_folder.cpp discovery.cpp first_topology.cpp foreign_nodes.cpp layout.cpp machine_memory.cpp metrics.cpp node.cpp saved_state.cpp security.cpp shard_storage.cpp small_file.cpp unreadable_page.cpp one_node_store.cpp new_hosts.cpp zone_announcer.cpp memory_shares.cpp memory_budget.cpp
-          folder_files.cpp history_files.cpp initial_hosts.cpp own_host.cpp waiting_ports.cpp known_identity.cpp protected_file.cpp repair_history.cpp repairs.cpp
-          ballast.cpp
-          disk_recovery.cpp unreadable_files.cpp
-          registered_host.cpp set_aside_folder.cpp
+  SOURCES bootstrap/addresses.cpp folder/clock_files.cpp folder/data_folder.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp folder/saved_state.cpp security.cpp shard_storage.cpp folder/small_file.cpp repair/unreadable_page.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
+          folder/folder_files.cpp folder/history_files.cpp bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp folder/known_identity.cpp folder/protected_file.cpp repair/repair_history.cpp repair/repairs.cpp
+          folder/ballast.cpp
+          repair/disk_recovery.cpp repair/unreadable_files.cpp
+          bootstrap/registered_host.cpp folder/set_aside_folder.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)
 

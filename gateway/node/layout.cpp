@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/node/saved_state.hpp"
+#include "gateway/node/folder/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
 
 namespace dkv {

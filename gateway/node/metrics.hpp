@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "actors/runtime/measures.hpp"
-#include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder/data_folder.hpp"
 #include "messages/status.hpp"
 #include "messages/top.hpp"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "actors/runtime/actor.hpp"
-#include "gateway/node/first_topology.hpp"
+#include "gateway/node/bootstrap/first_topology.hpp"
 #include "gateway/node/options.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"

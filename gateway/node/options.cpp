@@ -9,8 +9,8 @@
 
 #include "gateway/duration_text.hpp"
 #include "gateway/help_formatter.hpp"
-#include "gateway/node/addresses.hpp"
-#include "gateway/node/machine_memory.hpp"
+#include "gateway/node/bootstrap/addresses.hpp"
+#include "gateway/node/memory/machine_memory.hpp"
 #include "gateway/node/settings.hpp"
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"

@@ -7,8 +7,8 @@
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/slow_log.hpp"
-#include "gateway/node/memory_shares.hpp"
-#include "gateway/node/new_hosts.hpp"
+#include "gateway/node/bootstrap/new_hosts.hpp"
+#include "gateway/node/memory/memory_shares.hpp"
 #include "topology/generate.hpp"
 
 namespace dkv {

@@ -6,7 +6,7 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
 

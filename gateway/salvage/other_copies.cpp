@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "gateway/node/repairs.hpp"
+#include "gateway/node/repair/repairs.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {

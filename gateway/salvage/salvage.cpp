@@ -12,9 +12,9 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/clock_files.hpp"
-#include "gateway/node/repairs.hpp"
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/clock_files.hpp"
+#include "gateway/node/folder/small_file.hpp"
+#include "gateway/node/repair/repairs.hpp"
 #include "gateway/salvage/store_builder.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/members.hpp"

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/node/repairs.hpp"
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/small_file.hpp"
+#include "gateway/node/repair/repairs.hpp"
 
 namespace dkv {
 

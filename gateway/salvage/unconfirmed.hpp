@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder/data_folder.hpp"
 
 namespace dkv {
 

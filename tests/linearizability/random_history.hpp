@@ -8,7 +8,7 @@
 #include <map>
 
 #include "tests/linearizability/history.hpp"
-#include "tests/sim/random.hpp"
+#include "tests/sim/world/random.hpp"
 
 namespace dkv::linear {
 

@@ -1,14 +1,14 @@
 # Unit tests need only the simulated disk and the rule switch, and so do not wait for the simulator to compile.
-add_library(dkv_sim_base STATIC disk.cpp safety_rule.cpp)
+add_library(dkv_sim_base STATIC world/disk.cpp world/safety_rule.cpp)
 target_link_libraries(dkv_sim_base PUBLIC dkv_options dkv_actors)
 dkv_cold(dkv_sim_base -O1)
 
-add_library(dkv_sim STATIC failover_cluster.cpp failover_run.cpp failover_scenarios.cpp folder_run.cpp folder_scenarios.cpp kept_copies.cpp layout_run.cpp life.cpp move_scenarios.cpp mutations.cpp
-  prefix_check.cpp register_check.cpp register_run.cpp repeaters.cpp replica_reads.cpp scanners.cpp scenario_steps.cpp sim_world.cpp traffic.cpp watchers.cpp command_scenarios.cpp backups.cpp backup_scenarios.cpp write_copies.cpp slow_read_scenarios.cpp outcome_scenarios.cpp
-  sick_run.cpp sick_scenarios.cpp steady_writer.cpp full_disk_scenarios.cpp
-  damage_run.cpp damage_scenarios.cpp repair_check.cpp sim_repairs.cpp transaction_client.cpp transaction_scenarios.cpp transactors.cpp
-  read_error_scenarios.cpp sim_disk_faults.cpp
-  lease_client.cpp lease_history.cpp lease_scenarios.cpp lease_users.cpp volumes.cpp volume_scenarios.cpp)
+add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/failover_run.cpp scenarios/failover_scenarios.cpp runs/folder_run.cpp scenarios/folder_scenarios.cpp checks/kept_copies.cpp runs/layout_run.cpp runs/life.cpp scenarios/move_scenarios.cpp mutations.cpp
+  checks/prefix_check.cpp checks/register_check.cpp runs/register_run.cpp clients/repeaters.cpp clients/replica_reads.cpp clients/scanners.cpp scenarios/scenario_steps.cpp world/sim_world.cpp clients/traffic.cpp clients/watchers.cpp scenarios/command_scenarios.cpp clients/backups.cpp scenarios/backup_scenarios.cpp checks/write_copies.cpp scenarios/slow_read_scenarios.cpp scenarios/outcome_scenarios.cpp
+  runs/sick_run.cpp scenarios/sick_scenarios.cpp clients/steady_writer.cpp scenarios/full_disk_scenarios.cpp
+  runs/damage_run.cpp scenarios/damage_scenarios.cpp checks/repair_check.cpp world/sim_repairs.cpp clients/transaction_client.cpp scenarios/transaction_scenarios.cpp clients/transactors.cpp
+  scenarios/read_error_scenarios.cpp world/sim_disk_faults.cpp
+  clients/lease_client.cpp checks/lease_history.cpp scenarios/lease_scenarios.cpp clients/lease_users.cpp world/volumes.cpp scenarios/volume_scenarios.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)
 dkv_cold(dkv_sim -O1)
 

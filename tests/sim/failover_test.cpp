@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <gtest/gtest.h>
 
-#include "tests/sim/failover_run.hpp"
-#include "tests/sim/failover_scenarios.hpp"
 #include "tests/sim/mutations.hpp"
+#include "tests/sim/runs/failover_run.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -2,8 +2,8 @@
 #include <gtest/gtest.h>
 #include <iostream>
 
-#include "tests/sim/failover_scenarios.hpp"
-#include "tests/sim/folder_run.hpp"
+#include "tests/sim/runs/folder_run.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -1,7 +1,7 @@
 // The scenarios with full disks, with other sizes and timings.
 #include <gtest/gtest.h>
 
-#include "tests/sim/failover_scenarios.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

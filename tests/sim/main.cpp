@@ -3,14 +3,14 @@
 #include <chrono>
 #include <cstdio>
 
-#include "tests/sim/damage_run.hpp"
-#include "tests/sim/failover_run.hpp"
-#include "tests/sim/failover_scenarios.hpp"
-#include "tests/sim/folder_run.hpp"
-#include "tests/sim/layout_run.hpp"
+#include "tests/sim/clients/traffic.hpp"
 #include "tests/sim/mutations.hpp"
-#include "tests/sim/sick_run.hpp"
-#include "tests/sim/traffic.hpp"
+#include "tests/sim/runs/damage_run.hpp"
+#include "tests/sim/runs/failover_run.hpp"
+#include "tests/sim/runs/folder_run.hpp"
+#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/runs/sick_run.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 
 namespace {
 

@@ -1,8 +1,8 @@
 #include "tests/sim/mutations.hpp"
 
-#include "tests/sim/failover_scenarios.hpp"
-#include "tests/sim/folder_run.hpp"
-#include "tests/sim/layout_run.hpp"
+#include "tests/sim/runs/folder_run.hpp"
+#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 
 namespace dkv::sim {
 

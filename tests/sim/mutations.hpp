@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/failover_run.hpp"
+#include "tests/sim/runs/failover_run.hpp"
 
 namespace dkv::sim {
 

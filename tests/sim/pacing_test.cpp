@@ -6,7 +6,7 @@
 
 #include "actors/member/member_actor.hpp"
 #include "tests/actors/conversation.hpp"
-#include "tests/sim/failover_cluster.hpp"
+#include "tests/sim/runs/failover_cluster.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 #include <iostream>
 
-#include "tests/sim/register_run.hpp"
+#include "tests/sim/runs/register_run.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
+#include "tests/sim/runs/sick_run.hpp"
 #include "tests/sim/seeds.hpp"
-#include "tests/sim/sick_run.hpp"
 
 namespace dkv::sim {
 namespace {

@@ -17,7 +17,7 @@
 #include "actors/runtime/zmq/inbox.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/shared.hpp"
-#include "actors/runtime/zmq/watch_port.hpp"
+#include "actors/runtime/zmq/watch/watch_port.hpp"
 
 namespace dkv::runtime {
 

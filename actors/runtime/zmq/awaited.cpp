@@ -2,7 +2,7 @@
 
 #include <poll.h>
 
-#include "actors/runtime/zmq/sockets.hpp"
+#include "actors/runtime/zmq/socket/sockets.hpp"
 
 namespace dkv::runtime {
 

@@ -3,10 +3,10 @@
 
 #include <vector>
 
-#include "actors/runtime/zmq/event_port.hpp"
 #include "actors/runtime/zmq/local_door.hpp"
-#include "actors/runtime/zmq/peer_port.hpp"
-#include "actors/runtime/zmq/rpc_door.hpp"
+#include "actors/runtime/zmq/peer/event_port.hpp"
+#include "actors/runtime/zmq/peer/peer_port.hpp"
+#include "actors/runtime/zmq/rpc/rpc_door.hpp"
 
 namespace dkv::runtime {
 

@@ -15,7 +15,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder/data_folder.hpp"
 #include "messages/compact.hpp"
 #include "topology/members.hpp"
 

@@ -5,7 +5,7 @@
 #include <thread>
 #include <utility>
 
-#include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder/data_folder.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

@@ -6,7 +6,7 @@
 
 #include "actors/keeper/keeper_actor.hpp"
 #include "tests/actors/conversation.hpp"
-#include "tests/sim/disk.hpp"
+#include "tests/sim/world/disk.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::test {

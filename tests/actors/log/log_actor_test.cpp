@@ -1,7 +1,7 @@
 #include "actors/log/log_actor.hpp"
 
 #include "tests/actors/conversation.hpp"
-#include "tests/sim/disk.hpp"
+#include "tests/sim/world/disk.hpp"
 
 namespace dkv::test {
 namespace {

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "actors/log/log.hpp"
-#include "tests/sim/disk.hpp"
+#include "tests/sim/world/disk.hpp"
 
 namespace dkv {
 namespace {

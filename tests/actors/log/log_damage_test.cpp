@@ -3,7 +3,7 @@
 #include <map>
 
 #include "actors/log/log.hpp"
-#include "tests/sim/disk.hpp"
+#include "tests/sim/world/disk.hpp"
 
 namespace dkv {
 namespace {

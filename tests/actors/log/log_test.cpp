@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "tests/sim/disk.hpp"
+#include "tests/sim/world/disk.hpp"
 
 namespace dkv {
 namespace {

@@ -1,4 +1,4 @@
-#include "actors/runtime/zmq/greeting.hpp"
+#include "actors/runtime/zmq/peer/greeting.hpp"
 
 #include <gtest/gtest.h>
 

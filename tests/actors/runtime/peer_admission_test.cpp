@@ -1,4 +1,4 @@
-#include "actors/runtime/zmq/peer_admission.hpp"
+#include "actors/runtime/zmq/peer/peer_admission.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "actors/runtime/zmq/pieces.hpp"
+#include "actors/runtime/zmq/peer/pieces.hpp"
 
 #include <algorithm>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // The rpc door, as clients on the network see it.
-#include "actors/runtime/zmq/rpc_door.hpp"
+#include "actors/runtime/zmq/rpc/rpc_door.hpp"
 
 #include <atomic>
 #include <future>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
-#include "actors/runtime/zmq/sockets.hpp"
+#include "actors/runtime/zmq/socket/sockets.hpp"
 #include "messages/limits.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 

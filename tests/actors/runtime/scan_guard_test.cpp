@@ -1,4 +1,4 @@
-#include "actors/runtime/zmq/scan_guard.hpp"
+#include "actors/runtime/zmq/rpc/scan_guard.hpp"
 
 #include <gtest/gtest.h>
 

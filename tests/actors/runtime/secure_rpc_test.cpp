@@ -1,7 +1,7 @@
 // Who gets through a secured rpc port, and what the router learns about them.
 #include <utility>
 
-#include "actors/runtime/zmq/sockets.hpp"
+#include "actors/runtime/zmq/socket/sockets.hpp"
 #include "tests/actors/runtime/secure_kit.hpp"
 
 namespace dkv::test {

@@ -18,7 +18,7 @@
 #include "actors/store/store_space.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/reserved/outcomes.hpp"
-#include "tests/sim/random.hpp"
+#include "tests/sim/world/random.hpp"
 
 namespace dkv {
 namespace {

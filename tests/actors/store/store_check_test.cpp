@@ -12,7 +12,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "messages/codec/little_endian.hpp"
-#include "tests/sim/random.hpp"
+#include "tests/sim/world/random.hpp"
 
 namespace dkv {
 namespace {

@@ -9,7 +9,7 @@
 #include "messages/peer/records.hpp"
 #include "messages/reserved/leases.hpp"
 #include "messages/reserved/transactions.hpp"
-#include "tests/sim/backup_store.hpp"
+#include "tests/sim/world/backup_store.hpp"
 
 namespace dkv::backup {
 namespace {

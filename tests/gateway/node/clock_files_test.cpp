@@ -1,11 +1,11 @@
-#include "gateway/node/clock_files.hpp"
+#include "gateway/node/folder/clock_files.hpp"
 
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

@@ -1,4 +1,4 @@
-#include "gateway/node/data_folder.hpp"
+#include "gateway/node/folder/data_folder.hpp"
 
 #include <filesystem>
 #include <fstream>

@@ -1,13 +1,13 @@
-#include "gateway/node/folder_files.hpp"
+#include "gateway/node/folder/folder_files.hpp"
 
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "gateway/node/clock_files.hpp"
-#include "gateway/node/saved_state.hpp"
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/clock_files.hpp"
+#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/node/folder/small_file.hpp"
 #include "topology/codec.hpp"
 #include "topology/toml.hpp"
 

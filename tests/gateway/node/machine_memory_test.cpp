@@ -1,4 +1,4 @@
-#include "gateway/node/machine_memory.hpp"
+#include "gateway/node/memory/machine_memory.hpp"
 
 #include <cstdlib>
 #include <fstream>

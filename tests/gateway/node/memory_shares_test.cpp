@@ -1,4 +1,4 @@
-#include "gateway/node/memory_shares.hpp"
+#include "gateway/node/memory/memory_shares.hpp"
 
 #include <gtest/gtest.h>
 #include <string>

@@ -1,4 +1,4 @@
-#include "gateway/node/registered_host.hpp"
+#include "gateway/node/bootstrap/registered_host.hpp"
 
 #include <filesystem>
 #include <gtest/gtest.h>
@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "actors/runtime/tcp.hpp"
-#include "gateway/node/data_folder.hpp"
-#include "gateway/node/saved_state.hpp"
+#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/folder/saved_state.hpp"
 #include "tests/actors/conversation.hpp"
 
 namespace dkv {

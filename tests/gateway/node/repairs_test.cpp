@@ -1,9 +1,9 @@
-#include "gateway/node/repairs.hpp"
+#include "gateway/node/repair/repairs.hpp"
 
 #include <filesystem>
 #include <gtest/gtest.h>
 
-#include "gateway/node/small_file.hpp"
+#include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

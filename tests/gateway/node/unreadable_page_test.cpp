@@ -1,4 +1,4 @@
-#include "gateway/node/unreadable_page.hpp"
+#include "gateway/node/repair/unreadable_page.hpp"
 
 #include <cstdlib>
 #include <fcntl.h>

@@ -1,0 +1,174 @@
+#include "actors/runtime/zmq/peer/event_port.hpp"
+
+#include <algorithm>
+
+#include "actors/runtime/zmq/socket/authenticator.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv::runtime {
+
+namespace {
+
+/// A larger frame would take so long on a slow link that heartbeats were missed.
+/// Subscribers are told of it, and pull it: that goes in pieces. Only a frame with a large event in it can be
+/// larger.
+constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
+/// Frames queued for one subscriber. One that is further behind pulls from the log.
+constexpr int kFrameQueue = 256;
+/// A connection that ends sooner is not replaced at once, so a publisher cannot make a subscriber spin.
+constexpr Duration kStableAfter = 1s;
+/// A primary of this cluster has called the peer port by then.
+constexpr Duration kAdmittedWithin = 3s;
+/// No shard has this id. The welcome is its heartbeat, with the process number as the epoch.
+constexpr ShardId kWelcomeShard{0};
+
+// TCP detects dead peers here. ZeroMQ heartbeats would wake idle nodes, and libzmq 4.3 asserts if it handles
+// one on a connection that was reset while its receive queue was full.
+constexpr SocketOptions kPublisherSocket{
+    .type = zmq::socket_type::pub,
+    .max_part_bytes = 1'024,  // subscribers send only topics
+    .send_queue = kFrameQueue,
+    .stall_timeout = 4s,
+};
+constexpr SocketOptions kSubscriberSocket{
+    .type = zmq::socket_type::sub,
+    .max_part_bytes = kMaxMessageBytes,
+    .stall_timeout = 4s,
+    .keepalive = 2s,
+};
+
+}  // namespace
+
+EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmission& admission)
+    : context_(context),
+      shared_(shared),
+      admission_(admission),
+      topology_(shared.options.topology),
+      publisher_(make_socket(context, kPublisherSocket)),
+      guard_(guard_port(shared, publisher_, "events", PortGuard::Admits::nodes)) {
+  // libzmq's PUB is an XPUB that cannot receive, so it has this option too.
+  publisher_.set(zmq::sockopt::xpub_welcome_msg,
+                 *FramePacker().finish(kWelcomeShard, Epoch{admission.process()}, {}, {}));
+}
+
+Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
+
+void EventPort::publish(const FrameBytes& frame) {
+  if (frame->size() > kMaxPublishedBytes) {
+    const auto large = decode_frame(*frame);
+    DKV_ASSERT(large.has_value());
+    return publish(FramePacker().finish(large->shard, large->epoch, large->last(), large->commit));
+  }
+  // PUB never reports a full queue: it drops the frame for that subscriber.
+  if (frame->size() < kMinCountedBytes) {
+    send_part(publisher_, copied_message(*frame));
+  } else if (unread_->bytes() + frame->size() <= shared_.options.queues.frame_bytes) {
+    send_part(publisher_, counted_message(frame, unread_));
+  } else {
+    ++shared_.counters.frames_unsent;
+    unsent_.say(shared_, "replication queue is full; replicas will fetch the skipped frames from the log");
+  }
+}
+
+void EventPort::subscribe(const Address& member, NodeId node) {
+  const bool known = std::any_of(subscriptions_.begin(), subscriptions_.end(), [&](const Subscription& one) {
+    return one.member == member && one.node == node;
+  });
+  if (known) return;
+  connect(
+      subscriptions_.emplace_back(Subscription{member, node, Dialer(context_, shared_, cannot_connect_)}));
+}
+
+void EventPort::end_subscriptions(const Address& member) {
+  std::erase_if(subscriptions_, [&](const Subscription& one) { return one.member == member; });
+}
+
+void EventPort::learn(TopologyPtr topology) {
+  topology_ = std::move(topology);
+  for (Subscription& one : subscriptions_) connect(one);
+}
+
+/// Where the publisher is now; anew, if the connection has ended.
+void EventPort::connect(Subscription& subscription) {
+  const NodeInfo* publisher = topology_->find_node(subscription.node);
+  const std::string endpoint = publisher == nullptr ? "" : inner_addresses(*publisher).events;
+  const TimePoint now = boot_now();
+  auto& connection = subscription.connection;
+  if (endpoint == subscription.endpoint && connection && subscription.dialer.may_keep(*connection)) {
+    if (connection->refresh(now) != OutgoingSocket::State::closed) return;
+    subscription.dialer.try_next(*connection);
+  }
+  subscription.reader.reset();
+  subscription.endpoint = endpoint;
+  subscription.dialed_at = now;
+  subscription.process = kOlderRelease;
+  SocketOptions options = kSubscriberSocket;
+  options.receive_queue = static_cast<int>(shared_.options.queues.received_messages);
+  connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
+  if (!connection) return;
+  for (const ShardId shard : {kWelcomeShard, subscription.member.shard})
+    connection->socket().set(zmq::sockopt::subscribe, topic_of(shard));
+  subscription.reader.emplace(connection->socket(), std::size_t{1});
+}
+
+void EventPort::follow_connection(Subscription& subscription) {
+  auto& connection = subscription.connection;
+  if (!connection || !connection->state_changes().is_ready()) return;
+  const TimePoint now = boot_now();
+  if (connection->refresh(now) != OutgoingSocket::State::closed) return;
+  const bool was_stable = connection->handshake() == OutgoingSocket::Handshake::succeeded &&
+                          now >= subscription.dialed_at + kStableAfter;
+  const bool has_candidate = subscription.dialer.try_next(*connection);
+  subscription.reader.reset();
+  connection.reset();
+  if (has_candidate || was_stable) connect(subscription);
+}
+
+void EventPort::tidy() {
+  if (guard_ != nullptr) guard_->disconnect_dropped_keys();
+  for (Subscription& one : subscriptions_) connect(one);
+  poll_events(publisher_);
+}
+
+bool EventPort::awaits_lookup() const {
+  return std::any_of(subscriptions_.begin(), subscriptions_.end(), [](const Subscription& one) {
+    return !one.endpoint.empty() && one.dialer.awaits_lookup();
+  });
+}
+
+void EventPort::add_awaited(std::vector<Awaited*>& all) {
+  for (Subscription& one : subscriptions_) {
+    if (!one.reader) continue;
+    all.push_back(&one.reader->awaited());
+    if (shared_.options.access) all.push_back(&one.connection->state_changes());
+  }
+}
+
+void EventPort::drain(std::vector<Envelope>& arrived) {
+  for (Subscription& one : subscriptions_) {
+    if (one.reader && one.reader->awaited().is_ready())
+      one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
+    if (shared_.options.access) follow_connection(one);
+  }
+}
+
+void EventPort::take(Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived) {
+  const std::string_view bytes = parts[0].to_string_view();
+  if (parts.size() != 1) {
+    ++shared_.counters.frames_refused;
+    refused_.say(shared_, "ignored a multipart replication message from node " +
+                              std::to_string(subscription.node.value));
+  } else if (bytes.starts_with(topic_of(kWelcomeShard))) {
+    if (const auto welcome = decode_frame(bytes)) subscription.process = welcome->epoch.value;
+  } else if (admission_.admits_frames(subscription.node, subscription.process)) {
+    arrived.push_back({Address{subscription.node, Role::member, subscription.member.shard},
+                       subscription.member, EventFrame{std::make_shared<const std::string>(bytes)}});
+  } else {
+    ++shared_.counters.frames_refused;
+    if (boot_now() < subscription.dialed_at + kAdmittedWithin) return;
+    refused_.say(shared_, "ignoring the publisher at " + subscription.endpoint +
+                              ": it belongs to another cluster, or cannot reach this node's peer port");
+  }
+}
+
+}  // namespace dkv::runtime

@@ -1,0 +1,77 @@
+// The `events` port: frames of this node's primaries for whoever subscribes (a PUB), and a subscription (a
+// SUB) to each primary that a replica here follows. A subscriber that is behind loses frames; those who
+// follow notice by `prev`.
+//
+// Another cluster may publish at a primary's address. So each connection starts with a welcome frame that has
+// the publisher's process number, and frames count only if the peer port has admitted that process.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/runtime/zmq/peer/dialer.hpp"
+#include "actors/runtime/zmq/peer/peer_admission.hpp"
+#include "actors/runtime/zmq/shared.hpp"
+#include "actors/runtime/zmq/socket/counted_message.hpp"
+#include "actors/runtime/zmq/socket/message_reader.hpp"
+#include "actors/runtime/zmq/socket/port_guard.hpp"
+#include "messages/frame.hpp"
+
+namespace dkv::runtime {
+
+class EventPort {
+ public:
+  /// `admission` must outlive the port.
+  EventPort(zmq::context_t& context, Shared& shared, const PeerAdmission& admission);
+
+  Result<void> bind();
+  void add_awaited(std::vector<Awaited*>& all);
+  void publish(const FrameBytes& frame);
+
+  /// From now on, and until the member has left, `node`'s frames of its shard come to it, wherever the newest
+  /// topology says that they are published. Asking again changes nothing.
+  void subscribe(const Address& member, NodeId node);
+  void end_subscriptions(const Address& member);
+  void learn(TopologyPtr topology);
+
+  /// Every second or so.
+  void tidy();
+  /// A publisher's host name is being looked up for the first time, so tidy() is due sooner.
+  bool awaits_lookup() const;
+  /// One burst of frames, appended to `arrived`.
+  void drain(std::vector<Envelope>& arrived);
+
+ private:
+  /// Of a member here.
+  struct Subscription {
+    Address member;
+    NodeId node;
+    Dialer dialer;
+    std::string endpoint{};  // of its publisher; empty while the node is not in the topology
+    std::unique_ptr<OutgoingSocket> connection{};
+    std::optional<MessageReader> reader{};  // of the connection
+    TimePoint dialed_at{};
+    std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
+  };
+
+  void connect(Subscription& subscription);
+  /// On a secure node, which reconnects without waiting for tidy().
+  void follow_connection(Subscription& subscription);
+  void take(Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived);
+
+  zmq::context_t& context_;
+  Shared& shared_;
+  const PeerAdmission& admission_;
+  TopologyPtr topology_;
+  zmq::socket_t publisher_;
+  PortGuard* guard_;  // null if the port is open
+  std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
+  std::vector<Subscription> subscriptions_;
+  Complaint refused_;
+  Complaint unsent_;
+  Complaint cannot_connect_;
+};
+
+}  // namespace dkv::runtime

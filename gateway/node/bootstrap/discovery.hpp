@@ -1,0 +1,53 @@
+// How a node finds its cluster without the register: it asks other nodes over rpc, or waits to be called.
+// All functions block.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gateway/node/bootstrap/addresses.hpp"
+#include "gateway/node/security.hpp"
+#include "messages/result.hpp"
+#include "topology/identity.hpp"
+
+namespace dkv {
+
+struct TopologyAnswer {
+  std::string endpoint;
+  Result<ReportedTopology> reported;
+};
+
+/// Asks all these rpc endpoints at once. Also reaches nodes that are waiting to form a cluster.
+std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,
+                                                  const std::vector<std::string>& endpoints);
+
+/// Errors: bad_request, if two of the answers come from different clusters.
+Result<void> check_one_cluster(const std::vector<TopologyAnswer>& answers);
+
+/// The newest topology among the nodes at these rpc endpoints. A node of another cluster than `own` counts
+/// only if no other answers. Errors: unavailable.
+Result<ReportedTopology> ask_for_topology(const NodeSecurity& security,
+                                          const std::vector<std::string>& endpoints,
+                                          const ClusterIdentity& own);
+
+/// The newest topology among the other nodes of `known`. None if no node of the cluster `own` answers.
+ReportedTopology ask_other_nodes(const NodeSecurity& security, const Topology& known, const std::string& self,
+                                 const ClusterIdentity& own);
+
+/// Listens briefly on the peer port of the only node in `file`, at `address`. Returns the topology of a
+/// cluster that has grown from that file and calls there, or none.
+ReportedTopology listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file,
+                                    const std::string& address);
+
+/// Returns a topology that contains `node`. Adds the node if it is unknown and has `addresses`. Tries for 30
+/// s, through any node of the cluster. Errors: bad_request (also if the endpoints belong to two clusters),
+/// unauthenticated, unavailable, in_use (an address). `zone` is registered with the node only if the cluster
+/// is known to support zones.
+Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
+                                      const std::string& node, const std::vector<std::string>& addresses,
+                                      const ListenOptions& listen, const std::string& zone = {});
+
+/// "`source` has no node 'x'; it has a, b".
+Error unknown_node(const std::string& source, const Topology& topology, const std::string& node);
+
+}  // namespace dkv

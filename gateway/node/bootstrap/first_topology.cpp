@@ -1,0 +1,217 @@
+#include "gateway/node/bootstrap/first_topology.hpp"
+
+#include <algorithm>
+
+#include "gateway/node/bootstrap/discovery.hpp"
+#include "gateway/node/bootstrap/initial_hosts.hpp"
+#include "gateway/node/bootstrap/one_node_store.hpp"
+#include "gateway/node/bootstrap/registered_host.hpp"
+#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/folder/saved_state.hpp"
+#include "topology/endpoint.hpp"
+#include "topology/toml.hpp"
+
+namespace dkv {
+
+namespace {
+
+Result<TopologyPtr> from_file(const TopologySources& sources) {
+  if (sources.options.topology.empty())
+    return Error{Errc::bad_request,
+                 "specify --topology FILE, or --join HOST:PORT of a running node. For a new one-node store, "
+                 "omit --node"};
+  auto file = load_topology(sources.options.topology);
+  if (!file) return file.error();
+  return std::make_shared<const Topology>(std::move(*file));
+}
+
+Error other_cluster(const TopologySources& sources) {
+  return {Errc::in_use,
+          "the data folder " + sources.options.data +
+              " belongs to another cluster, not to that of the --join nodes; nothing was changed. "
+              "To join that cluster, use an empty folder"};
+}
+
+/// For a folder that knows no changed cluster, or none at all in the case of --join.
+Result<ReportedTopology> from_options(const TopologySources& sources, const SavedState& saved) {
+  if (sources.options.initial) return form_or_join(sources);
+  if (!sources.options.join.empty()) {
+    // A used folder never adds its node: that node was removed, or belongs to another cluster.
+    if (sources.options.host.empty() || DataFolder::is_taken(sources.options.data)) {
+      auto joined =
+          join_cluster(sources.security, sources.options.join, sources.options.node, {}, sources.listen);
+      if (joined && saved.rejects(*joined)) return other_cluster(sources);
+      return joined;
+    }
+    const auto addresses =
+        node_addresses(sources.options.host, sources.options.clients, sources.options.ports);
+    if (!addresses) return addresses.error();
+    return join_cluster(sources.security, sources.options.join, sources.options.node, *addresses,
+                        sources.listen, sources.options.zone);
+  }
+  const bool is_alone = sources.options.topology.empty() && sources.options.node == kOneNodeName;
+  auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
+  if (!file) return file.error();
+  if ((*file)->find_node(sources.options.node) == nullptr) {
+    Error unknown = unknown_node(sources.options.topology, **file, sources.options.node);
+    unknown.message += ". To add a node, use --join and --host, or give every node --initial-hosts";
+    return unknown;
+  }
+  // A single node needs nobody's consent to bootstrap a cluster.
+  if (saved.accepted || (*file)->nodes.size() > 1) return ReportedTopology{*file};
+  const auto address = listen_address(**file, (*file)->nodes.front(), sources.listen);
+  if (!address) return address.error();
+  const ReportedTopology grown = listen_for_cluster(sources.security, *file, *address);
+  if (!grown.topology || saved.rejects(grown)) return ReportedTopology{*file};
+  sources.say(is_alone
+                  ? "this store has grown into a cluster; rejoining it"
+                  : "the cluster has grown since " + sources.options.topology + " was written; rejoining it");
+  return grown;
+}
+
+/// The topology to restart from if no other node answers. Null: the options decide.
+TopologyPtr restart_point(const TopologySources& sources, const SavedState& saved) {
+  if (saved.chosen || !saved.accepted) return saved.chosen;
+  if (!sources.options.join.empty() || sources.options.initial) return saved.accepted;
+  if (!saved.accepted->is_changed()) return nullptr;
+  // The file is the safer start, since `accepted` may never be chosen.
+  const auto file = from_file(sources);
+  return file && (*file)->id == saved.accepted->id && (*file)->find_node(sources.options.node) != nullptr
+             ? *file
+             : saved.accepted;
+}
+
+/// If the file describes another cluster, returns the file's topology.
+Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const TopologySources& sources,
+                                            const SavedState& saved) {
+  const ClusterIdentity own = saved.identity(known->id);
+  ReportedTopology told;
+  if (!sources.options.join.empty() && !sources.options.initial) {
+    const auto asked = ask_for_topology(sources.security, sources.options.join, own);
+    if (asked) told = *asked;
+    if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
+  } else if (const auto file = from_file(sources)) {
+    if ((*file)->id != known->id) return ReportedTopology{*file};
+    sources.say("ignoring " + sources.options.topology +
+                ": the cluster's layout has changed since it was created");
+  }
+  const auto moved = with_new_hosts(known, sources.options.new_hosts);
+  if (!moved) return moved.error();
+  // A node that was wiped may be running a second cluster from the original file. It will be called back.
+  if (told.topology && told.topology->id == known->id && told.topology->layout == 0 && known->layout != 0)
+    told = {};
+  const bool has_joined_stranger = told.topology && saved.rejects(told);
+  if (!told.topology || has_joined_stranger)
+    told = ask_other_nodes(sources.security, **moved, sources.options.node, own);
+  if (!told.topology && sources.options.initial) told = ask_initial_hosts(sources, **moved, own);
+  if (told.topology && saved.rejects(told)) told = {};
+  if (has_joined_stranger) {
+    if (!told.topology) return other_cluster(sources);
+    sources.listen.warn("ignoring --join: those nodes belong to another cluster");
+  }
+  return told.topology && told.topology->version >= known->version ? told : ReportedTopology{known};
+}
+
+/// R30 applies before the node calls a saved address, and again to what it has learned.
+Result<ReportedTopology> find_cluster(const TopologySources& sources, const SavedState& saved) {
+  if (sources.discovered.topology) return sources.discovered;
+  const TopologyPtr known = restart_point(sources, saved);
+  auto found = known ? await_registered_host(sources, {known}, saved.identity(known->id))
+                     : from_options(sources, saved);
+  if (found && known && found->topology == known) found = brought_up_to_date(known, sources, saved);
+  if (!found || !saved.accepted || saved.accepted->id != found->topology->id) return found;
+  return await_registered_host(sources, *found, saved.identity(found->topology->id));
+}
+
+Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources,
+                                    const SavedState& saved) {
+  const bool may_downgrade = saved.accepted && !saved.accepted->transactions;
+  for (const auto& [node, host] : sources.options.new_hosts) {
+    // `node move` refuses such a name. Here the cluster may be down, and unable to enable transactions first.
+    if (may_downgrade && host.find('_') != std::string::npos)
+      sources.listen.warn("--new-hosts: releases before 0.2.0 cannot read the '_' in " + host +
+                          ", so no node can be downgraded to one");
+    if (topology->find_node(node) == nullptr)
+      sources.listen.warn("--new-hosts: " + unknown_node("the cluster", *topology, node).message);
+  }
+  auto moved = with_new_hosts(topology, sources.options.new_hosts);
+  if (moved && !sources.options.new_hosts.empty()) {
+    sources.listen.warn(std::string("--new-hosts overrides the registered addresses. ") +
+                        (topology->is_changed() || sources.options.initial || !sources.options.join.empty()
+                             ? "Remove the option once the cluster is healthy"
+                             : "Write them into the topology file, and remove the option"));
+  }
+  return moved;
+}
+
+void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
+  const auto host = parse_host(sources.options.host);
+  if (!host || parse_endpoint(self.peer)->host == *host) return;
+  sources.listen.warn("node " + self.name + " is registered at " + self.peer +
+                      ", and --host does not change that. To move it, run: distrikv node move " + self.name +
+                      " --host " + *host +
+                      ". If the cluster is down because its addresses changed, use --new-hosts");
+}
+
+void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, const TopologySources& sources) {
+  const std::string endpoints[] = {self.http, self.rpc, self.events, self.peer, self.watch};
+  for (std::size_t i = 0; i < kPortNames.size(); ++i) {
+    const std::uint16_t wanted = sources.options.ports[i];
+    if (wanted == 0 || wanted == parse_endpoint(endpoints[i])->port) continue;
+    sources.listen.warn(std::string("ignoring --") + kPortNames[i] + "-port: the topology gives node " +
+                        self.name + " the endpoint " + endpoints[i] +
+                        ". To change it, see distrikv node move --help");
+  }
+  if (!sources.options.cluster_name.empty() && sources.options.cluster_name != topology.name) {
+    sources.listen.warn("ignoring --cluster-name " + sources.options.cluster_name +
+                        ": the data folder belongs to the cluster " + topology.name);
+  }
+}
+
+}  // namespace
+
+Result<FirstTopology> first_topology(const TopologySources& sources) {
+  const auto saved = read_saved_state(sources.options.data);
+  if (!saved) return saved.error();
+  const auto found = find_cluster(sources, *saved);
+  if (!found) return found.error();
+  const auto moved = apply_new_hosts(found->topology, sources, *saved);
+  if (!moved) return moved.error();
+  FirstTopology first{*moved};
+  const Topology& topology = *first.topology;
+  if (auto ours = DataFolder::check(sources.options.data, sources.options.node, topology.id); !ours)
+    return ours.error();
+  const NodeInfo* self = topology.find_node(sources.options.node);
+  const bool has_other_id = self != nullptr && saved->node && *saved->node != self->id;
+  // A folder that never took part has only guessed its id from the file.
+  first.starts_empty =
+      (sources.discovered.topology && has_split_from(*saved, *found)) || (has_other_id && !saved->accepted);
+  first.identity = saved->identity(topology.id);
+  if (first.starts_empty || first.identity.is_blank()) first.identity = {{}, lineage_of(topology)};
+  first.identity.add_founders(found->founders);
+  first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
+  if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
+      saved->accepted->version > topology.version) {
+    const auto accepted = with_new_hosts(saved->accepted, sources.options.new_hosts);
+    if (!accepted) return accepted.error();
+    first.accepted = *accepted;
+  }
+  if (first.is_removed) return first;
+  warn_of_ignored_host(*self, sources);
+  warn_of_ignored_options(topology, *self, sources);
+  const auto address = listen_address(topology, *self, sources.listen);
+  if (!address) return address.error();
+  if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
+  // A copy would join its original through any node that --new-hosts leaves out.
+  const auto is_left_out = [&](const NodeInfo& node) {
+    return !sources.options.new_hosts.contains(node.name);
+  };
+  if (!is_left_out(*self) && std::ranges::any_of(topology.nodes, is_left_out)) {
+    if (auto alone = check_no_twin(sources, *found->topology, *address, first.identity); !alone)
+      return alone.error();
+  }
+  first.address = *address;
+  return first;
+}
+
+}  // namespace dkv

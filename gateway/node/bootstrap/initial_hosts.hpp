@@ -1,0 +1,18 @@
+// --initial-hosts: the start of a node that has no saved topology. README.md has the rules.
+#pragma once
+
+#include "gateway/node/bootstrap/first_topology.hpp"
+
+namespace dkv {
+
+/// The topology of the running cluster, which then has this node, or else that of a new one. Waits for as
+/// long as that takes. Requires `options.initial`, and the node's name and host from choose_own_host().
+/// Errors: bad_request, unauthenticated, in_use (an address), and those of the data folder.
+Result<ReportedTopology> form_or_join(const TopologySources& sources);
+
+/// For a node whose known peers do not answer: the newest topology of the cluster `own` at the listed hosts
+/// and --join endpoints that `known` lacks, or none.
+ReportedTopology ask_initial_hosts(const TopologySources& sources, const Topology& known,
+                                   const ClusterIdentity& own);
+
+}  // namespace dkv

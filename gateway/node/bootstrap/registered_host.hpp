@@ -1,0 +1,26 @@
+// R30: a data folder that starts at another host than its registered one may be a copy, as in a restore
+// drill. Its topology would lead the node and its clients to the original cluster.
+#pragma once
+
+#include "gateway/node/bootstrap/first_topology.hpp"
+
+namespace dkv {
+
+/// Returns `known`, unless the options put this node at another host than `known` and --new-hosts do, or the
+/// folder has left its registered host. Then it waits until a node of --join or --initial-hosts reports the
+/// move, and returns that topology, or until that host leads here again. Meanwhile
+/// it contacts no other address, and its rpc port only says how to proceed. Errors: bad_request, also if it
+/// can neither listen nor ask anybody; in_use (an address).
+Result<ReportedTopology> await_registered_host(const TopologySources& sources, ReportedTopology known,
+                                               const ClusterIdentity& own);
+
+/// For a copy that has its original's options. Call it before the node opens its ports at `address`.
+/// Errors: in_use, if this node of this cluster already runs on another machine.
+Result<void> check_no_twin(const TopologySources& sources, const Topology& topology,
+                           const std::string& address, const ClusterIdentity& own);
+
+/// Records in the data folder that the registered host leads to this machine, if it does. Behind NAT it never
+/// does. Requires the folder's lock. A failure only weakens the next start's check.
+void note_own_host(const DaemonOptions& options, const Topology& topology);
+
+}  // namespace dkv

@@ -1,0 +1,50 @@
+#include "gateway/node/bootstrap/zone_announcer.hpp"
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <stop_token>
+#include <utility>
+
+#include "gateway/client/client.hpp"
+#include "messages/compat.hpp"
+#include "topology/inner.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Longer than a steward waits for a node that is down.
+constexpr std::chrono::milliseconds kZoneAnswerWithin{2'000};
+constexpr std::chrono::milliseconds kZoneRetryPause{500};
+/// A starting cluster refuses the first attempts, which is not worth a warning.
+constexpr int kQuietZoneAttempts = 10;
+
+void pause_announcing(const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, kZoneRetryPause, [] { return false; });
+}
+
+}  // namespace
+
+std::jthread announce_zone(const NodeSecurity& security, const NodeInfo& self, const std::string& zone,
+                           std::function<void(LogLevel, std::string_view)> log) {
+  if (zone.empty() || zone == self.zone) return {};
+  const std::string endpoint = inner_addresses(self).rpc;
+  const ClientOptions options = security.client_options({endpoint}, kZoneAnswerWithin);
+  rpc::Control command{rpc::ControlAction::set_zone, "", self.name};
+  compat::add_zone(command, zone);
+  return std::jthread([endpoint, options, command, zone, say = std::move(log)](const std::stop_token& stop) {
+    for (int attempt = 1; !stop.stop_requested(); ++attempt) {
+      const auto done = Client(options).control(endpoint, command);
+      if (done) return say(LogLevel::info, "this node is now in zone " + zone);
+      if (attempt == kQuietZoneAttempts)
+        say(LogLevel::warning,
+            "--zone " + zone + " is not registered yet; retrying: " + done.error().message);
+      pause_announcing(stop);
+    }
+  });
+}
+
+}  // namespace dkv

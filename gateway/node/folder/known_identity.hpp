@@ -1,0 +1,39 @@
+// The identity of the node's cluster, and its `founders` file in the data folder.
+//
+//   founders := (incarnation as 16 hexadecimal digits, "\n")+
+#pragma once
+
+#include <mutex>
+#include <string>
+
+#include "gateway/node/folder/protected_file.hpp"
+#include "messages/result.hpp"
+#include "topology/identity.hpp"
+
+namespace dkv {
+
+extern const FileFormat kFoundersFormat;
+
+/// Empty if the file is missing, or damaged beyond repair. Errors: io_error.
+Result<Founders> read_founders_file(const std::string& data);
+
+class KnownIdentity {
+ public:
+  KnownIdentity(std::string data, ClusterIdentity identity)
+      : data_(std::move(data)), identity_(std::move(identity)) {}
+
+  /// Any thread.
+  ClusterIdentity get() const;
+  /// Any thread; never waits for the disk. Returns true if the founders have changed.
+  bool set(const ClusterIdentity& identity);
+  /// Writes the founders unless the file has them. One thread, which must hold the folder's lock.
+  Result<void> save();
+
+ private:
+  std::string data_;
+  mutable std::mutex mutex_;
+  ClusterIdentity identity_;  // under the mutex
+  Founders saved_;
+};
+
+}  // namespace dkv

@@ -1,0 +1,95 @@
+#include "gateway/node/folder/saved_state.hpp"
+
+#include "actors/keeper/keeper_file.hpp"
+#include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/folder/known_identity.hpp"
+#include "gateway/node/repair/unreadable_files.hpp"
+#include "topology/codec.hpp"
+
+namespace dkv {
+
+namespace {
+bool is_only_keeper(const SavedState& saved) {
+  return saved.accepted && saved.accepted->keepers.size() == 1 &&
+         saved.accepted->keepers.front().incarnation == saved.keeper_incarnation;
+}
+}  // namespace
+
+// A rewrite has a newer version and some change, or else addresses from --new-hosts.
+const FileFormat kTopologyFormat{
+    .is_valid = [](std::string_view text) { return decode_topology(text).has_value(); },
+    .is_rewrite =
+        [](std::string_view text, std::string_view before) {
+          const auto now = decode_topology(text);
+          const auto then = decode_topology(before);
+          return now && then && differing_bytes(text, before) > 1 &&
+                 (now->version != then->version || now->nodes != then->nodes);
+        }};
+
+Result<SavedState> read_saved_state(const std::string& data) {
+  SavedState saved;
+  const std::string file = data + "/" + DataFolder::kTopologyFile;
+  const auto found = read_protected(file, kTopologyFormat);
+  if (!found && is_unreadable(file)) {
+    return Error{found.error().code,
+                 found.error().message + ". If that lasts, remove it, and start this node with --join"};
+  }
+  if (!found) return found.error();
+  if (found->text) {
+    auto topology = decode_topology(*found->text);
+    if (!topology) {
+      return Error{Errc::corrupt, file + " cannot be parsed (" + topology.error().message +
+                                      "): remove it, and start this node with --join"};
+    }
+    saved.chosen = std::make_shared<const Topology>(std::move(*topology));
+  }
+  auto founders = read_founders_file(data);
+  if (!founders) return founders.error();
+  saved.founders = std::move(*founders);
+  PosixDisk disk(data + "/" + DataFolder::kKeeperFolder, PosixDisk::Access::read_only);
+  if (const auto keeper = KeeperFile::peek(disk)) {
+    saved.node = keeper->node;
+    saved.keeper_incarnation = keeper->state.incarnation;
+    if (auto topology = decode_topology(keeper->state.topology)) {
+      // Within one layout, the saved topology has the current addresses: see new_hosts.hpp.
+      if (saved.chosen && saved.chosen->layout == topology->layout) topology->nodes = saved.chosen->nodes;
+      saved.accepted = std::make_shared<const Topology>(std::move(*topology));
+    }
+  }
+  // An unchanged topology is saved only for its addresses.
+  if (saved.chosen && !saved.chosen->is_changed()) saved.chosen.reset();
+  // What the only keeper accepts is chosen.
+  if (is_only_keeper(saved) && saved.accepted->layout != 0 &&
+      (!saved.chosen || saved.chosen->version < saved.accepted->version))
+    saved.chosen = saved.accepted;
+  return saved;
+}
+
+ClusterIdentity SavedState::identity(std::uint64_t cluster) const {
+  const TopologyPtr& newest =
+      !accepted || (chosen && chosen->version > accepted->version) ? chosen : accepted;
+  return {founders, newest ? lineage_of(*newest) : Lineage{cluster}};
+}
+
+bool SavedState::rejects(const ReportedTopology& reported) const {
+  return reported.is_foreign_to(identity(reported.topology->id)) || has_split_from(*this, reported);
+}
+
+Result<void> save_topology(const std::string& data, const Topology& topology) {
+  return write_protected(data + "/" + DataFolder::kTopologyFile, encode(topology));
+}
+
+bool has_split_from(const SavedState& saved, const ReportedTopology& reported) {
+  const Topology& cluster = *reported.topology;
+  if (!saved.accepted || !saved.node || saved.accepted->id != cluster.id) return false;
+  // Within one history, the file's layout comes before every changed layout.
+  if (saved.accepted->layout != 0 || cluster.layout == 0) return false;
+  const NodeInfo* here = saved.accepted->find_node(*saved.node);
+  const NodeInfo* there = here == nullptr ? nullptr : cluster.find_node(here->name);
+  if (there == nullptr || there->peer != here->peer) return false;
+  // The only keeper would have accepted the change.
+  return is_only_keeper(saved) || reported.is_foreign_to(saved.identity(cluster.id));
+}
+
+}  // namespace dkv

@@ -1,0 +1,88 @@
+#include "gateway/node/folder/set_aside_folder.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include "actors/log/set_aside_file.hpp"
+#include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/repair/repairs.hpp"
+#include "messages/repair.hpp"
+
+namespace dkv {
+
+namespace {
+
+std::set<std::filesystem::path> set_aside_files_in(const std::filesystem::path& folder) {
+  std::set<std::filesystem::path> files;
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(folder, code), end; !code && entry != end;
+       entry.increment(code)) {
+    if (entry->path().extension() == kSetAsideSuffix) files.insert(entry->path());
+  }
+  return files;
+}
+
+/// Those that Repairs will not delete. It deletes a marked one once its shard's new copy is in sync.
+std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& data,
+                                                const std::vector<std::string>& shards) {
+  std::set<std::filesystem::path> folders;
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(data, code), end; !code && entry != end;
+       entry.increment(code)) {
+    const std::string name = entry->path().filename().string();
+    for (const char* kind : {"damaged-", "replaced-", "salvaged-", "split-"}) {
+      if (name.starts_with(kind)) folders.insert(entry->path());
+    }
+  }
+  if (folders.empty()) return folders;
+  for (const std::string& shard : shards) {
+    for (const auto& folder : marked_folders_of(data.string(), shard)) folders.erase(folder);
+  }
+  return folders;
+}
+
+}  // namespace
+
+void SetAsideFolder::collect() {
+  const auto shards = data_.shard_names();
+  if (!shards) return;
+  std::error_code code;
+  const std::filesystem::path data = std::filesystem::absolute(data_.path(), code);
+  const std::filesystem::path folder = data / "set-aside";
+  std::set<std::filesystem::path> files = set_aside_files_in(folder);
+  for (const std::string& shard : *shards) {
+    for (const std::filesystem::path& file : set_aside_files_in(data_.shard_paths(shard).log)) {
+      const std::filesystem::path target = folder / (shard + "-" + file.filename().string());
+      std::filesystem::create_directory(folder, code);
+      const bool has_folder = !code && sync_folder(data_.path());
+      if (has_folder) std::filesystem::rename(file, target, code);
+      (void)sync_folder(folder);
+      files.insert(has_folder && !code ? target : file);
+    }
+  }
+  const std::vector<std::string> before = problems();
+  std::vector<std::string> found;
+  for (const std::filesystem::path& file : files) {
+    found.push_back(
+        "a shard continued without writes that may have been acknowledged, and they were set aside. Delete "
+        "the "
+        "file once you have what you need. To read it, run on that node: distrikv export-set-aside " +
+        file.string());
+    if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
+  }
+  for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
+    found.push_back(
+        std::string(kKeptFolder) + kept.string() +
+        ". They may hold records that the cluster lacks. Delete the folder when you no longer need it");
+  }
+  const std::lock_guard lock(mutex_);
+  problems_ = std::move(found);
+}
+
+std::vector<std::string> SetAsideFolder::problems() const {
+  const std::lock_guard lock(mutex_);
+  return problems_;
+}
+
+}  // namespace dkv

@@ -1,0 +1,51 @@
+// Keeps a running node within --memory: gives its copies their shares, and returns free memory to the system.
+// Not thread-safe, and not for an actor's thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "actors/assembly.hpp"
+#include "actors/store/memory_share.hpp"
+#include "gateway/node/memory/memory_shares.hpp"
+
+namespace dkv {
+
+/// Configures malloc for the budget. Call it before the first thread starts.
+void configure_allocator(std::uint64_t budget);
+
+class MemoryBudget {
+ public:
+  /// Connects `limits` to the budget, and keeps it up to date. It must outlive this.
+  MemoryBudget(const MemoryOptions& memory, NodeOptions& limits);
+
+  /// Before a copy opens. The shares of the others shrink.
+  void add_copy(const ShardInfo& shard);
+  void remove_copy(ShardId shard);
+  /// See check_memory_budget().
+  Result<void> check() const { return check_memory_budget(memory_, configured_, copies_.size()); }
+  /// For a store that opens now.
+  std::size_t transaction_bytes() const { return shares_.transaction; }
+  /// For the log.
+  std::string description() const;
+
+  /// Call about once a second. Trims the heap after a copy has released memory, and when little is left.
+  void tend();
+
+ private:
+  void divide();
+
+  MemoryOptions memory_;
+  NodeOptions configured_;
+  NodeOptions& limits_;
+  std::set<ShardId> copies_;
+  std::set<ShardId> volatile_copies_;  // some of copies_
+  CopyShares shares_;
+  std::uint64_t releases_ = 0;
+  bool trims_again_ = false;
+};
+
+}  // namespace dkv

@@ -1,0 +1,235 @@
+#include "gateway/node/repair/repairs.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/runtime/posix_disk.hpp"
+#include "actors/store/disk_level.hpp"
+#include "gateway/node/folder/small_file.hpp"
+#include "messages/repair.hpp"
+
+namespace dkv {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+// Beside the new store, for its log and its first checkpoints.
+constexpr std::uintmax_t kRebuildReserveBytes = std::uintmax_t{8} << 20;
+
+std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) {
+  std::vector<fs::path> entries;
+  for (fs::directory_iterator entry(folder, code), end; !code && entry != end; entry.increment(code))
+    entries.push_back(entry->path());
+  return entries;
+}
+
+std::uintmax_t store_bytes_in(const fs::path& folder) {
+  std::error_code code;
+  const std::uintmax_t bytes = fs::file_size(folder / "store/data.mdb", code);
+  return code ? 0 : bytes;
+}
+
+/// The marker goes last, so that the next process finishes an interrupted deletion.
+std::error_code delete_marked_folder(const fs::path& folder) {
+  std::error_code code;
+  for (const fs::path& entry : entries_of(folder, code)) {
+    if (!code && entry.filename() != Repairs::kMarkerFile) fs::remove_all(entry, code);
+  }
+  if (!code) fs::remove_all(folder, code);
+  return code;
+}
+
+}  // namespace
+
+std::vector<fs::path> set_aside_folders(const std::string& data, const std::string& shard,
+                                        std::initializer_list<const char*> kinds) {
+  std::error_code code;
+  std::vector<fs::path> folders = entries_of(data, code);
+  std::erase_if(folders, [&](const fs::path& folder) {
+    const std::string name = folder.filename().string();
+    return std::ranges::none_of(kinds, [&](const char* kind) {
+      const std::string prefix = kind + shard + "-";
+      return name.starts_with(prefix) && name.size() > prefix.size() &&
+             name.find_first_not_of("0123456789", prefix.size()) == std::string::npos;
+    });
+  });
+  std::ranges::sort(folders, {},
+                    [](const fs::path& one) { return std::pair(one.native().size(), one.native()); });
+  return folders;
+}
+
+std::vector<fs::path> marked_folders_of(const std::string& data, const std::string& shard) {
+  std::vector<fs::path> folders = set_aside_folders(data, shard, {"damaged-", "replaced-"});
+  std::erase_if(folders, [](const fs::path& folder) {
+    std::error_code code;
+    return fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
+  });
+  return folders;
+}
+
+Repairs::Repairs(const DataFolder& data, Actions actions)
+    : data_(data), actions_(std::move(actions)), history_(data.path()) {
+  history_.refresh(std::chrono::system_clock::now());
+  publish_history();
+}
+
+std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
+  Copy copy{shard.name, shard.store == StoreKind::memory, std::make_shared<CopyHealth>(actions_.wake)};
+  if (!copy.is_volatile) {
+    copy.old_folders = marked_folders_of(data_.path(), shard.name);
+    const std::string marker = data_.shard_paths(shard.name).log + "/" + kMarkerFile;
+    std::error_code code;
+    copy.has_marker = fs::exists(marker, code);
+    copy.is_salvaged = fs::exists(data_.shard_paths(shard.name).log + "/" + kSalvagedFile, code);
+    copy.health->set_salvaged(copy.is_salvaged);
+    if (copy.has_marker) {
+      const auto text = read_small_file(marker);
+      copy.health->note_damage(text ? text->value_or("") : text.error().message);
+    }
+  }
+  return copies_.insert_or_assign(shard.id, std::move(copy)).first->second.health;
+}
+
+void Repairs::tend(RepairHistory::Time now) {
+  history_.refresh(now);
+  std::map<ShardId, CopyHealth::State> released;
+  for (auto& [id, copy] : copies_) {
+    const CopyHealth::State state = copy.health->poll();
+    mark(copy, state);
+    if (state.is_history_cut) keep_old_folders(copy);
+    if (state.is_in_sync && state.damage.empty()) delete_old_folders(copy, "the rebuilt copy is in sync");
+    if (state.discards_old_files) delete_old_folders(copy, "the new copy needs the space");
+    copy.health->set_has_old_files(!copy.old_folders.empty());
+    copy.is_approved = copy.is_approved && state.wants_rebuild;
+    if (state.is_released) {
+      released.emplace(id, state);
+    } else if (state.wants_rebuild) {
+      assess(copy, state);
+    }
+  }
+  for (const auto& [id, state] : released) rebuild(id, state, now);
+  publish_history();
+}
+
+void Repairs::write_markers() {
+  for (auto& [id, copy] : copies_) mark(copy, copy.health->poll());
+}
+
+/// A failure is retried. Until then only a restart would forget the damage.
+void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
+  if (copy.is_salvaged && !state.is_salvaged)
+    copy.is_salvaged = !PosixDisk(data_.shard_paths(copy.name).log).remove(kSalvagedFile);
+  if (!state.needs_marker || copy.has_marker || copy.is_volatile) return;
+  const std::string marker = data_.shard_paths(copy.name).log + "/" + kMarkerFile;
+  copy.has_marker = write_small_file(marker, state.damage + "\n").has_value();
+}
+
+void Repairs::assess(Copy& copy, const CopyHealth::State& state) const {
+  std::string obstacle = obstacle_to(copy, !state.damage.empty());
+  if (!std::exchange(copy.is_blocked, !obstacle.empty()) && copy.is_blocked)
+    log(state.damage.empty() ? LogLevel::warning : LogLevel::error, copy.name,
+        "this copy cannot be set aside and rebuilt: " + obstacle);
+  copy.is_approved = obstacle.empty();
+  copy.health->set_obstacle(std::move(obstacle));
+}
+
+std::string Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
+  if (const std::size_t count = history_.count_of(copy.name);
+      is_damaged && count >= RepairHistory::kFailingRepairs) {
+    return "it was rebuilt " + std::to_string(count) +
+           " times in the last week, so the disk is probably failing. Replace the disk, or delete " +
+           history_.file() + " to try again";
+  }
+  std::error_code code;
+  const std::uintmax_t stored = store_bytes_in(data_.shard_paths(copy.name).log);
+  if (stored == 0) return {};
+  const fs::space_info space = fs::space(data_.path(), code);
+  const std::uintmax_t needed = stored + bytes_promised_beside(copy) + kRebuildReserveBytes +
+                                DiskLevel::of(space.available, space.capacity).reserve;
+  // Some file systems do not report their size.
+  if (code || space.capacity == 0 || space.available >= needed) return {};
+  return std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) +
+         " MiB. Free some space";
+}
+
+/// What the rebuilds of the other copies have yet to write.
+std::uintmax_t Repairs::bytes_promised_beside(const Copy& copy) const {
+  std::uintmax_t bytes = 0;
+  for (const auto& [id, other] : copies_) {
+    if (&other == &copy || (!other.is_approved && other.old_folders.empty())) continue;
+    const std::uintmax_t stored = store_bytes_in(data_.shard_paths(other.name).log);
+    bytes += other.is_approved ? stored : std::max(stored, store_bytes_in(other.old_folders.back())) - stored;
+  }
+  return bytes;
+}
+
+void Repairs::rebuild(ShardId id, const CopyHealth::State& state, RepairHistory::Time now) {
+  Copy copy = copies_.at(id);
+  const std::string& damage = state.damage;
+  actions_.suspend(id);
+  if (copy.is_volatile) return;
+  // First, so that a rebuild that always fails or crashes is not repeated for ever.
+  if (!damage.empty()) {
+    if (auto counted = history_.add(copy.name, now); !counted)
+      log(LogLevel::warning, copy.name, counted.error().message);
+  }
+  if (state.discards_old_files) {
+    const auto removed = data_.remove_shard(copy.name);
+    return log(LogLevel::warning, copy.name,
+               removed ? "deleted this copy, to rebuild it from the primary" : removed.error().message);
+  }
+  const auto aside = data_.set_aside(copy.name, damage.empty() ? "replaced-" : "damaged-");
+  if (!aside) return log(LogLevel::error, copy.name, "cannot rebuild this copy: " + aside.error().message);
+  if (!copy.has_marker) {
+    const std::string text = damage.empty() ? "this copy was replaced; no damage is known" : damage;
+    const char* marker = state.keeps_files ? kKeptMarkerFile : kMarkerFile;
+    if (auto marked = write_small_file(*aside + "/" + marker, text + "\n"); !marked)
+      log(LogLevel::warning, copy.name, marked.error().message + "; delete that folder after the repair");
+  }
+  log(damage.empty() ? LogLevel::info : LogLevel::warning, copy.name,
+      "rebuilding this copy from the primary; its files stay in " + *aside +
+          (state.keeps_files ? "" : " until the new copy is in sync"));
+  copy.old_folders = {fs::path(*aside)};
+  if (state.keeps_files) keep_old_folders(copy);
+}
+
+void Repairs::keep_old_folders(Copy& copy) const {
+  for (const fs::path& folder : std::exchange(copy.old_folders, {})) {
+    std::error_code code;
+    fs::rename(folder / kMarkerFile, folder / kKeptMarkerFile, code);
+    (void)sync_folder(folder.string());
+    log(LogLevel::warning, copy.name,
+        folder.string() +
+            " is kept, because it may hold writes that the shard has lost. Delete it when you no longer need "
+            "it");
+  }
+}
+
+void Repairs::delete_old_folders(Copy& copy, const std::string& reason) const {
+  for (const fs::path& folder : std::exchange(copy.old_folders, {})) {
+    if (const std::error_code code = delete_marked_folder(folder)) {
+      log(LogLevel::warning, copy.name, "cannot delete " + folder.string() + ": " + code.message());
+    } else {
+      log(LogLevel::info, copy.name, reason + "; deleted " + folder.string());
+    }
+  }
+}
+
+void Repairs::publish_history() {
+  const std::size_t count = history_.count();
+  if (recent_repairs_.exchange(count) >= count || count < RepairHistory::kFailingRepairs) return;
+  actions_.log(LogLevel::error, "this node has rebuilt " + std::to_string(count) +
+                                    " damaged copies in the last week; its disk is probably failing");
+}
+
+DiskHealth Repairs::disk_health() const {
+  const std::size_t count = recent_repairs_;
+  return {count, count >= RepairHistory::kFailingRepairs};
+}
+
+void Repairs::log(LogLevel level, const std::string& shard, const std::string& text) const {
+  actions_.log(level, "shard " + shard + ": " + text);
+}
+
+}  // namespace dkv

@@ -1,0 +1,20 @@
+// What scripted lives have in common: their nodes, and steps that lead somewhere.
+#pragma once
+
+#include "tests/sim/runs/failover_cluster.hpp"
+
+namespace dkv::sim {
+
+inline constexpr ShardId kShard{1};
+inline constexpr NodeId kA{1};  // the file's primary
+inline constexpr NodeId kB{2};
+inline constexpr NodeId kC{3};  // where there are so many
+
+bool in_sync(FailoverCluster& cluster, NodeId node);
+/// A leads, and every other member is in sync and level with it.
+void settle(FailoverCluster& cluster);
+void wait_for_leader(FailoverCluster& cluster, NodeId node, Duration most = 6s);
+/// A and B are asked for the same, whoever leads.
+void ask_both(FailoverCluster& cluster, Duration time);
+
+}  // namespace dkv::sim

@@ -1,0 +1,351 @@
+// Scripted runs of the rules G1 to G5. A leads three shards, and B and C follow. All times are virtual.
+#include <algorithm>
+#include <array>
+#include <map>
+#include <vector>
+
+#include "tests/sim/clients/steady_writer.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
+#include "tests/sim/scenarios/scenario_steps.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+constexpr Sickness kWrongMtu{.largest_message = 1'400};
+constexpr Sickness kThinLink{.time_per_byte = 1ms};
+
+struct Trio {
+  explicit Trio(FailoverCluster& staged) : cluster(staged), world(staged.world()), writer(staged) {
+    world.never_cut_checkpoints();
+    for (const NodeId node : {kA, kB, kC}) volumes[node] = &world.mount(node, std::uint64_t{8} << 30);
+    world.start_all();
+    await_all_in_sync();
+    healthy = writer.write_for(3s).writes;
+  }
+
+  template <class Predicate>
+  bool every_shard(const Predicate& holds) {
+    const TopologyPtr newest = cluster.newest();
+    return std::ranges::all_of(newest->shards, holds);
+  }
+  void await_all_in_sync() {
+    cluster.run_until("all copies are in sync", 20s, [&] {
+      return every_shard([](const ShardInfo& shard) { return shard.in_sync.size() == 2; });
+    });
+  }
+  void expect(bool holds, const std::string& what) {
+    if (!holds) cluster.violated("expected that " + what);
+  }
+  void expect_at_most(Duration time, Duration most) {
+    expect(time <= most, "writes stall for at most " + std::to_string(in_ms(most)) + " ms, not " +
+                             std::to_string(in_ms(time)));
+  }
+  void expect_full_speed() {
+    const std::uint64_t writes = writer.write_for(3s).writes;
+    expect(4 * writes >= 3 * healthy,
+           "about " + std::to_string(healthy) + " writes succeed, not " + std::to_string(writes));
+  }
+  void expect_out(NodeId node) {
+    expect(every_shard([&](const ShardInfo& shard) {
+             return shard.primary != node && shard.in_sync.size() == 1 && shard.in_sync.front() != node;
+           }),
+           "all shards run on the two healthy nodes");
+  }
+  void expect_no_failover() { expect(cluster.result().take_overs == 0, "no shard changes its primary"); }
+  /// The machine is gone, with its disk.
+  void destroy(NodeId node) {
+    cluster.crash(node);
+    world.wipe(node);
+    writer.write_for(5s);
+    expect_full_speed();
+    writer.expect_no_loss();
+  }
+
+  FailoverCluster& cluster;
+  SimWorld& world;
+  SteadyWriter writer;
+  std::map<NodeId, Volume*> volumes;
+  std::uint64_t healthy = 0;
+};
+
+void one_of_three_copies_takes_no_write(Trio& trio) {
+  trio.cluster.crash(kB);
+  trio.cluster.crash(kC);
+  trio.expect(trio.writer.write_for(8s).writes == 0, "no write is acknowledged on one copy");
+  trio.writer.expect_no_loss();
+  trio.expect(trio.writer.write(kShard, AckMode::local) == Errc::ok, "ack=local needs no replica");
+  trio.world.start(kB);
+  trio.writer.write_for(3s);
+  trio.expect_full_speed();
+}
+
+void forced_primary_writes_until_a_replica_returns(Trio& trio) {
+  trio.cluster.crash(kC);
+  trio.cluster.run_for(3s);
+  trio.cluster.crash(kA);
+  trio.cluster.crash(kB);
+  trio.world.start(kC);
+  trio.cluster.run_for(3s);
+  trio.cluster.expect_losses(kShard);
+  trio.cluster.force_promotion(kShard, kC);
+  wait_for_leader(trio.cluster, kC);
+  trio.expect(trio.writer.write(kShard) == Errc::ok, "the forced primary writes alone");
+  trio.world.start(kB);
+  trio.cluster.run_until("B is in sync", 10s, [&] { return in_sync(trio.cluster, kB); });
+  trio.cluster.crash(kB);
+  trio.cluster.run_for(3s);
+  trio.expect(trio.writer.write(kShard) == Errc::unavailable, "a write needs two copies again");
+}
+
+void primary_behind_a_bad_link(Trio& trio, const Sickness& link) {
+  trio.world.set_sickness(kA, link);
+  trio.writer.write_for(12s);
+  trio.expect_full_speed();
+  trio.expect_out(kA);
+  trio.destroy(kA);
+}
+void primary_loses_large_packets(Trio& trio) { primary_behind_a_bad_link(trio, kWrongMtu); }
+void primary_has_a_thin_link(Trio& trio) { primary_behind_a_bad_link(trio, kThinLink); }
+
+void both_replicas_have_hung_disks(Trio& trio) {
+  for (const NodeId node : {kB, kC}) trio.world.set_sickness(node, {.hangs_until = trio.world.now() + 8s});
+  trio.writer.write_for(7s);
+  trio.expect(trio.cluster.newest_of(kShard).primary == kA, "the healthy primary stays");
+}
+
+template <std::uint32_t kNode, int kSyncMs>
+void disk_is_slow(Trio& trio) {
+  trio.world.set_sickness(NodeId{kNode}, {.sync_time = kSyncMs * 1ms});
+  trio.writer.write_for(5s);
+  trio.expect_at_most(trio.writer.write_for(15s).stalled, {});
+  trio.expect_out(NodeId{kNode});
+  const NodeId leader = trio.cluster.leader(kShard);
+  const MemberStatus status = status_of(*trio.cluster.member(leader, kShard), trio.world.now_at(leader));
+  trio.expect(status.problem.find("node-" + std::to_string(kNode)) != std::string::npos,
+              "the status names the slow node");
+}
+
+/// Its first acknowledgement as a replica comes after it has forgotten that it was slow.
+void slow_primary_returns_late(Trio& trio) {
+  trio.world.set_sickness(kA, {.sync_time = 700ms});
+  for (int step = 0; step < 100 && trio.cluster.newest_of(kShard).primary == kA; ++step)
+    trio.writer.write_for(100ms);
+  trio.world.set_sickness(kA, {.sync_time = 700ms, .hangs_until = trio.world.now() + 6s});
+  trio.writer.write_for(4s);
+  trio.expect_at_most(trio.writer.write_for(15s).stalled, {});
+  trio.expect_out(kA);
+}
+
+/// A restart ends its probation, so the primary must find the fault again before it admits the replica.
+void slow_replica_restarts(Trio& trio) {
+  trio.world.set_sickness(kB, {.sync_time = 1500ms});
+  trio.writer.write_for(5s);
+  trio.cluster.crash(kB);
+  trio.world.start(kB);
+  trio.expect_at_most(trio.writer.write_for(15s).longest_stall, 1s);
+  trio.expect_out(kB);
+}
+
+template <std::uint32_t kNode>
+void disk_fills_up(Trio& trio) {
+  const NodeId full{kNode};
+  if (full != kA) {  // a small disk has room to spare too
+    for (const auto& [node, volume] : trio.volumes) volume->capacity = std::uint64_t{48} << 20;
+  }
+  trio.volumes[full]->leave_free(std::uint64_t{64} << 10);
+  trio.writer.write_for(8s);
+  trio.expect_out(full);
+  trio.cluster.crash(full);
+  trio.world.start(full);
+  trio.writer.write_for(5s);
+  trio.expect_full_speed();
+  trio.expect_out(full);
+  trio.volumes[full]->foreign_bytes = 0;
+  trio.await_all_in_sync();
+  trio.writer.expect_no_loss();
+}
+
+void slow_replica_is_alone_in_its_zone(Trio& trio) {
+  for (const char* node : {"node-1", "node-2"}) {
+    rpc::Request request;
+    request.type = rpc::Type::control;
+    request.control =
+        std::make_shared<const rpc::Control>(rpc::Control{rpc::ControlAction::set_zone, "", node, {"near"}});
+    trio.world.ask(kA, std::move(request), [](const rpc::Reply&) {});
+    trio.cluster.run_for(2s);
+  }
+  trio.world.set_sickness(kC, {.sync_time = 200ms});
+  trio.writer.write_for(8s);
+  trio.expect(in_sync(trio.cluster, kC), "the copies in sync span two zones");
+}
+
+void all_disks_are_slow(Trio& trio) {
+  const std::uint64_t version = trio.cluster.newest()->version;
+  for (const NodeId node : {kA, kB, kC}) trio.world.set_sickness(node, {.sync_time = 700ms});
+  trio.writer.write_for(30s);
+  trio.expect(trio.cluster.newest()->version == version, "nothing moves");
+}
+
+void follower_hangs(Trio& trio) {
+  trio.world.set_sickness(kB, {.hangs_until = trio.world.now() + 6s});
+  trio.expect_at_most(trio.writer.write_for(5s).longest_stall, 400ms);
+  trio.expect_out(kB);
+}
+
+void follower_flaps(Trio& trio) {
+  Duration stalled{};
+  for (int round = 0; round < 20; ++round) {
+    trio.world.freeze(kC, trio.world.now() + 1500ms);
+    stalled += trio.writer.write_for(3s).stalled;
+  }
+  trio.expect_at_most(stalled, 1800ms);
+  trio.expect_no_failover();
+}
+
+/// The nodes pause together at this interval. Returns whether C was in sync at some time.
+bool returns_despite_pauses(Trio& trio, const std::vector<NodeId>& nodes, Duration pause, Duration interval,
+                            Duration within) {
+  for (const TimePoint end = trio.world.now() + within; trio.world.now() < end;) {
+    for (const NodeId node : nodes) trio.world.freeze(node, trio.world.now() + pause);
+    trio.writer.write_for(interval);
+    if (in_sync(trio.cluster, kC)) return true;
+  }
+  return false;
+}
+
+void drop_c(Trio& trio) {
+  trio.await_all_in_sync();
+  trio.world.freeze(kC, trio.world.now() + 1500ms);
+  trio.writer.write_for(1500ms);
+  trio.expect_out(kC);
+}
+
+void probation_ends_on_a_starved_machine(Trio& trio) {
+  drop_c(trio);
+  trio.expect(returns_despite_pauses(trio, {kA, kB, kC}, 490ms, 800ms, 10s), "the replica returns");
+}
+
+void probation_ends_despite_rare_hiccups(Trio& trio) {
+  for (int relapse = 0; relapse < 4; ++relapse) drop_c(trio);
+  trio.expect(returns_despite_pauses(trio, {kC}, 700ms, 4s, 28s), "the replica returns");
+}
+
+/// For longer than any probation lasts on a healthy machine.
+void slow_replica_stays_out(Trio& trio) {
+  trio.world.set_sickness(kB, {.sync_time = 700ms});
+  trio.writer.write_for(5s);
+  trio.expect_at_most(trio.writer.write_for(30s).stalled, {});
+  trio.expect_out(kB);
+}
+
+void primary_hangs(Trio& trio) {
+  trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 12s});
+  trio.expect_at_most(trio.writer.write_for(10s).longest_stall, 2500ms);
+  trio.expect_out(kA);
+}
+
+void primary_hangs_briefly(Trio& trio) {
+  const std::uint64_t version = trio.cluster.newest()->version;
+  trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 1500ms});
+  trio.writer.write_for(5s);
+  trio.expect(trio.cluster.newest()->version == version, "nothing moves");
+}
+
+void slow_replica_is_needed(Trio& trio) {
+  trio.world.set_sickness(kC, {.sync_time = 200ms});
+  trio.writer.write_for(5s);
+  trio.expect_out(kC);
+  trio.cluster.crash(kB);
+  trio.expect_at_most(trio.writer.write_for(10s).longest_stall, 2s);
+  trio.expect(in_sync(trio.cluster, kC), "the slow replica is back in sync");
+}
+
+/// Whichever node leads gets a slow disk.
+void fault_follows_the_primary(Trio& trio) {
+  unsigned moves = 0;
+  for (int round = 0; round < 5; ++round) {
+    const NodeId primary = trio.cluster.newest_of(kShard).primary;
+    for (const NodeId node : {kA, kB, kC})
+      trio.world.set_sickness(node, {.sync_time = node == primary ? 200ms : 0ms});
+    const TimePoint end = trio.world.now() + 4s + (moves < 2 ? 6s : 0s);
+    while (trio.world.now() < end && trio.cluster.newest_of(kShard).primary == primary)
+      trio.writer.write_for(1s);
+    if (trio.cluster.newest_of(kShard).primary != primary) ++moves;
+  }
+  trio.expect(moves == 2, "the shard moves twice, not " + std::to_string(moves) + " times");
+}
+
+void any_sick_node_is_destroyed(Trio& trio) {
+  Random& random = trio.cluster.random();
+  if (random.chance(500'000)) trio.cluster.hand_over(kShard, kA, kB);
+  trio.writer.write_for(random.between(Duration{1s}, Duration{3s}));
+  trio.await_all_in_sync();
+  const NodeId node{static_cast<std::uint32_t>(1 + random.below(3))};
+  const std::array<Sickness, 4> all{kWrongMtu,
+                                    {.time_per_byte = random.between(Duration{100us}, Duration{2ms})},
+                                    {.sync_time = random.between(Duration{200ms}, Duration{3s})},
+                                    {.hangs_until = trio.world.now() + 1h}};
+  trio.world.set_sickness(node, all.at(random.below(all.size())));
+  if (random.chance(500'000)) {
+    trio.writer.write_for(random.between(Duration{100ms}, Duration{8s}));
+  } else {
+    trio.writer.write_for(20s);
+    trio.expect_full_speed();
+  }
+  trio.destroy(node);
+}
+
+/// `first_keeper` 0 puts the keepers on other nodes, so that two copies can fail.
+template <auto kScript>
+Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
+  return {
+      .name = name,
+      .script =
+          [](FailoverCluster& cluster) {
+            Trio trio(cluster);
+            kScript(trio);
+          },
+      .members = 3,
+      .first_keeper = first_keeper,
+      .shards = 3,
+      .spreads_slots = true,
+      .shares_nodes = true,
+      .resilience = true,
+      .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
+}
+
+}  // namespace
+
+const std::vector<Scenario>& sick_scenarios() {
+  static const std::vector<Scenario> kAll = {
+      on_trio<one_of_three_copies_takes_no_write>("one-of-three-copies-takes-no-write", 0),
+      on_trio<forced_primary_writes_until_a_replica_returns>("forced-primary-writes-alone", 0),
+      on_trio<primary_loses_large_packets>("primary-loses-large-packets"),
+      on_trio<primary_has_a_thin_link>("primary-has-a-thin-link"),
+      on_trio<both_replicas_have_hung_disks>("both-replicas-have-hung-disks", 0),
+      on_trio<disk_is_slow<2, 200>>("follower-syncs-in-200-ms"),
+      on_trio<disk_is_slow<2, 700>>("follower-syncs-in-700-ms"),
+      on_trio<disk_is_slow<1, 200>>("primary-syncs-in-200-ms"),
+      on_trio<disk_is_slow<1, 700>>("primary-syncs-in-700-ms"),
+      on_trio<slow_primary_returns_late>("slow-primary-returns-late"),
+      on_trio<slow_replica_restarts>("slow-replica-restarts"),
+      on_trio<disk_fills_up<1>>("primary-leaves-a-full-disk"),
+      on_trio<disk_fills_up<2>>("full-follower-is-left-out"),
+      on_trio<slow_replica_is_alone_in_its_zone>("slow-replica-is-alone-in-its-zone"),
+      on_trio<all_disks_are_slow>("all-disks-are-slow"),
+      on_trio<follower_hangs>("follower-hangs"),
+      on_trio<follower_flaps>("follower-flaps"),
+      on_trio<probation_ends_on_a_starved_machine>("probation-ends-on-a-starved-machine"),
+      on_trio<probation_ends_despite_rare_hiccups>("probation-ends-despite-rare-hiccups"),
+      on_trio<slow_replica_stays_out>("slow-replica-stays-out"),
+      on_trio<primary_hangs>("primary-hangs"),
+      on_trio<primary_hangs_briefly>("primary-hangs-briefly"),
+      on_trio<slow_replica_is_needed>("slow-replica-is-needed", 0),
+      on_trio<fault_follows_the_primary>("fault-follows-the-primary"),
+      on_trio<any_sick_node_is_destroyed>("any-sick-node-is-destroyed"),
+  };
+  return kAll;
+}
+
+}  // namespace dkv::sim

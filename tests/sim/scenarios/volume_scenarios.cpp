@@ -1,0 +1,207 @@
+// Volumes that vanish and return (R28), and writes that a shard abandons (R29).
+#include "tests/sim/scenarios/failover_scenarios.hpp"
+#include "tests/sim/scenarios/scenario_steps.hpp"
+#include "tests/sim/world/volumes.hpp"
+#include "topology/lineage.hpp"
+#include "topology/raise.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+constexpr const char* kLateKey = "key-1";
+
+/// C stops, and misses a write. No later frame records that the write was committed.
+void leave_c_behind(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.crash(kC);
+  cluster.run_until("C is dropped", 5s, [&] { return !in_sync(cluster, kC); });
+  cluster.run_for(100ms);
+  cluster.put(kA, kLateKey, "late");
+  cluster.run_for(100ms);
+}
+
+void outgrow_the_log(FailoverCluster& cluster, NodeId primary) {
+  for (int i = 0; i < 300; ++i) {
+    cluster.put(primary, "key-" + std::to_string(2 + i % 8), std::string(200, 'v') + std::to_string(i));
+    cluster.run_for(10ms);
+  }
+}
+
+void expect_no_leader(FailoverCluster& cluster, const std::string& otherwise) {
+  cluster.world().start_all();
+  cluster.run_for(12s);
+  if (cluster.leader(kShard) != NodeId{}) cluster.violated(otherwise);
+}
+
+void expect_late_key_set_aside(FailoverCluster& cluster, NodeId node) {
+  if (!keys_set_aside(cluster, node, kShard).contains(kLateKey))
+    cluster.violated("node " + std::to_string(node.value) + " has discarded an acknowledged write");
+}
+
+void force_c(FailoverCluster& cluster) {
+  for (const NodeId node : {kA, kB}) cluster.crash(node);
+  cluster.world().start(kC);
+  cluster.run_for(2s);
+  cluster.force_promotion(kShard, kC);
+  wait_for_leader(cluster, kC, 10s);
+}
+
+void bring_back_a(FailoverCluster& cluster) {
+  cluster.world().start_all();
+  cluster.run_until("A is in sync", 30s, [&] { return in_sync(cluster, kA); });
+}
+
+void stale_copy_waits_for_the_volumes(FailoverCluster& cluster) {
+  leave_c_behind(cluster);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  expect_no_leader(cluster, "a stale copy leads");
+  for (const NodeId node : {kA, kB, kC}) cluster.crash(node);
+  expect_no_leader(cluster, "a stale copy leads after a restart");
+  volumes.mount_all();
+}
+
+/// The keepers have no copies. An early command does not count for a later loss.
+void primary_serves_while_the_keepers_wait(FailoverCluster& cluster) {
+  settle(cluster);
+  rebuild_keepers(cluster.world(), kA);
+  cluster.run_for(100ms);
+  Volumes volumes(cluster);
+  for (const Keeper& keeper : cluster.world().topology().keepers) volumes.unmount(keeper.node);
+  cluster.world().start_all();
+  ask_both(cluster, 10s);
+  if (cluster.leader(kShard) != kA) cluster.violated("the primary has stopped");
+  if (has_register_restarted(*cluster.newest())) cluster.violated("the register was rebuilt");
+  volumes.mount_all();
+}
+
+void empty_volumes_form_no_cluster(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.world().start_options().expects_cluster = true;
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB, kC}) volumes.unmount(node);
+  expect_no_leader(cluster, "a second cluster has formed");
+  volumes.mount_all();
+}
+
+void late_volumes_keep_their_writes(FailoverCluster& cluster) {
+  leave_c_behind(cluster);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  expect_no_leader(cluster, "a stale copy leads");
+  cluster.expect_losses(kShard);
+  rebuild_keepers(cluster.world(), kC);
+  bring_back_a(cluster);
+  volumes.mount_all();
+  cluster.run_for(5s);
+  rebuild_keepers(cluster.world(),
+                  kC);  // unless the old keepers have formed a majority, the nodes wait again
+  cluster.run_for(25s);
+  for (const NodeId node : {kA, kB}) expect_late_key_set_aside(cluster, node);
+}
+
+/// The old register wins, and still names C's folder. To its primary, C merely looks far behind.
+void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
+  constexpr const char* kRebuiltKey = "key-0";
+  leave_c_behind(cluster);
+  cluster.world().tell({kA, Role::router, {}}, {kA, Role::steward, {}},
+                       ChangeLayout{0, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion}});
+  cluster.run_for(4s);
+  if (!is_raised(cluster.newest_of(kShard).epoch.value)) cluster.violated("the epochs were not raised");
+  outgrow_the_log(cluster, kA);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  cluster.expect_losses(kShard);
+  cluster.forget_epochs(kShard);
+  expect_no_leader(cluster, "a stale copy leads");
+  rebuild_keepers(cluster.world(), kC);
+  bring_back_a(cluster);
+  wait_for_leader(cluster, kC);
+  cluster.put(kC, kRebuiltKey, "since the rebuild");
+  cluster.run_for(1s);
+  cluster.crash(kC);
+  volumes.mount_all();
+  wait_for_leader(cluster, kA, 10s);
+  cluster.world().start(kC);
+  cluster.run_until("C is in sync", 30s, [&] { return in_sync(cluster, kC); });
+  if (!keys_set_aside(cluster, kC, kShard).contains(kRebuiltKey))
+    cluster.violated("C has discarded an acknowledged write");
+}
+
+/// A crashes ever later after its start, and at first has a full disk.
+void forced_promotion_sets_the_tail_aside(FailoverCluster& cluster) {
+  leave_c_behind(cluster);
+  force_c(cluster);
+  cluster.world().limit_disks(kA, 0);
+  cluster.world().start(kA);
+  cluster.run_for(3s);
+  cluster.crash(kA);
+  cluster.world().unlimit_disks(kA);
+  for (Duration up = 2ms; up < 300ms; up += 2ms) {
+    cluster.world().start(kA);
+    cluster.run_for(up);
+    cluster.crash(kA);
+  }
+  bring_back_a(cluster);
+  expect_late_key_set_aside(cluster, kA);
+}
+
+/// The write is only in A's store.
+void trimmed_history_is_set_aside(FailoverCluster& cluster) {
+  leave_c_behind(cluster);
+  outgrow_the_log(cluster, kA);
+  force_c(cluster);
+  bring_back_a(cluster);
+  expect_late_key_set_aside(cluster, kA);
+}
+
+/// To the new primary, A merely looks far behind.
+void overtaken_history_is_set_aside(FailoverCluster& cluster) {
+  leave_c_behind(cluster);
+  force_c(cluster);
+  outgrow_the_log(cluster, kC);
+  bring_back_a(cluster);
+  expect_late_key_set_aside(cluster, kA);
+}
+
+void failover_sets_nothing_aside(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.cut_off(kA, true);
+  cluster.put(kA, kLateKey, "never acknowledged");
+  cluster.run_for(5s);
+  cluster.cut_off(kA, false);
+  bring_back_a(cluster);
+  if (!keys_set_aside(cluster, kA, kShard).empty()) cluster.violated("an ordinary cut was set aside");
+}
+
+/// With the resilience rules, only the epochs tell a forced promotion from a failover.
+template <void (*Script)(FailoverCluster&)>
+void in_a_new_cluster(FailoverCluster& cluster) {
+  cluster.world().start_options().starts_with_transactions = true;
+  Script(cluster);
+  cluster.run_for(3s);
+  if (!cluster.newest()->resilience) cluster.violated("the resilience rules are off");
+}
+
+}  // namespace
+
+const std::vector<Scenario>& volume_scenarios() {
+  static const std::vector<Scenario> kAll = {
+      {"stale-copy-waits-for-the-volumes", in_a_new_cluster<stale_copy_waits_for_the_volumes>, 3,
+       StoreKind::lmdb, 3, 1},
+      {"primary-serves-while-the-keepers-wait", primary_serves_while_the_keepers_wait},
+      {"empty-volumes-form-no-cluster", empty_volumes_form_no_cluster, 3, StoreKind::lmdb, 3, 1},
+      {"late-volumes-keep-their-writes", in_a_new_cluster<late_volumes_keep_their_writes>, 3, StoreKind::lmdb,
+       3, 1},
+      {"raised-volumes-overrule-a-rebuild", in_a_new_cluster<raised_volumes_overrule_a_rebuild>, 3,
+       StoreKind::lmdb, 3, 1},
+      {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
+      {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
+      {"overtaken-history-is-set-aside", in_a_new_cluster<overtaken_history_is_set_aside>, 3},
+      {"failover-sets-nothing-aside", failover_sets_nothing_aside, 3},
+  };
+  return kAll;
+}
+
+}  // namespace dkv::sim

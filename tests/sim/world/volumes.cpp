@@ -1,0 +1,45 @@
+#include "tests/sim/world/volumes.hpp"
+
+#include "actors/log/set_aside_file.hpp"
+
+namespace dkv::sim {
+
+void Volumes::unmount(NodeId node) {
+  SimWorld& world = cluster_.world();
+  if (world.is_up(node)) cluster_.crash(node);
+  unmounted_.emplace(node, world.copy_of_folders(node));
+  // Unlike wipe(), this keeps the shards' clocks, which return with the volume.
+  for (const auto& [shard, folder] : unmounted_.at(node)) world.put_back(node, shard, {});
+}
+
+void Volumes::mount_all() {
+  SimWorld& world = cluster_.world();
+  for (const auto& [node, folders] : unmounted_) {
+    if (world.is_up(node)) cluster_.crash(node);
+    for (const auto& [shard, folder] : folders) world.put_back(node, shard, folders);
+    world.start(node);
+  }
+  unmounted_.clear();
+}
+
+void rebuild_keepers(SimWorld& world, NodeId node) {
+  world.tell({node, Role::router, {}}, {node, Role::registrar, {}},
+             ChangeLayout{0, {rpc::ControlAction::rebuild_keepers, "", ""}});
+}
+
+std::set<std::string> keys_set_aside(FailoverCluster& cluster, NodeId node, ShardId shard) {
+  Platter platter = cluster.world().copy_of_folders(node)[shard].platter;
+  platter.files.merge(cluster.world().old_folders(node, shard).set_aside);
+  Stopwatch watch;
+  SimDisk disk(platter, watch, cluster.random());
+  std::set<std::string> keys;
+  for (const auto& [name, file] : platter.files) {
+    if (!name.ends_with(kSetAsideSuffix)) continue;
+    const auto read = read_set_aside(**disk.open(name, false),
+                                     [&](const Event& event, Position) { keys.emplace(event.key); });
+    if (!read) cluster.violated(name + ": " + read.error().message);
+  }
+  return keys;
+}
+
+}  // namespace dkv::sim
