@@ -119,7 +119,8 @@ void join_types(std::vector<OperationResult>& results, const TypedPlaces& typed)
       results[i].content_type = std::make_shared<const std::string>(std::move(of_type.value));
     if (of_type.ttl_ms == 0) continue;
     const SlotId slot{static_cast<std::uint16_t>(of_type.ttl_ms - 1)};
-    results[i].message = to_string(LeaseId{slot, of_type.version, results[i].ttl_ms});
+    results[i].lease_id =
+        std::make_shared<const std::string>(to_string(LeaseId{slot, of_type.version, results[i].ttl_ms}));
   }
   results.resize(results.size() - std::min(results.size(), typed.size()));
 }

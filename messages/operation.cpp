@@ -17,11 +17,11 @@ Error malformed_lease() { return {Errc::bad_request, "the lease id is malformed"
 bool is_lease_ttl(const Ttl& ttl) { return ttl.ms >= kMinLeaseMs && ttl.ms <= kMaxLeaseMs; }
 
 Result<void> check_lease_use(const Operation& operation) {
-  if (operation.code == OpCode::lease_grant) {
+  if (kind_of(operation.code).subject == OperationKind::Subject::new_lease) {
     if (operation.ttl.kind == Ttl::Kind::limited && is_lease_ttl(operation.ttl)) return {};
     return Error{Errc::bad_request, "the TTL of a lease must be between 2 s and 24 h"};
   }
-  if (operation.code != OpCode::put && operation.code != OpCode::touch)
+  if (!kind_of(operation.code).takes_lease)
     return Error{Errc::bad_request, "only put and touch take a lease"};
   return is_lease_ttl(operation.ttl) && operation.lease_slot.value < kWireSlots ? Result<void>()
                                                                                 : malformed_lease();
@@ -31,8 +31,9 @@ Result<void> check_lease_use(const Operation& operation) {
 const std::vector<OpCode>& all_operations() {
   static const std::vector<OpCode> all = [] {
     std::vector<OpCode> found;
-    for (std::size_t number = 1; number <= kOperationCount; ++number)
-      found.push_back(static_cast<OpCode>(number));
+    for (std::size_t number = 1; number <= detail::kLastOpCode; ++number) {
+      if (const auto code = static_cast<OpCode>(number); !is_on_lease(code)) found.push_back(code);
+    }
     return found;
   }();
   return all;
@@ -48,7 +49,7 @@ OperationResult too_large_for_one_reply() {
 }
 
 [[gnu::flatten]] Result<void> check(const Operation& operation, std::size_t max_value_bytes) {
-  if (operation.code > OpCode::lease_grant && !operation.attaches())
+  if (kind_of(operation.code).subject == OperationKind::Subject::lease && !operation.attaches())
     return lease_in(operation.key) ? Result<void>() : malformed_lease();
   if (operation.key.empty() && !operation.is_prefix)
     return Error{Errc::bad_request, "the key is empty: it must have 1 to 480 bytes"};

@@ -28,7 +28,6 @@ enum class OpCode : std::uint8_t {
   lease_revoke = 9,
   lease_check = 10,  ///< the result has the time that is left
 };
-constexpr bool is_on_lease(OpCode code) { return code >= OpCode::lease_grant; }
 
 /// How long a record is to live. When its time is over it is removed, as if by a delete.
 struct Ttl {
@@ -48,6 +47,13 @@ inline constexpr std::uint64_t kMaxTtlMs = std::uint64_t{36'525} * 24 * 60 * 60 
 /// One row of the operation table. The table drives the rpc encoding, validation, HTTP routes, batches,
 /// metric labels and retries. Only the executor (actors/execution) knows what an operation does.
 struct OperationKind {
+  /// What Operation::key names.
+  enum class Subject : std::uint8_t {
+    key,        ///< a record, so the grants on prefixes apply
+    new_lease,  ///< only a slot
+    lease,      ///< a lease, as lease_key() spells it
+  };
+
   std::string_view name;  // in batches, metrics and messages; empty: there is no such operation
   bool writes = true;     // a write is not retried after an unknown outcome, unless it is idempotent
   bool takes_value = false;
@@ -59,15 +65,18 @@ struct OperationKind {
   /// The route is `http_method /v1/kv/{key}http_suffix`. An empty method: only in batches.
   std::string_view http_method = "POST";
   std::string_view http_suffix{};
+  Subject subject = Subject::key;
+  bool takes_lease = false;  // in place of a TTL
 };
 
 namespace detail {
 constexpr OperationKind describe(OpCode code) {
+  using Subject = OperationKind::Subject;
   switch (code) {  // without a default: the compiler names what is missing
     case OpCode::get:
       return {.name = "get", .writes = false, .answers_value = true, .http_method = "GET"};
     case OpCode::put:
-      return {.name = "put", .takes_value = true, .takes_ttl = true, .http_method = "PUT"};
+      return {.name = "put", .takes_value = true, .takes_ttl = true, .http_method = "PUT", .takes_lease = true};
     case OpCode::remove:
       return {.name = "delete", .needs_record = true, .http_method = "DELETE"};
     case OpCode::increment:
@@ -81,28 +90,39 @@ constexpr OperationKind describe(OpCode code) {
               .takes_ttl = true,
               .needs_record = true,
               .needs_ttl = true,
-              .http_suffix = "/touch"};
+              .http_suffix = "/touch",
+              .takes_lease = true};
     case OpCode::check:
       return {.name = "check", .writes = false, .http_method = ""};
     case OpCode::lease_grant:
-      return {.name = "lease_grant", .takes_ttl = true, .answers_value = true, .http_method = ""};
+      return {.name = "lease_grant",
+              .takes_ttl = true,
+              .answers_value = true,
+              .http_method = "",
+              .subject = Subject::new_lease};
     case OpCode::lease_renew:
-      return {.name = "lease_renew", .http_method = ""};
+      return {.name = "lease_renew", .http_method = "", .subject = Subject::lease};
     case OpCode::lease_revoke:
-      return {.name = "lease_revoke", .http_method = ""};
+      return {.name = "lease_revoke", .http_method = "", .subject = Subject::lease};
     case OpCode::lease_check:
-      return {.name = "lease_check", .writes = false, .http_method = ""};
+      return {.name = "lease_check", .writes = false, .http_method = "", .subject = Subject::lease};
   }
   return {};
 }
 
+/// Codes are numbered from 1, without gaps.
+inline constexpr std::size_t kLastOpCode = [] {
+  std::size_t last = 0;
+  while (!describe(static_cast<OpCode>(last + 1)).name.empty()) ++last;
+  return last;
+}();
+
 /// By code. The first row stands for every unknown code.
 inline constexpr auto kOperationKinds = [] {
-  std::array<OperationKind, static_cast<std::size_t>(OpCode::lease_check) + 1> kinds;
+  std::array<OperationKind, kLastOpCode + 1> kinds;
   for (std::size_t code = 0; code < kinds.size(); ++code) kinds[code] = describe(static_cast<OpCode>(code));
   return kinds;
 }();
-static_assert(describe(static_cast<OpCode>(kOperationKinds.size())).name.empty(), "a code has no row");
 }  // namespace detail
 
 constexpr const OperationKind& kind_of(OpCode code) {
@@ -110,8 +130,17 @@ constexpr const OperationKind& kind_of(OpCode code) {
   return detail::kOperationKinds[row < detail::kOperationKinds.size() ? row : 0];
 }
 
-/// The operations on keys are numbered from 1, without gaps.
-inline constexpr std::size_t kOperationCount = static_cast<std::size_t>(OpCode::check);
+constexpr bool is_on_lease(OpCode code) { return kind_of(code).subject != OperationKind::Subject::key; }
+
+/// How many operations on keys have a code below `end`.
+constexpr std::size_t key_operations_below(std::size_t end) {
+  std::size_t count = 0;
+  for (std::size_t code = 1; code < end; ++code) count += is_on_lease(static_cast<OpCode>(code)) ? 0U : 1U;
+  return count;
+}
+
+/// The number of operations on keys.
+inline constexpr std::size_t kOperationCount = key_operations_below(detail::kLastOpCode + 1);
 
 /// Each of them, in the order of their numbers.
 const std::vector<OpCode>& all_operations();
@@ -162,30 +191,25 @@ struct Operation {
   /// Get and check, in an atomic batch: `key` is a prefix, and may be empty. The result's version is the
   /// prefix's ETag, and a get's value holds its records: see rpc::decode_items().
   bool is_prefix = false;
-  SlotId lease_slot{};  // see attach()
-  Bounds bounds{};      // increment
-
-  // A lease is kept in fields that only an increment uses, so that it makes no other operation larger.
+  SlotId lease_slot{};       // see attach()
+  Bounds bounds{};           // increment
+  Position lease_version{};  // see attach()
+  /// If it uses_lease(): stands for the user whose lease it must be. The port sets it.
+  std::uint64_t lease_user = 0;
 
   /// Put and touch: the key is to live as long as this lease. It replaces `ttl`.
   void attach(const LeaseId& id) {
     ttl = {Ttl::Kind::lease, id.ttl_ms};
     lease_slot = id.slot;
-    bounds = {static_cast<std::int64_t>(id.version.epoch.value),
-              static_cast<std::int64_t>(id.version.seq.value)};
+    lease_version = id.version;
   }
   bool attaches() const { return ttl.kind == Ttl::Kind::lease; }
   /// Requires attaches().
-  LeaseId lease() const {
-    return {lease_slot,
-            {Epoch{static_cast<std::uint64_t>(bounds.min)}, Seq{static_cast<std::uint64_t>(bounds.max)}},
-            ttl.ms};
-  }
+  LeaseId lease() const { return {lease_slot, lease_version, ttl.ms}; }
   /// It attaches a key to a lease, or is an operation on one.
   bool uses_lease() const { return attaches() || is_on_lease(code); }
-  /// Stands for the user whose lease it must be. The port sets it. Both require uses_lease().
-  std::uint64_t lease_owner() const { return static_cast<std::uint64_t>(amount); }
-  void set_lease_owner(std::uint64_t owner) { amount = static_cast<std::int64_t>(owner); }
+  std::uint64_t lease_owner() const { return lease_user; }
+  void set_lease_owner(std::uint64_t owner) { lease_user = owner; }
 };
 
 /// What it takes in a request beyond kOperationOverhead and its content type.
@@ -240,12 +264,13 @@ struct OperationResult {
   Position version;
   std::string value;                   // ok get: the value; ok increment: the new number, in decimal
   std::uint64_t ttl_ms = 0;            // ok get: what is left of its time to live; 0: for ever
-  std::string message;                 // an error: for people; ok: see lease()
+  std::string message;                 // of an error, for people
   std::shared_ptr<const Moved> moved;  // Errc::moved only
   std::shared_ptr<const std::string> content_type{};  // ok get that asked for it: of a value that has one
+  std::shared_ptr<const std::string> lease_id{};      // likewise: of a key that has a lease, as text
 
-  /// Of an ok get that asked for the content type: the id of the key's lease, as text. Empty if it has none.
-  std::string_view lease() const { return code == Errc::ok ? std::string_view(message) : std::string_view(); }
+  /// `lease_id`, or empty.
+  std::string_view lease() const { return lease_id ? std::string_view(*lease_id) : std::string_view(); }
 
   static OperationResult failed(Errc errc, std::string text) {
     OperationResult result;

@@ -46,7 +46,8 @@ class Times {
 enum class Asked : std::uint8_t { several = kOperationCount, lease, scan, wait, node };
 inline constexpr std::size_t kAskedKinds = static_cast<std::size_t>(Asked::node) + 1;
 constexpr Asked asked_by(OpCode code) {
-  return is_on_lease(code) ? Asked::lease : static_cast<Asked>(static_cast<int>(code) - 1);
+  return is_on_lease(code) ? Asked::lease
+                           : static_cast<Asked>(key_operations_below(static_cast<std::size_t>(code)));
 }
 /// The value of the metric label `operation`.
 std::string_view label_of(Asked asked);

@@ -33,7 +33,7 @@ void read_ttl(Unpacker& in, Operation& operation) {
   const std::size_t fields = in.array();
   ttl.kind = static_cast<Ttl::Kind>(in.uint(static_cast<std::uint64_t>(Ttl::Kind::lease)));
   if (operation.attaches()) {
-    if (fields != 3 || operation.code == OpCode::increment) in.fail();
+    if (fields != 3 || !kind_of(operation.code).takes_lease) in.fail();
     operation.attach(parse_lease(in.bytes(kMaxRequestBytes)).value_or(LeaseId{}));
     return operation.set_lease_owner(in.uint());
   }
@@ -56,14 +56,14 @@ void pack_ttl_or_lease(Packer& out, const Operation& operation) {
 
 /// An operation on a lease is [code, key, owner]. A grant adds the TTL in milliseconds.
 void read_lease_operation(Unpacker& in, std::size_t fields, Operation& operation) {
-  const bool is_grant = operation.code == OpCode::lease_grant;
-  if (operation.code > OpCode::lease_check || fields != (is_grant ? 4 : 3)) in.fail();
+  const bool is_grant = kind_of(operation.code).takes_ttl;
+  if (fields != (is_grant ? 4 : 3)) in.fail();
   operation.set_lease_owner(in.uint());
   if (is_grant) operation.ttl = {Ttl::Kind::limited, in.uint()};
 }
 
 void pack_lease_operation(Packer& out, const Operation& operation) {
-  const bool is_grant = operation.code == OpCode::lease_grant;
+  const bool is_grant = kind_of(operation.code).takes_ttl;
   out.array(is_grant ? 4 : 3).uint(static_cast<std::uint64_t>(operation.code)).bytes(operation.key);
   out.uint(operation.lease_owner());
   if (is_grant) out.uint(operation.ttl.ms);
@@ -159,7 +159,7 @@ void list_moved(auto& io, Is<Moved> auto& m) {
     read_lease_operation(in, fields, operation);
     return operation;
   }
-  const OperationKind kind = kind_of(operation.code);
+  const OperationKind& kind = kind_of(operation.code);
   const bool has_extra = fields == required_fields(operation.code, kind) + 1;
   if (kind.name.empty() || (fields != required_fields(operation.code, kind) && !has_extra)) in.fail();
   if (kind.takes_value) operation.value = in.bytes(kMaxRequestBytes);
@@ -174,7 +174,7 @@ void list_moved(auto& io, Is<Moved> auto& m) {
   if (operation.code == OpCode::put) return pack_put(out, operation);
   if (operation.code == OpCode::increment) return pack_increment(out, operation);
   if (is_on_lease(operation.code)) return pack_lease_operation(out, operation);
-  const OperationKind kind = kind_of(operation.code);
+  const OperationKind& kind = kind_of(operation.code);
   const bool has_extra =
       kind.writes ? operation.condition.kind != Condition::Kind::none : operation.is_prefix;
   out.array(required_fields(operation.code, kind) + (has_extra ? 1 : 0));

@@ -75,7 +75,8 @@ std::optional<Vote> decode_vote(std::string_view bytes) {
     OperationResult& result = vote.results.emplace_back(read_result(in, OpCode::get));
     if (const std::string_view type = in.bytes(kMaxWireNameBytes); !type.empty())
       result.content_type = std::make_shared<const std::string>(type);
-    if (const std::string_view lease = in.bytes(kMaxWireNameBytes); !lease.empty()) result.message = lease;
+    if (const std::string_view lease = in.bytes(kMaxWireNameBytes); !lease.empty())
+      result.lease_id = std::make_shared<const std::string>(lease);
   }
   FieldReader(in).elements(at_most(vote.intents, kMaxOperations), vote.written_bytes);
   return in.done() ? std::optional(std::move(vote)) : std::nullopt;

@@ -35,7 +35,7 @@ void rpc_reply(std::string_view bytes) {
   const std::size_t count = std::min<std::size_t>(static_cast<unsigned char>(bytes[0]) % 8, bytes.size() - 1);
   std::vector<OpCode> asked;
   for (const char code : bytes.substr(1, count)) {
-    asked.push_back(static_cast<OpCode>(1 + static_cast<unsigned char>(code) % kOperationCount));
+    asked.push_back(all_operations()[static_cast<unsigned char>(code) % kOperationCount]);
   }
   const Exact encoded(bytes.substr(1 + count));
   const auto id = rpc::peek_request_id(encoded);

@@ -98,7 +98,7 @@ TEST(LeaseOperation, AgreesWithItsVector) {
 TEST(LeaseOfAKey, TravelsWithTheContentType) {
   std::vector<OperationResult> results(2);
   results[0].ttl_ms = results[1].ttl_ms = kSomeLease.ttl_ms;
-  results[0].message = to_string(kSomeLease);
+  results[0].lease_id = std::make_shared<const std::string>(to_string(kSomeLease));
   part_types(results, {0, 1});
   const auto reply = rpc::decode_reply(rpc::encode(rpc::Reply{1, results}), std::vector(4, OpCode::get));
   results = std::get<std::vector<OperationResult>>(reply.value().body);

@@ -56,7 +56,7 @@ OperationResult random_result(OpCode asked) {
   }
 }
 
-OpCode random_op() { return static_cast<OpCode>(*rc::gen::inRange<std::size_t>(1, kOperationCount + 1)); }
+OpCode random_op() { return *rc::gen::elementOf(all_operations()); }
 
 Condition random_condition(std::string_view value) {
   Condition condition;

@@ -84,7 +84,7 @@ class LeaseIndex {
 inline void report_lease(const Operation& get, const LeaseId& lease, OperationResult& result) {
   if (!lease) return;
   result.ttl_ms = lease.ttl_ms;
-  if (get.tells_type) result.message = to_string(lease);
+  if (get.tells_type) result.lease_id = std::make_shared<const std::string>(to_string(lease));
 }
 
 }  // namespace dkv

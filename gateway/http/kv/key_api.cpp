@@ -37,7 +37,7 @@ KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& req
   if (const auto allowed = backend.admit(operation, asked->once); !allowed)
     return {.answer = answer_to(allowed.error())};
   scope_lease(request.caller, operation);
-  asked->amount = operation.amount;
+  asked->lease_owner = operation.lease_owner();
   if (const auto fits = check(operation, options_.max_value_bytes); !fits) {
     if (!may_wait && shard_names_.are_old()) return {};
     if (may_wait) shard_names_.refresh_if_old();

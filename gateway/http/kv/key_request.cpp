@@ -272,6 +272,7 @@ Operation KeyRequest::operation() const {
                  amount, ttl,        once.number,  owned->content_type, code == OpCode::get};
   made.bounds = bounds;
   if (lease) made.attach(lease);
+  made.set_lease_owner(lease_owner);
   return made;
 }
 

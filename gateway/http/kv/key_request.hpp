@@ -53,7 +53,8 @@ struct KeyRequest {
   bool report_created = false;
   bool has_client_left = false;  // as of the last reply: it has closed its connection, or half of it
   Condition condition{};
-  std::int64_t amount = 0;  // or Operation::lease_owner()
+  std::int64_t amount = 0;
+  std::uint64_t lease_owner = 0;
   Bounds bounds{};
   Ttl ttl{};
   LeaseId lease{};  // in place of `ttl`

@@ -171,7 +171,7 @@ TEST_F(ClientLease, OnlyAnUpdateOfItsOwnChangesAHeldKey) {
     state.on_update(OperationResult::failed(update, ""));
     OperationResult found;
     found.version = {Epoch{1}, Seq{3}};
-    found.message = lease;
+    found.lease_id = std::make_shared<const std::string>(lease);
     state.on_read(found, token);
     return state.held() && state.version() == found.version;
   };

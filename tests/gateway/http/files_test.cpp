@@ -22,7 +22,7 @@ class Files : public SecureServerTest {
   /// Whether a read with a TTL of 100 s touches a record that has `left_ms` to live.
   bool extends(std::uint64_t left_ms, const std::string& headers = "", const std::string& lease = "") {
     OperationResult found;
-    found.message = lease;
+    found.lease_id = std::make_shared<const std::string>(lease);
     found.version = {Epoch{7}, Seq{9}};
     found.ttl_ms = left_ms;
     backend.answers_all = found;
