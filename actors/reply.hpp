@@ -13,15 +13,20 @@
 
 namespace dkv {
 
-/// Whom a member's reply goes to: a client, or the router that put a request together from parts.
-using Asker = std::variant<Origin, std::uint64_t>;
+/// Sends an answered call to its port, or a part to the router.
+inline void send_reply(NodeId node, CallPtr&& call, Effects& out) {
+  const Role role = call->is_part() ? Role::router : Role::client;
+  out.send({node, role, {}}, ClientReply{std::move(call)});
+}
 
-inline void send_reply(NodeId node, Asker&& asker, rpc::Reply&& reply, Effects& out) {
-  if (auto* origin = std::get_if<Origin>(&asker)) {
-    out.send({node, Role::client, {}}, ClientReply{std::move(*origin), std::move(reply)});
-  } else {
-    out.send({node, Role::router, {}}, PartReply{std::get<std::uint64_t>(asker), std::move(reply)});
-  }
+inline void send_reply(NodeId node, CallPtr&& call, rpc::Reply&& reply, Effects& out) {
+  call->answer(std::move(reply));
+  send_reply(node, std::move(call), out);
+}
+
+/// Answers with `body`, such as an Error.
+inline void send_answer(NodeId node, CallPtr&& call, decltype(rpc::Reply::body) body, Effects& out) {
+  send_reply(node, std::move(call), {0, std::move(body)}, out);
 }
 
 inline OperationResult moved_result(std::shared_ptr<const Moved> moved) {

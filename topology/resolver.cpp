@@ -90,17 +90,6 @@ class NameTable {
     if (const auto at = names_.find(name); at != names_.end()) at->second.worked = address;
   }
 
-  void set_route(const std::string& endpoint, std::string numeric) {
-    const std::lock_guard lock(mutex_);
-    routes_[endpoint] = std::move(numeric);
-  }
-
-  std::string route(const std::string& endpoint) {
-    const std::lock_guard lock(mutex_);
-    const auto at = routes_.find(endpoint);
-    return at == routes_.end() ? endpoint : at->second;
-  }
-
  private:
   struct Entry {
     Resolution known{};
@@ -141,7 +130,6 @@ class NameTable {
   std::mutex mutex_;
   std::condition_variable answered_;
   std::map<std::string, Entry> names_;
-  std::map<std::string, std::string> routes_;
 };
 
 /// Wider than parse_host(): a client's seed may have capitals or a final dot.
@@ -160,11 +148,7 @@ Resolution resolve_host(const std::string& host, std::chrono::steady_clock::time
   return NameTable::instance().get(host, kAnswerAgeToConnect, until);
 }
 
-void route_locally(const std::string& endpoint, const Endpoint& numeric) {
-  NameTable::instance().set_route(endpoint, to_string(numeric));
-}
-
-Destination::Destination(const std::string& endpoint) : chosen_(NameTable::instance().route(endpoint)) {
+Destination::Destination(const std::string& endpoint) : chosen_(endpoint) {
   const std::size_t colon = chosen_.rfind(':');
   if (colon == std::string::npos || !needs_lookup(std::string_view(chosen_).substr(0, colon))) return;
   const char* const end = chosen_.data() + chosen_.size();

@@ -28,10 +28,6 @@ struct Resolution {
 /// The addresses of a name, or an address itself. Waits for a new lookup until `until`. Any thread.
 Resolution resolve_host(const std::string& host, std::chrono::steady_clock::time_point until);
 
-/// From now on, new Destinations for `endpoint` lead to `numeric`. A node reaches itself this way, because
-/// its advertised host may not lead to the address that it listens on.
-void route_locally(const std::string& endpoint, const Endpoint& numeric);
-
 /// Chooses the address for each attempt to connect to one endpoint. Never blocks. One thread only.
 class Destination {
  public:

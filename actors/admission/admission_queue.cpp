@@ -58,14 +58,14 @@ std::size_t bytes_while_waiting(const rpc::Request& request) {
 }
 
 /// A scan takes a whole turn.
-std::size_t cost_to_resume(const ClientCall& call) {
-  if (call.request.operations.empty()) return kResumedPerTurn;
-  return call.request.operations.size() * (call.disk.has_waited() ? kColdOperationCost : 1);
+std::size_t cost_to_resume(const ShardCall& call) {
+  if (call->request.operations.empty()) return kResumedPerTurn;
+  return call->request.operations.size() * (call.disk.has_waited() ? kColdOperationCost : 1);
 }
 }  // namespace
 
 /// A call requests its pages even if it must wait for its turn, so that the reads overlap.
-std::optional<WaitFor> AdmissionQueue::attempt(ClientCall& call, std::uint64_t arrival, TimePoint now,
+std::optional<WaitFor> AdmissionQueue::attempt(ShardCall& call, std::uint64_t arrival, TimePoint now,
                                                Effects& out) {
   if (!handler_.prepare(call)) return WaitFor{WaitReason::disk};
   if (!lines_.empty()) {
@@ -75,17 +75,17 @@ std::optional<WaitFor> AdmissionQueue::attempt(ClientCall& call, std::uint64_t a
   return handler_.run(call, now, out);
 }
 
-void AdmissionQueue::add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since,
-                         TimePoint now, Effects& out) {
+void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
+                         Effects& out) {
   const WaitPolicy& policy = policy_of(wait.reason);
   if (bytes_ >= ceiling_.cap(max_bytes_) / policy.budget_divisor ||
       count(wait.reason) >= policy.max_requests) {
     const Error error{Errc::overloaded,
                       std::string("too many requests are waiting for ") + policy.awaited + "; retry shortly"};
-    return send_reply(node_, std::move(call.asker), handler_.refusal(call.request, wait.reason, error), out);
+    return send_reply(node_, std::move(call), handler_.refusal(call->request, wait.reason, error), out);
   }
   const Ticket ticket = ++last_number_;
-  const std::size_t bytes = bytes_while_waiting(call.request);
+  const std::size_t bytes = bytes_while_waiting(call->request);
   bytes_ += bytes;
   ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
@@ -164,7 +164,7 @@ void AdmissionQueue::wake(WaitReason reason, std::uint64_t first, std::uint64_t 
 
 void AdmissionQueue::on_pages_loaded(const PagesLoaded& message) {
   wake(WaitReason::disk, message.token, message.token,
-       [](const ClientCall& call) { return !call.disk.is_pending(); });
+       [](const ShardCall& call) { return !call.disk.is_pending(); });
   are_lines_due_ = true;
 }
 
@@ -176,7 +176,7 @@ TimePoint AdmissionQueue::wake_at() const {
 // ---- resuming
 
 void AdmissionQueue::release(WaitReason reason, TimePoint now, Effects& out) {
-  wake(reason, 0, UINT64_MAX, [](const ClientCall&) { return true; });
+  wake(reason, 0, UINT64_MAX, [](const ShardCall&) { return true; });
   resume_parked(now, out);
 }
 
@@ -223,21 +223,20 @@ void AdmissionQueue::trace_wait(Waiter& waiter, TimePoint now) {
   const Stage stage = policy_of(waiter.wait.reason).stage;
   if (now - waiter.traced_until < kLeastTracedWait || stage == Stage::queue) return;
   const Duration waited = now - std::exchange(waiter.traced_until, now);
-  if (stage != Stage::disk_read || waiter.call.disk.has_waited()) amend(waiter.call.trace)[stage] += waited;
+  if (stage != Stage::disk_read || waiter.call.disk.has_waited())
+    amend(waiter.call->reply.trace)[stage] += waited;
 }
 
 /// A request that waits again for the same reason keeps its ticket and its deadline.
 void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
   Waiter& waiter = waiters_.at(ticket);
-  ClientCall& call = waiter.call;
+  ShardCall& call = waiter.call;
   trace_wait(waiter, now);
   std::optional<WaitFor> wait;
   if (waiter.is_overdue) {
     const Error error{Errc::unavailable, std::string("the request waited too long for ") +
                                              policy_of(waiter.wait.reason).awaited + "; retry"};
-    rpc::Reply refusal = handler_.refusal(call.request, waiter.wait.reason, error);
-    refusal.trace = std::move(call.trace);
-    send_reply(node_, std::move(call.asker), std::move(refusal), out);
+    send_reply(node_, std::move(call), handler_.refusal(call->request, waiter.wait.reason, error), out);
   } else {
     wait = attempt(call, waiter.arrival, now, out);
   }
@@ -254,8 +253,7 @@ void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
 
 void AdmissionQueue::refuse(Ticket ticket, const std::string& reason, Effects& out) {
   rouse(ticket);
-  ClientCall call = remove(ticket).call;
-  send_reply(node_, std::move(call.asker), {call.request.request_id, Error{Errc::unavailable, reason}}, out);
+  send_answer(node_, remove(ticket).call, Error{Errc::unavailable, reason}, out);
 }
 
 void AdmissionQueue::refuse_blocking(const std::string& reason, Effects& out) {

@@ -25,25 +25,16 @@ namespace dkv {
 class KeyLock;
 class QueuePosition;
 
-/// A client's request, or the router's part of one.
-struct ClientCall {
-  explicit ClientCall(ClientRequest&& from)
-      : asker(std::move(from.origin)), request(std::move(from.request)) {}
-  explicit ClientCall(PartRequest&& from)
-      : asker(from.token), request(std::move(from.request)), part_connection(std::move(from.connection)) {}
+/// Owns a call while a shard has not answered it, and adds what the call waits for.
+struct ShardCall : CallPtr {
+  explicit ShardCall(CallPtr&& call) : CallPtr(std::move(call)) {}
 
   /// Empty if the sender awaits each reply, or has asked to wait, which must delay no other request.
   std::string_view connection() const {
-    if (request.wait) return {};
-    const auto* origin = std::get_if<Origin>(&asker);
-    return origin != nullptr ? origin->connection : part_connection;
+    return get()->request.wait ? std::string_view() : get()->origin.connection;
   }
 
-  Asker asker;
-  rpc::Request request;
-  std::string part_connection;
   DiskWait disk;
-  TracePtr trace;                 // of its waits in this queue; its reply takes it
   std::shared_ptr<KeyLock> lock;  // its position in the queue for locked keys, once it has met one
   // Of a request with rpc::Wait:
   TimePoint waits_since = kNever;           // on this primary
@@ -67,9 +58,9 @@ class RequestHandler {
   virtual ~RequestHandler() = default;
 
   /// Requests the call's pages. False if that leaves call.disk pending.
-  virtual bool prepare(ClientCall& call) = 0;
+  virtual bool prepare(ShardCall& call) = 0;
   /// Either takes the call and returns nothing, or says why it must wait, and has had no effect.
-  virtual std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) = 0;
+  virtual std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) = 0;
   /// The reply to a request that has passed its deadline, or found the queue full.
   virtual rpc::Reply refusal(const rpc::Request& request, WaitReason, Error error) const {
     return {request.request_id, std::move(error)};
@@ -78,7 +69,7 @@ class RequestHandler {
 
 class AdmissionQueue {
  public:
-  using Condition = std::function<bool(const ClientCall&)>;
+  using Condition = std::function<bool(const ShardCall&)>;
 
   /// `ceiling` caps `max_bytes`. It and `handler` must outlive the queue. `keeps_order` is R26.
   AdmissionQueue(NodeId node, RequestHandler& handler, std::size_t max_bytes, const Ceiling& ceiling,
@@ -86,7 +77,7 @@ class AdmissionQueue {
       : node_(node), handler_(handler), max_bytes_(max_bytes), ceiling_(ceiling), keeps_order_(keeps_order) {}
 
   /// Runs the call at once, or makes it wait. One that does not wait costs no allocation here.
-  void submit(ClientCall&& call, TimePoint now, Effects& out) {
+  void submit(ShardCall&& call, TimePoint now, Effects& out) {
     if (const auto wait = attempt(call, ++last_number_, now, out))
       add(call, last_number_, *wait, now, now, out);
   }
@@ -95,7 +86,7 @@ class AdmissionQueue {
   /// visits no others.
   void wake(WaitReason reason, std::uint64_t first, std::uint64_t last, const Condition& is_ready);
   void wake(WaitReason reason, std::uint64_t subject) {
-    wake(reason, subject, subject, [](const ClientCall&) { return true; });
+    wake(reason, subject, subject, [](const ShardCall&) { return true; });
   }
   /// Call after the copy has handled the message.
   void on_pages_loaded(const PagesLoaded& message);
@@ -124,7 +115,7 @@ class AdmissionQueue {
     bool operator()(const View& left, const View& right) const { return left < right; }
   };
   struct Waiter {
-    ClientCall call;
+    ShardCall call;
     std::uint64_t arrival;  // 0: it has left its connection's order
     WaitFor wait;
     TimePoint since;  // of its first wait
@@ -136,8 +127,8 @@ class AdmissionQueue {
     TimePoint traced_until{};
   };
 
-  std::optional<WaitFor> attempt(ClientCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
-  void add(ClientCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
+  std::optional<WaitFor> attempt(ShardCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
+  void add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
            Effects& out);
   Waiter remove(Ticket ticket);
   void sleep(Ticket ticket);

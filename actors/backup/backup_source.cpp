@@ -23,10 +23,9 @@ bool is_from_old_tool(const backup::Query& query) {
 }
 }  // namespace
 
-void BackupSource::on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
-                            TimePoint now, Effects& out) {
-  Call call{std::move(asker), request_id, {}};
-  auto decoded = backup::decode_query(query);
+void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Effects& out) {
+  Question call{std::move(asker), {}};
+  auto decoded = backup::decode_query(call.asker->request.maintenance->query);
   if (!decoded) return refuse(call, decoded.error(), out);
   call.query = std::move(*decoded);
   // It would store a topology that lets an old restore run, which ignores intents.
@@ -62,7 +61,7 @@ bool BackupSource::admit(std::uint64_t run, TimePoint now) {
 
 // ---- the log
 
-void BackupSource::ask_for_frames(Call call, Position committed, Effects& out) {
+void BackupSource::ask_for_frames(Question call, Position committed, Effects& out) {
   const auto wanted = std::get<backup::FramesQuery>(call.query.step);
   if (wanted.from == Position{})
     return answer(call, backup::encode(backup::Frames{LogReach::unknown, {}}), out);
@@ -98,7 +97,7 @@ Seq BackupSource::log_needed_after() const {
 // ---- cuts
 
 Seq BackupSource::check_cuts(const Revealed& revealed, TimePoint now, Effects& out) {
-  for (Call& call : checks_) {
+  for (Question& call : checks_) {
     pauses_.end(call.query.run);
     if (const char* objection = objection_to(call.query, revealed)) {
       refuse(call, {Errc::unavailable, objection}, out);
@@ -126,7 +125,7 @@ const char* BackupSource::objection_to(const backup::Query& query, const Reveale
 }
 
 void BackupSource::tick(TimePoint now, Effects& out) {
-  for (Call& call : marks_) {
+  for (Question& call : marks_) {
     pauses_.begin(call.query.run, state_.head.seq, now);
     answer(call, backup::encode(backup::Marked{state_.head, state_.copy.wall_ms(now)}), out);
   }
@@ -138,21 +137,22 @@ void BackupSource::tick(TimePoint now, Effects& out) {
 // ---- chunks
 
 void BackupSource::read_chunk(Effects& out) {
-  Call& next = unread_.front();
+  Question& next = unread_.front();
   const auto& wanted = std::get<backup::ChunkQuery>(next.query.step);
   const auto chunk =
       read_record_chunk(state_.copy, wanted.from_key, wanted.max_bytes, next.disk, wanted.stubs_upto);
   if (next.disk.is_pending()) return;
-  Call call = std::move(next);
+  Question call = std::move(next);
   unread_.pop_front();
   if (!chunk) return refuse(call, chunk.error(), out);
   std::string bytes = backup::encode(backup::Chunk{state_.head, chunk->next_key, chunk->records});
   PendingMessage message{.topic = Topic::backup, .depends_on = state_.head.seq, .needs_lease = false};
-  message.fail = [this, call](const std::string& reason, Effects& later) mutable {
-    refuse(call, {Errc::unavailable, reason}, later);
+  const auto shared = std::make_shared<Question>(std::move(call));  // only one of the two runs
+  message.fail = [this, shared](const std::string& reason, Effects& later) {
+    refuse(*shared, {Errc::unavailable, reason}, later);
   };
-  message.send = [this, call, bytes = std::move(bytes)](TimePoint, Effects& later) mutable {
-    answer(call, std::move(bytes), later);
+  message.send = [this, shared, bytes = std::move(bytes)](TimePoint, Effects& later) mutable {
+    answer(*shared, std::move(bytes), later);
   };
   outbox_.post(std::move(message));
 }
@@ -161,21 +161,20 @@ void BackupSource::read_chunk(Effects& out) {
 
 void BackupSource::abandon(const std::string& reason, Effects& out) {
   const Error error{Errc::unavailable, reason};
-  for (Call& call : std::exchange(marks_, {})) refuse(call, error, out);
-  for (Call& call : std::exchange(checks_, {})) refuse(call, error, out);
-  for (Call& call : std::exchange(unread_, {})) refuse(call, error, out);
+  for (Question& call : std::exchange(marks_, {})) refuse(call, error, out);
+  for (Question& call : std::exchange(checks_, {})) refuse(call, error, out);
+  for (Question& call : std::exchange(unread_, {})) refuse(call, error, out);
   outbox_.fail(Topic::backup, reason, out);
   for (auto& [id, call] : std::exchange(awaiting_frames_, {})) refuse(call, error, out);
 }
 
-void BackupSource::answer(Call& call, std::string bytes, Effects& out) const {
+void BackupSource::answer(Question& call, std::string bytes, Effects& out) const {
   if (call.query.state) backup::append_state(bytes, state_.shard->change);
-  send_reply(state_.self.node, std::move(call.asker),
-             {call.request_id, rpc::MaintenanceReply{std::move(bytes)}}, out);
+  send_answer(state_.self.node, std::move(call.asker), rpc::MaintenanceReply{std::move(bytes)}, out);
 }
 
-void BackupSource::refuse(Call& call, Error error, Effects& out) const {
-  send_reply(state_.self.node, std::move(call.asker), {call.request_id, std::move(error)}, out);
+void BackupSource::refuse(Question& call, Error error, Effects& out) const {
+  send_answer(state_.self.node, std::move(call.asker), std::move(error), out);
 }
 
 }  // namespace dkv

@@ -36,8 +36,7 @@ class BackupSource {
       : state_(state), outbox_(outbox), history_(std::move(history)), rules_(rules) {}
 
   /// `committed` is the last committed event.
-  void on_query(Asker asker, std::uint64_t request_id, std::string_view query, Position committed,
-                TimePoint now, Effects& out);
+  void on_query(CallPtr asker, Position committed, TimePoint now, Effects& out);
   /// Frames come from the primary's ChangeFeed: a backup asks for them as a watch does.
   void on_changes(const peer::ChangesReply& reply, Effects& out);
 
@@ -57,9 +56,8 @@ class BackupSource {
   void abandon(const std::string& reason, Effects& out);
 
  private:
-  struct Call {
-    Asker asker;
-    std::uint64_t request_id = 0;
+  struct Question {
+    CallPtr asker;
     backup::Query query;
     DiskWait disk{};
   };
@@ -69,12 +67,12 @@ class BackupSource {
   };
 
   bool admit(std::uint64_t run, TimePoint now);
-  void ask_for_frames(Call call, Position committed, Effects& out);
+  void ask_for_frames(Question call, Position committed, Effects& out);
   const char* objection_to(const backup::Query& query, const Revealed& revealed) const;
   bool has_chunk_to_read() const { return !unread_.empty() && !unread_.front().disk.is_pending(); }
   void read_chunk(Effects& out);
-  void answer(Call& call, std::string bytes, Effects& out) const;
-  void refuse(Call& call, Error error, Effects& out) const;
+  void answer(Question& call, std::string bytes, Effects& out) const;
+  void refuse(Question& call, Error error, Effects& out) const;
 
   PrimaryState& state_;
   Outbox& outbox_;
@@ -83,10 +81,10 @@ class BackupSource {
   std::map<std::uint64_t, Run> runs_;
   std::deque<Seq> checkpoints_;  // the latest ones
   CutPauses pauses_;
-  std::vector<Call> marks_;
-  std::vector<Call> checks_;
-  std::deque<Call> unread_;
-  std::map<std::uint64_t, Call> awaiting_frames_;  // by ChangesRequest::process
+  std::vector<Question> marks_;
+  std::vector<Question> checks_;
+  std::deque<Question> unread_;
+  std::map<std::uint64_t, Question> awaiting_frames_;  // by ChangesRequest::process
   std::uint64_t last_frames_request_ = 0;
 };
 

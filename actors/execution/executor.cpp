@@ -61,7 +61,7 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
                         records_of(*state_.topology, state_.self.shard), wait);
   if (awaits_disk(wait)) return {};
   if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
-  Response response{.reply = {request.request_id, {}}, .bytes = kReplyBytes};
+  Response response({request.request_id, {}}, {.bytes = kReplyBytes});
   if (page) {
     for (const std::string& key : expired) journal_.append(state_.expiry_of(key), out);
     for (const rpc::ScanItem& item : page->items)
@@ -77,7 +77,7 @@ Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out
 
 Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait) {
   if (request.read_charge && request.read_charge->is_exhausted())
-    return {.reply = {request.request_id, ReadCharge::refusal()}};
+    return Response({request.request_id, ReadCharge::refusal()});
   const Seq head_before = state_.head.seq;
   begin(now);
   const bool accepts_one_copy =
@@ -113,10 +113,10 @@ WorkingSet& Executor::begin(TimePoint now) {
 
 Response Executor::make_response(const rpc::Request& request, Results executed) {
   if (request.read_charge) request.read_charge->add(executed);
-  Response response{.reply = {request.request_id, std::move(executed)},
-                    .depends_on = records_.depends_on(),
-                    .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
-                    .bytes = kReplyBytes};
+  Response response({request.request_id, std::move(executed)},
+                    {.depends_on = records_.depends_on(),
+                     .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
+                     .bytes = kReplyBytes});
   const Results& results = std::get<Results>(response.reply.body);
   for (std::size_t i = 0; i < results.size(); ++i) {
     const Operation& operation = request.operations[i];

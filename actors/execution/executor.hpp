@@ -28,15 +28,22 @@ struct ExecutorOptions {
   SafetyRule stored_outcomes{};  // R19
 };
 
-/// A reply, and the conditions for sending it.
-struct Response {
-  rpc::Reply reply;
+/// The conditions for sending a reply.
+struct ReplyTerms {
   Seq depends_on{};                  // send it once this event is committed,
   AckMode ack = AckMode::committed;  // or, if this is `local`, on the primary's disk
   bool has_writes = false;           // if it can never be sent, the outcome is unknown
   bool accepts_one_copy = false;     // G1: the request has ack=local
   std::size_t bytes = 0;             // approximate size in memory
   TimePoint not_before{};            // set if it appended events; slows writers during a checkpoint
+};
+
+struct Response : ReplyTerms {
+  Response() = default;
+  explicit Response(rpc::Reply&& given, const ReplyTerms& terms = {})
+      : ReplyTerms(terms), reply(std::move(given)) {}
+
+  rpc::Reply reply;
 };
 
 class Executor {

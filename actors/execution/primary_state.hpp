@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "actors/key_lease/key_lease_rules.hpp"
+#include "actors/execution/key_lease_rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/shard_copy.hpp"

@@ -13,7 +13,7 @@ constexpr std::size_t kMaxCountedLeaseKeys = 50'000;
 Response LeaseQueries::answer(const rpc::Request& request, Effects& out) {
   const auto query = lease_admin::decode_query(request.maintenance->query);
   auto entries = query ? run(*query, out) : query.error();
-  if (!entries) return {.reply = {request.request_id, entries.error()}};
+  if (!entries) return Response({request.request_id, entries.error()});
   lease_admin::Answer answer{.entries = std::move(*entries)};
   for (SlotId slot; slot.value < state_.topology->slots.size(); ++slot.value) {
     if (owns(slot)) answer.coverage += lease_admin::coverage_of(slot);
@@ -21,10 +21,10 @@ Response LeaseQueries::answer(const rpc::Request& request, Effects& out) {
   std::string encoded = encode(answer);
   const std::size_t bytes = encoded.size();
   const bool revokes = query->step >= lease_admin::Step::revoke;
-  return {.reply = {request.request_id, rpc::MaintenanceReply{std::move(encoded)}},
-          .depends_on = !revokes || state_.lease_rules.revocation_waits ? state_.head.seq : Seq{},
-          .has_writes = revokes,
-          .bytes = bytes};
+  return Response({request.request_id, rpc::MaintenanceReply{std::move(encoded)}},
+                  {.depends_on = !revokes || state_.lease_rules.revocation_waits ? state_.head.seq : Seq{},
+                   .has_writes = revokes,
+                   .bytes = bytes});
 }
 
 Result<LeaseQueries::Entries> LeaseQueries::run(const lease_admin::Query& query, Effects& out) {

@@ -505,25 +505,15 @@ std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance&
 }
 
 bool MemberActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
-  const auto& maintenance = message.request.maintenance;
-  if (auto answer = maintenance ? maintain(*maintenance, now, out) : std::nullopt) {
-    rpc::Reply reply{message.request.request_id, {}};
-    *answer ? reply.body = rpc::MaintenanceReply{std::move(**answer)} : reply.body = answer->error();
-    send_reply(view_.self.node, std::move(message.origin), std::move(reply), out);
+  const rpc::Request& request = message.call->request;
+  const auto reply = [&](auto body) {
+    send_answer(view_.self.node, std::move(message.call), std::move(body), out);
     return true;
-  }
-  auto refusal = refusal_of(message.request, now);
-  if (!refusal) return false;
-  send_reply(view_.self.node, std::move(message.origin), {message.request.request_id, std::move(*refusal)},
-             out);
-  return true;
-}
-
-bool MemberActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
-  auto refusal = refusal_of(message.request, now);
-  if (!refusal) return false;
-  send_reply(view_.self.node, message.token, {message.request.request_id, std::move(*refusal)}, out);
-  return true;
+  };
+  if (auto answer = request.maintenance ? maintain(*request.maintenance, now, out) : std::nullopt)
+    return *answer ? reply(rpc::MaintenanceReply{std::move(**answer)}) : reply(answer->error());
+  auto refusal = refusal_of(request, now);
+  return refusal && reply(std::move(*refusal));
 }
 
 }  // namespace dkv

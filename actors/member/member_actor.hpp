@@ -77,7 +77,6 @@ class MemberActor final : public Actor {
   bool handle(LogEpochs& message, const Address& from, TimePoint now, Effects& out);
   bool handle(LogReadFailed& message, const Address& from, TimePoint now, Effects& out);
   bool handle(ClientRequest& message, const Address& from, TimePoint now, Effects& out);
-  bool handle(PartRequest& message, const Address& from, TimePoint now, Effects& out);
   bool handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out);
   bool handle(HandOver& message, const Address& from, TimePoint now, Effects& out);
   bool handle(ForcePromotion& message, const Address& from, TimePoint now, Effects& out);

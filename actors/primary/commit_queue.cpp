@@ -116,8 +116,8 @@ void CommitQueue::flush(TimePoint now, Effects& out) {
 
 void CommitQueue::enqueue(PendingReply&& reply) {
   replies_.charge(reply);
-  const Seq depends_on = reply.response.depends_on;
-  const bool is_local = reply.response.ack == AckMode::local;
+  const Seq depends_on = reply.depends_on;
+  const bool is_local = reply.ack == AckMode::local;
   if (depends_on <= (is_local ? answered_locally_ : commit_)) return replies_.push(std::move(reply));
   Waiters* waiters = &open_waiters_;
   if (depends_on <= sealed_.seq) {
@@ -187,7 +187,7 @@ void CommitQueue::trace(const Frame& frame, std::vector<PendingReply>& replies, 
   const RequestTrace::Commit commit{frame.sealed_at, frame.synced_at, now, awaited_};
   const TracePtr shared = std::make_shared<const RequestTrace>(RequestTrace{.commit = commit});
   for (PendingReply& pending : replies) {
-    TracePtr& own = pending.response.reply.trace;
+    TracePtr& own = pending.call->reply.trace;
     if (own) {
       amend(own).commit = commit;
     } else {

@@ -58,9 +58,9 @@ class QueuePosition : public std::enable_shared_from_this<QueuePosition> {
 
 KeyWaits::~KeyWaits() { kept_.clear(); }
 
-KeyWaits::Decision KeyWaits::decide(ClientCall& call, bool is_locked, TimePoint now) {
-  const rpc::Wait& wait = *call.request.wait;
-  const Operation& operation = call.request.operations.front();
+KeyWaits::Decision KeyWaits::decide(ShardCall& call, bool is_locked, TimePoint now) {
+  const rpc::Wait& wait = *call->request.wait;
+  const Operation& operation = call->request.operations.front();
   if (!state_.owns(operation.key)) return {};
   const bool is_new = call.waits_since == kNever;
   if (is_new) call.waits_since = now;
@@ -89,36 +89,36 @@ KeyWaits::Decision KeyWaits::decide(ClientCall& call, bool is_locked, TimePoint 
 }
 
 /// After false, the call has a position. After true, it has one only if it expects to create the key.
-bool KeyWaits::may_put(ClientCall& call, bool key_exists, bool is_over, bool is_locked, TimePoint now) {
+bool KeyWaits::may_put(ShardCall& call, bool key_exists, bool is_over, bool is_locked, TimePoint now) {
   if (!call.position) call.position = join(call);
   QueuePosition& position = *call.position;
-  if (call.request.wait->withdraws) {
+  if (call->request.wait->withdraws) {
     leave(position);
     admission_.wake(WaitReason::change, position.number);
   }
-  const bool has_outcome = IdempotentWrite(state_, position.id, call.request.operations, now).has_outcome();
+  const bool has_outcome = IdempotentWrite(state_, position.id, call->request.operations, now).has_outcome();
   const bool times_out =
       is_over && !position.has_left && ((key_exists && !is_locked) || !rules_.timeout_queues);
-  if (has_outcome || times_out || has_ended_lease(state_, call.request.operations.front())) {
+  if (has_outcome || times_out || has_ended_lease(state_, call->request.operations.front())) {
     call.position.reset();
     return true;
   }
   if (key_exists || first_of(position.key) != &position) return false;
-  if (!rules_.idempotent) call.request.client_id = 0;
+  if (!rules_.idempotent) call->request.client_id = 0;
   return true;
 }
 
 // ---- the queues of puts
 
-KeyWaits::PositionPtr KeyWaits::join(const ClientCall& call) {
-  const Operation& put = call.request.operations.front();
-  const OnceId id = id_of(call.request);
+KeyWaits::PositionPtr KeyWaits::join(const ShardCall& call) {
+  const Operation& put = call->request.operations.front();
+  const OnceId id = id_of(call->request);
   if (const auto known = by_id_.find({put.key, id.client_id, id.number}); known != by_id_.end()) {
     PositionPtr position = known->second->shared_from_this();
     kept_.erase({position->kept_until, position->number});
     return position;
   }
-  const std::chrono::milliseconds waited(rules_.counts_waited ? call.request.wait->waited_ms : 0);
+  const std::chrono::milliseconds waited(rules_.counts_waited ? call->request.wait->waited_ms : 0);
   auto position = std::make_shared<QueuePosition>(*this, put.key, id, call.waits_since - waited);
   if (put.attaches()) position->lease = put.lease();
   by_age_.emplace(std::tuple(std::string_view(position->key), position->since, position->number),

@@ -40,7 +40,7 @@ class KeyWaits {
     return {request.client_id, request.atomic ? request.number : request.operations.front().number};
   }
   /// Requires a valid wait, and that the call's pages are loaded. `is_locked`: by a transaction.
-  Decision decide(ClientCall& call, bool is_locked, TimePoint now);
+  Decision decide(ShardCall& call, bool is_locked, TimePoint now);
 
   /// The key and the lease of each waiting put. The views are valid until a put leaves its queue.
   std::vector<std::pair<std::string_view, LeaseId>> waiting_puts() const;
@@ -57,8 +57,8 @@ class KeyWaits {
   friend class QueuePosition;
   using PositionPtr = std::shared_ptr<QueuePosition>;
 
-  bool may_put(ClientCall& call, bool key_exists, bool is_over, bool is_locked, TimePoint now);
-  PositionPtr join(const ClientCall& call);
+  bool may_put(ShardCall& call, bool key_exists, bool is_over, bool is_locked, TimePoint now);
+  PositionPtr join(const ShardCall& call);
   void keep(const PositionPtr& position, TimePoint now);
   void leave(QueuePosition& position);
   QueuePosition* first_of(std::string_view key) const;

@@ -40,16 +40,15 @@ PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions
 /// The hash covers uncommitted events, so the reply waits for their commit.
 Response verify_range(PrimaryState& state, const rpc::Request& request, DiskWait& disk) {
   const auto query = verify::decode_query(request.maintenance->query);
-  if (!query) return {.reply = {request.request_id, query.error()}};
+  if (!query) return Response({request.request_id, query.error()});
   if (query->step != verify::Step::read)
-    return {.reply = {request.request_id, Error{Errc::unavailable, "this node is now the shard's primary"}}};
+    return Response({request.request_id, Error{Errc::unavailable, "this node is now the shard's primary"}});
   const auto answer = verify::hash_range(state.copy, *query, &disk);
-  if (!answer) return {.reply = {request.request_id, answer.error()}};
+  if (!answer) return Response({request.request_id, answer.error()});
   std::string encoded = verify::encode(*answer);
   const std::size_t bytes = encoded.size();
-  return {.reply = {request.request_id, rpc::MaintenanceReply{std::move(encoded)}},
-          .depends_on = state.head.seq,
-          .bytes = bytes};
+  return Response({request.request_id, rpc::MaintenanceReply{std::move(encoded)}},
+                  {.depends_on = state.head.seq, .bytes = bytes});
 }
 
 /// Its writes may be held for group commit. Leases and locks are not: their holders count the time.
@@ -119,7 +118,7 @@ void PrimaryActor::enter(const ShardInfo& shard, Effects& out) {
 
 void PrimaryActor::set_leaving(bool is_leaving) {
   if (!std::exchange(is_leaving_, is_leaving) && is_leaving)
-    admission_.wake(WaitReason::change, 0, UINT64_MAX, [](const ClientCall&) { return true; });
+    admission_.wake(WaitReason::change, 0, UINT64_MAX, [](const ShardCall&) { return true; });
 }
 
 void PrimaryActor::step_down(const std::string& reason, Effects& out) {
@@ -267,36 +266,29 @@ void PrimaryActor::prefetch(std::span<const rpc::Request* const> requests) {
 }
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
-  if (message.request.release) return release_outcomes(message, out);
-  admission_.submit(ClientCall(std::move(message)), now, out);
-}
-
-void PrimaryActor::handle(PartRequest& message, const Address&, TimePoint now, Effects& out) {
-  admission_.submit(ClientCall(std::move(message)), now, out);
+  if (message.call->request.release) return release_outcomes(std::move(message.call), out);
+  admission_.submit(ShardCall(std::move(message.call)), now, out);
 }
 
 /// A release is a hint, so the reply does not wait for its commit, and does not say whether it was logged.
-void PrimaryActor::release_outcomes(ClientRequest& message, Effects& out) {
-  const rpc::Request& request = message.request;
+void PrimaryActor::release_outcomes(CallPtr call, Effects& out) {
   // A release is a record of slot 0, which may be held.
   if (is_serving() && !handing_over_ && !migration_source_.is_holding() && !commits_.backpressure()) {
-    const std::string key = release_key(release_of(request));
+    const std::string key = release_key(release_of(call->request));
     commits_.append({EventType::remove, key, {}}, out);
   }
-  send_reply(state_.self.node, std::move(message.origin), {request.request_id, rpc::ReleaseReply{}}, out);
+  send_answer(state_.self.node, std::move(call), rpc::ReleaseReply{}, out);
 }
 
-bool PrimaryActor::prepare(ClientCall& call) {
-  return !is_serving() || state_.copy.prepare(call.request, call.disk);
+bool PrimaryActor::prepare(ShardCall& call) {
+  return !is_serving() || state_.copy.prepare(call->request, call.disk);
 }
 
-std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effects& out) {
-  Asker& asker = call.asker;
-  rpc::Request& request = call.request;
+std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects& out) {
+  rpc::Request& request = call->request;
   const auto reply_now = [&](rpc::Reply reply) {
     invite_retry(reply);
-    reply.trace = std::move(call.trace);
-    send_reply(state_.self.node, std::move(asker), std::move(reply), out);
+    send_reply(state_.self.node, std::move(call), std::move(reply), out);
     return std::nullopt;
   };
   const auto refuse = [&](Errc code, std::string text) {
@@ -306,8 +298,7 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
   if (is_overloaded()) return refuse(Errc::overloaded, "too many replies are pending; retry shortly");
   if (request.maintenance && request.maintenance->service == rpc::Service::backup) {
-    backups_.on_query(std::move(asker), request.request_id, request.maintenance->query, commits_.visible(),
-                      now, out);
+    backups_.on_query(std::move(call), commits_.visible(), now, out);
     return std::nullopt;
   }
   if (!request.maintenance && migration_source_.must_hold(request)) return WaitFor{WaitReason::slot_hold};
@@ -316,7 +307,7 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
     const KeyWaits::Decision decision = decide_wait(call, now);
     if (decision.parks) return decision.parks;
     // It needs the lease, or a deposed primary could keep its clients waiting for ever.
-    if (decision.repeats) return reply_later(call, {repeat_reply(request)});
+    if (decision.repeats) return reply_later(call, Response(repeat_reply(request)));
   }
   if (!request.atomic && request.operations.size() == 1 && request.operations.front().attaches()) {
     request.atomic = true;  // its lease may be on another shard. The outcome's key stays the same
@@ -345,19 +336,18 @@ std::optional<WaitFor> PrimaryActor::run(ClientCall& call, TimePoint now, Effect
   return response ? reply_later(call, std::move(*response)) : Transactions::wait_for_lock(call);
 }
 
-KeyWaits::Decision PrimaryActor::decide_wait(ClientCall& call, TimePoint now) {
-  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call.request))) return {wait};
-  return waits_.decide(call, transactions_.locks().blocks(call.request.operations.front()), now);
+KeyWaits::Decision PrimaryActor::decide_wait(ShardCall& call, TimePoint now) {
+  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call->request))) return {wait};
+  return waits_.decide(call, transactions_.locks().blocks(call->request.operations.front()), now);
 }
 
 /// Queues the response, unless it is void because the call waits for the disk.
-std::optional<WaitFor> PrimaryActor::reply_later(ClientCall& call, Response&& response) {
+std::optional<WaitFor> PrimaryActor::reply_later(ShardCall& call, Response&& response) {
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
-  if (!call.request.maintenance) invite_retry(response.reply);
-  if (!options_.waits.answer_waits && call.request.wait && !response.has_writes) response.depends_on = {};
-  if (!call.request.maintenance) count_operations(call.request, response.has_writes);
-  response.reply.trace = std::move(call.trace);
-  commits_.enqueue({std::move(call.asker), std::move(response)});
+  if (!call->request.maintenance) invite_retry(response.reply);
+  if (!options_.waits.answer_waits && call->request.wait && !response.has_writes) response.depends_on = {};
+  if (!call->request.maintenance) count_operations(call->request, response.has_writes);
+  commits_.enqueue({std::move(call), std::move(response)});
   return std::nullopt;
 }
 
@@ -417,11 +407,11 @@ bool PrimaryActor::is_held(std::optional<SlotId> slot) const {
   return slot ? migration_source_.is_holding(*slot) : migration_source_.is_holding();
 }
 
-void PrimaryActor::answer(Asker&& asker, Response&& response) {
+void PrimaryActor::answer(CallPtr&& call, Response&& response) {
   invite_retry(response.reply);
   commits_.end_hold();
   response.reply.trace = transaction_trace();
-  commits_.enqueue({std::move(asker), std::move(response)});
+  commits_.enqueue({std::move(call), std::move(response)});
 }
 
 void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) { admission_.wake(reason, subject); }
@@ -541,8 +531,8 @@ void PrimaryActor::handle(peer::SlotsRequest& message, const Address& from, Time
   migration_source_.on_request(from.node, std::move(message), !handing_over_, now, out);
   if (!migration_source_.is_holding() || was_holding) return;
   transactions_.on_hold(out);
-  admission_.wake(WaitReason::change, 0, UINT64_MAX, [this](const ClientCall& call) {
-    return options_.waits.hold_wakes && migration_source_.must_hold(call.request);
+  admission_.wake(WaitReason::change, 0, UINT64_MAX, [this](const ShardCall& call) {
+    return options_.waits.hold_wakes && migration_source_.must_hold(call->request);
   });
 }
 

@@ -104,7 +104,6 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
 
   void handle(TopologyChanged& message, const Address& from, TimePoint now, Effects& out);
   void handle(ClientRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(PartRequest& message, const Address& from, TimePoint now, Effects& out);
   void handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out);
   void handle(Durable& message, const Address& from, TimePoint now, Effects& out);
   void handle(LogRead& message, const Address& from, TimePoint now, Effects& out);
@@ -135,11 +134,11 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);
 
-  void release_outcomes(ClientRequest& message, Effects& out);
-  bool prepare(ClientCall& call) override;
-  std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) override;
-  KeyWaits::Decision decide_wait(ClientCall& call, TimePoint now);
-  std::optional<WaitFor> reply_later(ClientCall& call, Response&& response);
+  void release_outcomes(CallPtr call, Effects& out);
+  bool prepare(ShardCall& call) override;
+  std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
+  KeyWaits::Decision decide_wait(ShardCall& call, TimePoint now);
+  std::optional<WaitFor> reply_later(ShardCall& call, Response&& response);
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
   void count_operations(const rpc::Request& request, bool has_writes);
   void invite_retry(rpc::Reply& reply) const;
@@ -151,7 +150,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   bool awaits_successor() const override {
     return (has_successor_ && state_.copy.health().is_damaged()) || state_.copy.health().is_in_doubt();
   }
-  void answer(Asker&& asker, Response&& response) override;
+  void answer(CallPtr&& call, Response&& response) override;
   void wake(WaitReason reason, std::uint64_t subject) override;
   void recover_transactions(TimePoint now, Effects& out);
 

@@ -7,7 +7,7 @@
 
 #include "actors/backup/cut_rules.hpp"
 #include "actors/backup/shard_history.hpp"
-#include "actors/key_lease/key_lease_rules.hpp"
+#include "actors/execution/key_lease_rules.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/primary/wait_rules.hpp"
 #include "actors/runtime/request_trace.hpp"

@@ -8,7 +8,7 @@ namespace dkv {
 namespace {
 /// False if the reply has been held before.
 bool trace_hold(PendingReply& pending, Stage reason, TimePoint now) {
-  TracePtr& trace = pending.response.reply.trace;
+  TracePtr& trace = pending.call->reply.trace;
   if (trace && trace->held_since != kNever) return false;
   RequestTrace& held = amend(trace);
   held.held_since = now;
@@ -29,18 +29,16 @@ void ReplyQueue::send(TimePoint now, bool is_checkpointing, Effects& out) {
 
 /// Leaves in ready_ what is due, and in paced_ what is not.
 void ReplyQueue::pace(TimePoint now, bool is_checkpointing) {
-  const auto is_due = [&](const PendingReply& reply) {
-    return reply.response.not_before <= now || !is_checkpointing;
-  };
+  const auto is_due = [&](const PendingReply& reply) { return reply.not_before <= now || !is_checkpointing; };
   std::vector<PendingReply> due;
   for (; !paced_.empty() && is_due(paced_.front()); paced_.pop_front())
     due.push_back(std::move(paced_.front()));
   for (PendingReply& reply : ready_) {
-    const bool would_overtake = reply.response.not_before != TimePoint{} && !paced_.empty();
+    const bool would_overtake = reply.not_before != TimePoint{} && !paced_.empty();
     if (is_due(reply) && !would_overtake) {
       due.push_back(std::move(reply));
     } else {
-      if (reply.response.not_before - now >= least_traced_) trace_hold(reply, Stage::throttle, now);
+      if (reply.not_before - now >= least_traced_) trace_hold(reply, Stage::throttle, now);
       paced_.push_back(std::move(reply));
     }
   }
@@ -66,7 +64,7 @@ void ReplyQueue::fail_queued(const std::string& reason, Effects& out) {
 void ReplyQueue::fail_queued_writes(const std::string& reason, Effects& out) {
   suspend();
   const auto first = std::stable_partition(ready_.begin(), ready_.end(), [](const PendingReply& reply) {
-    return !reply.response.has_writes || reply.response.accepts_one_copy;
+    return !reply.has_writes || reply.accepts_one_copy;
   });
   std::vector<PendingReply> failed(std::make_move_iterator(first), std::make_move_iterator(ready_.end()));
   ready_.erase(first, ready_.end());
@@ -75,18 +73,17 @@ void ReplyQueue::fail_queued_writes(const std::string& reason, Effects& out) {
 
 void ReplyQueue::fail(std::vector<PendingReply>& replies, const std::string& reason, Effects& out) {
   for (PendingReply& reply : replies) {
-    reply.response.reply.body =
-        reply.response.has_writes
-            ? Error{Errc::unknown_outcome, "the write may or may not have been applied: " + reason}
-            : Error{Errc::unavailable, reason};
+    reply.call->reply.body = reply.has_writes ? Error{Errc::unknown_outcome,
+                                                      "the write may or may not have been applied: " + reason}
+                                              : Error{Errc::unavailable, reason};
   }
   send_all(replies, out);
 }
 
 void ReplyQueue::send_all(std::vector<PendingReply>& replies, Effects& out) {
   for (PendingReply& reply : replies) {
-    bytes_ -= reply.response.bytes;
-    send_reply(node_, std::move(reply.asker), std::move(reply.response.reply), out);
+    bytes_ -= reply.bytes;
+    send_reply(node_, std::move(reply.call), out);
   }
   replies.clear();
 }

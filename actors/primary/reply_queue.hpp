@@ -12,9 +12,14 @@
 
 namespace dkv {
 
-struct PendingReply {
-  Asker asker;
-  Response response;
+/// An answered call that must not leave yet.
+struct PendingReply : ReplyTerms {
+  PendingReply(CallPtr&& answered, Response&& response) : ReplyTerms(response), call(std::move(answered)) {
+    call->answer(std::move(response.reply));
+    call->release_operations();
+  }
+
+  CallPtr call;
 };
 
 class ReplyQueue {
@@ -24,17 +29,17 @@ class ReplyQueue {
       : node_(node), least_traced_(least_traced) {}
 
   /// Counts a new reply in bytes() until it is sent or failed. Call it once for each reply.
-  void charge(const PendingReply& reply) { bytes_ += reply.response.bytes; }
+  void charge(const PendingReply& reply) { bytes_ += reply.bytes; }
   void push(PendingReply&& reply) { ready_.push_back(std::move(reply)); }
   /// Moves all of `replies` here.
   void push_all(std::vector<PendingReply>& replies);
 
-  /// Sends what is due. While `is_checkpointing`, writers wait for Response::not_before, and keep their
+  /// Sends what is due. While `is_checkpointing`, writers wait for ReplyTerms::not_before, and keep their
   /// order. Requires a valid lease.
   void send(TimePoint now, bool is_checkpointing, Effects& out);
   /// Call instead of send() while there is no lease, so that wake_at() asks for no useless turns.
   void await_lease(TimePoint now);
-  TimePoint wake_at() const { return paced_.empty() ? kNever : paced_.front().response.not_before; }
+  TimePoint wake_at() const { return paced_.empty() ? kNever : paced_.front().not_before; }
 
   /// Answers the queued replies with an error: unknown_outcome for writes, unavailable for reads.
   void fail_queued(const std::string& reason, Effects& out);

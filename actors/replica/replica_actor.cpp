@@ -29,8 +29,7 @@ ReplicaActor::ReplicaActor(Address self, std::shared_ptr<Store> store, CopyOptio
 void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   const Address& from = envelope.from;
   const Overloaded dispatch{
-      [&](ClientRequest& call) { reader_.queue().submit(ClientCall(std::move(call)), now, out); },
-      [&](PartRequest& call) { reader_.queue().submit(ClientCall(std::move(call)), now, out); },
+      [&](ClientRequest& asked) { reader_.queue().submit(ShardCall(std::move(asked.call)), now, out); },
       [&](PagesLoaded& loaded) {
         state_.copy.handle(loaded);
         reader_.queue().on_pages_loaded(loaded);

@@ -21,7 +21,7 @@ void ReplicaReader::end_turn(TimePoint now, Effects& out) {
   if (!state_.topology) return;
   const Position last = state_.copy.last();
   const View view{last.epoch, state_.topology->version, state_.answers_reads(), knows_slots()};
-  const auto is_ready = [this](const ClientCall& call) { return !must_wait(call.request); };
+  const auto is_ready = [this](const ShardCall& call) { return !must_wait(call->request); };
   if (view != view_) {
     queue_.wake(WaitReason::session, 0, UINT64_MAX, is_ready);
   } else if (last.seq > applied_) {
@@ -33,12 +33,12 @@ void ReplicaReader::end_turn(TimePoint now, Effects& out) {
   state_.open_ranges.expire(now);
 }
 
-bool ReplicaReader::prepare(ClientCall& call) {
-  return !state_.answers_reads() || state_.copy.prepare(call.request, call.disk);
+bool ReplicaReader::prepare(ShardCall& call) {
+  return !state_.answers_reads() || state_.copy.prepare(call->request, call.disk);
 }
 
-std::optional<WaitFor> ReplicaReader::run(ClientCall& call, TimePoint now, Effects& out) {
-  const rpc::Request& request = call.request;
+std::optional<WaitFor> ReplicaReader::run(ShardCall& call, TimePoint now, Effects& out) {
+  const rpc::Request& request = call->request;
   rpc::Reply reply{request.request_id, {}};
   if (request.maintenance) {
     const auto done = maintain(*request.maintenance, call.disk, now);
@@ -52,8 +52,7 @@ std::optional<WaitFor> ReplicaReader::run(ClientCall& call, TimePoint now, Effec
   if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
   if (!request.maintenance)
     state_.copy.measures().reads.add(std::max<std::size_t>(request.operations.size(), 1));
-  reply.trace = std::move(call.trace);
-  send_reply(state_.self.node, std::move(call.asker), std::move(reply), out);
+  send_reply(state_.self.node, std::move(call), std::move(reply), out);
   return std::nullopt;
 }
 

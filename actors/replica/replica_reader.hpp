@@ -30,8 +30,8 @@ class ReplicaReader final : private RequestHandler {
     bool operator==(const View&) const = default;
   };
 
-  bool prepare(ClientCall& call) override;
-  std::optional<WaitFor> run(ClientCall& call, TimePoint now, Effects& out) override;
+  bool prepare(ShardCall& call) override;
+  std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
 
   bool must_wait(const rpc::Request& request) const;

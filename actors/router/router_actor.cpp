@@ -20,6 +20,7 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
   for (const Operation& operation : operations) {
     if (operation.attaches()) uses[operation.key] = 0;
   }
+  if (uses.empty()) return {};
   std::set<std::string_view> repeated;
   for (const Operation& operation : operations) {
     const auto found = uses.find(operation.key);
@@ -75,6 +76,7 @@ void RouterActor::learn_places() {
     Place& place = places_[shard.id];
     if (members_.contains(shard.id))
       place.local = shard.primary == self_.node ? Place::Local::primary : Place::Local::replica;
+    place.index = local_shards_.size();
     if (place.local != Place::Local::none) local_shards_.push_back(shard.id);
     place.moved = std::make_shared<const Moved>(to_primary(*topology_, shard));
   }
@@ -90,62 +92,61 @@ bool RouterActor::serves(const Place& place, const Operation& operation, ReadMod
   return place.local == Place::Local::replica && read == ReadMode::replica && operation.code == OpCode::get;
 }
 
-void RouterActor::reply(Origin origin, rpc::Reply reply, Effects& out) {
-  out.send({self_.node, Role::client, {}}, ClientReply{std::move(origin), std::move(reply)});
+void RouterActor::reply(CallPtr&& call, decltype(rpc::Reply::body) body, Effects& out) {
+  send_answer(self_.node, std::move(call), std::move(body), out);
 }
 
 void RouterActor::handle(ClientRequest&& message, Effects& out) {
-  const std::uint64_t id = message.request.request_id;
-  if (!topology_) {
-    return reply(std::move(message.origin),
-                 {id, Error{Errc::unavailable, "the node is starting: try again in a moment"}}, out);
-  }
+  CallPtr& call = message.call;
+  const rpc::Request& request = call->request;
+  if (!topology_)
+    return reply(std::move(call), Error{Errc::unavailable, "the node is starting: try again in a moment"}, out);
   // The operations of an ordinary batch succeed or fail independently, so admit() authorizes those.
-  if (message.request.type != rpc::Type::operations || message.request.atomic) {
-    if (auto allowed = authorize(message.request.caller, message.request); !allowed)
-      return reply(std::move(message.origin), {id, allowed.error()}, out);
+  if (request.type != rpc::Type::operations || request.atomic) {
+    if (auto allowed = authorize(request.caller, request); !allowed)
+      return reply(std::move(call), allowed.error(), out);
   }
-  if (message.request.wait) {
-    if (auto valid = rpc::check_wait(message.request); !valid)
-      return reply(std::move(message.origin), {id, valid.error()}, out);
-    if (auto enabled = check_enabled(*topology_, message.request); !enabled)
-      return reply(std::move(message.origin), {id, not_enabled(enabled.error())}, out);
+  if (request.wait) {
+    if (auto valid = rpc::check_wait(request); !valid)
+      return reply(std::move(call), valid.error(), out);
+    if (auto enabled = check_enabled(*topology_, request); !enabled)
+      return reply(std::move(call), not_enabled(enabled.error()), out);
   }
-  switch (message.request.type) {
+  switch (request.type) {
     case rpc::Type::operations:
-      return message.request.atomic ? route_atomic(std::move(message), out) : route(std::move(message), out);
+      return request.atomic ? route_atomic(std::move(call), out) : route(std::move(call), out);
     case rpc::Type::scan:
-      return route_scan(std::move(message), out);
+      return route_scan(std::move(call), out);
     case rpc::Type::maintenance:
-      return route_to(message.request.maintenance->shard, message, out);
+      return route_to(request.maintenance->shard, std::move(call), out);
     case rpc::Type::release:
-      return route_to(message.request.release->shard, message, out);
+      return route_to(request.release->shard, std::move(call), out);
     case rpc::Type::topology: {
-      rpc::TopologyReply body{topology_->version, encoded_topology_for(message.request)};
-      if (message.request.with_founders) body.founders.emplace();  // the port fills them in
-      return reply(std::move(message.origin), {id, std::move(body)}, out);
+      rpc::TopologyReply body{topology_->version, encoded_topology_for(request)};
+      if (request.with_founders) body.founders.emplace();  // the port fills them in
+      return reply(std::move(call), std::move(body), out);
     }
     case rpc::Type::status:
-      return query_status(std::move(message), out);
+      return query_status(std::move(call), out);
     case rpc::Type::slow: {
-      const bool is_admin = authorize(message.request.caller, UserRole::admin).has_value();
+      const bool is_admin = authorize(request.caller, UserRole::admin).has_value();
       const auto requests = is_admin ? rpc::SlowDetail::keys : rpc::SlowDetail::requests;
-      const auto detail = message.request.whole ? requests : rpc::SlowDetail::copies;
-      const rpc::SlowReply body{{}, message.request.is_probe ? rpc::SlowDetail::probe : detail};
-      return reply(std::move(message.origin), {id, body}, out);
+      const auto detail = request.whole ? requests : rpc::SlowDetail::copies;
+      const rpc::SlowReply body{{}, request.is_probe ? rpc::SlowDetail::probe : detail};
+      return reply(std::move(call), body, out);
     }
     case rpc::Type::top: {
-      const bool is_admin = authorize(message.request.caller, UserRole::admin).has_value();
+      const bool is_admin = authorize(request.caller, UserRole::admin).has_value();
       const auto samples = is_admin ? rpc::TopDetail::keys : rpc::TopDetail::samples;
-      const rpc::TopReply body{{}, message.request.whole ? samples : rpc::TopDetail::resources};
-      return reply(std::move(message.origin), {id, body}, out);
+      const rpc::TopReply body{{}, request.whole ? samples : rpc::TopDetail::resources};
+      return reply(std::move(call), body, out);
     }
     case rpc::Type::control:
-      return control(std::move(message), out);
+      return control(std::move(call), out);
     case rpc::Type::error:
       break;
   }
-  reply(std::move(message.origin), {id, Error{Errc::bad_request, "the message type is not a request"}}, out);
+  reply(std::move(call), Error{Errc::bad_request, "the message type is not a request"}, out);
 }
 
 std::string RouterActor::encoded_topology_for(const rpc::Request& request) const {
@@ -176,179 +177,186 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
 }
 
 /// Whole to one member when that serves every operation; otherwise in parts.
-void RouterActor::route(ClientRequest&& message, Effects& out) {
+void RouterActor::route(CallPtr&& call, Effects& out) {
+  const rpc::Request& request = call->request;
   const Place* only = nullptr;
-  for (const Operation& operation : message.request.operations) {
+  for (const Operation& operation : request.operations) {
     const Place& place = place_of(operation);
-    const bool fits =
-        admit(message.request, operation).has_value() && serves(place, operation, message.request.read);
-    const bool needs_own_part = operation.attaches() && message.request.operations.size() > 1;
-    if (!fits || needs_own_part || (only != nullptr && only != &place)) return split(std::move(message), out);
+    const bool fits = admit(request, operation).has_value() && serves(place, operation, request.read);
+    const bool needs_own_part = operation.attaches() && request.operations.size() > 1;
+    if (!fits || needs_own_part || (only != nullptr && only != &place)) return split(std::move(call), out);
     only = &place;
   }
-  if (only == nullptr) {
-    const std::uint64_t id = message.request.request_id;
-    return reply(std::move(message.origin), {id, std::vector<OperationResult>{}}, out);
-  }
-  forward(only->moved->shard, std::move(message), out);
+  if (only == nullptr) return reply(std::move(call), std::vector<OperationResult>{}, out);
+  forward(only->moved->shard, std::move(call), out);
 }
 
-void RouterActor::forward(ShardId shard, ClientRequest&& message, Effects& out) {
-  message.origin.summary.shard = shard;
-  out.send(member(shard), std::move(message));
+void RouterActor::forward(ShardId shard, CallPtr&& call, Effects& out) {
+  call->origin.summary.shard = shard;
+  out.send(member(shard), ClientRequest(std::move(call)));
 }
 
 /// Whole to the primary of its home, or not at all.
-void RouterActor::route_atomic(ClientRequest message, Effects& out) {
-  const rpc::Request& request = message.request;
+void RouterActor::route_atomic(CallPtr&& call, Effects& out) {
+  rpc::Request& request = call->request;
   auto results = refuse_batch(request.operations, max_value_bytes_,
                               static_cast<bool>(OnceId{request.client_id, request.number}));
-  if (results.empty() && !request.operations.empty()) {
-    if (const auto enabled = check_enabled(*topology_, request); !enabled) {
-      const Error error = not_enabled(enabled.error());
-      results.assign(request.operations.size(), OperationResult::failed(error.code, error.message));
-      return reply(std::move(message.origin), {request.request_id, std::move(results)}, out);
-    }
-    const SlotId home = home_slot(*topology_, request.operations);
-    message.request.home = home;
-    const Place& place = *place_of_slot_[home];
-    if (place.local == Place::Local::primary) return forward(place.moved->shard, std::move(message), out);
-    return reply(std::move(message.origin), moved_reply(request, place.moved), out);
+  if (!results.empty() || request.operations.empty()) return reply(std::move(call), std::move(results), out);
+  if (const auto enabled = check_enabled(*topology_, request); !enabled) {
+    const Error error = not_enabled(enabled.error());
+    results.assign(request.operations.size(), OperationResult::failed(error.code, error.message));
+    return reply(std::move(call), std::move(results), out);
   }
-  reply(std::move(message.origin), {request.request_id, std::move(results)}, out);
+  request.home = home_slot(*topology_, request.operations);
+  const Place& place = *place_of_slot_[*request.home];
+  if (place.local == Place::Local::primary) return forward(place.moved->shard, std::move(call), out);
+  reply(std::move(call), moved_reply(request, place.moved).body, out);
 }
 
-void RouterActor::route_scan(ClientRequest message, Effects& out) {
-  const rpc::Request& request = message.request;
+void RouterActor::route_scan(CallPtr&& call, Effects& out) {
+  const rpc::Request& request = call->request;
   const auto found = places_.find(request.scan->shard);
   if (found == places_.end()) {
     const Error unknown{Errc::unavailable,
                         "this node does not know the shard; refresh the topology and retry"};
-    return reply(std::move(message.origin), {request.request_id, unknown}, out);
+    return reply(std::move(call), unknown, out);
   }
   const Place& place = found->second;
   const bool is_here = place.local == Place::Local::primary ||
                        (place.local == Place::Local::replica && request.read == ReadMode::replica);
-  if (is_here) return forward(found->first, std::move(message), out);
-  reply(std::move(message.origin), moved_reply(request, place.moved), out);
+  if (is_here) return forward(found->first, std::move(call), out);
+  reply(std::move(call), moved_reply(request, place.moved).body, out);
 }
 
-void RouterActor::route_to(ShardId shard, ClientRequest& message, Effects& out) {
-  const rpc::Request& request = message.request;
+void RouterActor::route_to(ShardId shard, CallPtr&& call, Effects& out) {
   const auto found = places_.find(shard);
   const Place::Local local = found == places_.end() ? Place::Local::none : found->second.local;
-  if (local == Place::Local::primary || (local == Place::Local::replica && request.read == ReadMode::replica))
-    return out.send(member(found->first), std::move(message));
-  const Error elsewhere{Errc::unavailable, "node " + name_ + " does not serve the shard now"};
-  reply(std::move(message.origin), {request.request_id, elsewhere}, out);
+  if (local == Place::Local::primary ||
+      (local == Place::Local::replica && call->request.read == ReadMode::replica))
+    return forward(shard, std::move(call), out);
+  reply(std::move(call), Error{Errc::unavailable, "node " + name_ + " does not serve the shard now"}, out);
 }
 
 /// A write with a lease may become a transaction, so it is a part of its own. A transaction keeps no order
 /// with other requests, so if its key is used twice, the operations on that key take turns. All others are
 /// sent at once, or the connection's next request could pass them.
-void RouterActor::split(ClientRequest message, Effects& out) {
-  const rpc::Request& request = message.request;
-  const std::vector<Operation> operations = std::exchange(message.request.operations, {});
-  Gathering gathering{std::move(message.origin), request.request_id, {}, 0, kMaxReplyValueBytes, nullptr};
-  gathering.results.resize(operations.size());
-  if (request.session) gathering.session = std::make_shared<Session>();
-  const auto repeated = repeated_attached_keys(operations);
-  const auto takes_turns = [&](std::size_t index) { return repeated.contains(operations[index].key); };
-  const auto is_alone = [&](std::size_t index) { return operations[index].attaches() || takes_turns(index); };
-  std::map<ShardId, std::vector<std::vector<std::size_t>>> indexes_of;  // of each part
-  for (std::size_t i = 0; i < operations.size(); ++i) {
-    const Operation& operation = operations[i];
-    const Place& place = place_of(operation);
-    if (auto checked = admit(request, operation); !checked) {
-      gathering.results[i] = OperationResult::failed(checked.error().code, checked.error().message);
-    } else if (serves(place, operation, request.read)) {
-      auto& parts = indexes_of[place.moved->shard];
-      if (parts.empty() || is_alone(i) || is_alone(parts.back().back())) parts.emplace_back();
-      parts.back().push_back(i);
-    } else {
-      gathering.results[i] = moved_result(place.moved);
-    }
-  }
-  if (indexes_of.empty()) {
-    return reply(std::move(gathering.origin), {gathering.request_id, std::move(gathering.results)}, out);
-  }
+void RouterActor::split(CallPtr&& call, Effects& out) {
+  // Each part copies the request, but only its own operations.
+  std::vector<Operation> operations = std::exchange(call->request.operations, {});
+  const auto ordered_keys = repeated_attached_keys(operations);
+  std::vector<CallPtr> parts = make_parts(*call, operations, ordered_keys);
+  call->request.operations = std::move(operations);
+  call->release_operations();
+  if (parts.empty()) return reply(std::move(call), std::move(call->reply.body), out);
   const std::uint64_t token = next_token_++;
-  for (auto& [shard, parts] : indexes_of) {
-    for (std::vector<std::size_t>& indexes : parts) {
-      PartRequest part{next_token_++, request, gathering.origin.connection};
-      for (const std::size_t index : indexes) part.request.operations.push_back(operations[index]);
-      const bool must_wait = takes_turns(indexes.front());
-      parts_.emplace(part.token, Part{token, std::move(indexes), shard});
-      ++gathering.open_parts;
-      if (must_wait) {
-        gathering.unsent.emplace_back(shard, std::move(part));
-      } else {
-        out.send(member(shard), std::move(part));
-      }
+  Gathering& gathering = gatherings_.emplace(token, Gathering{std::move(call), parts.size()}).first->second;
+  if (gathering.call->request.session) gathering.session = std::make_shared<Session>();
+  std::ranges::stable_sort(parts, {}, [](const CallPtr& part) { return part->origin.summary.shard; });
+  for (CallPtr& part : parts) {
+    part->part.whole = token;
+    if (ordered_keys.contains(part->request.operations.front().key)) {
+      gathering.unsent.push_back(std::move(part));
+    } else {
+      send_part(std::move(part), out);
     }
   }
   if (!gathering.unsent.empty()) send_next_part(gathering, out);
-  gatherings_.emplace(token, std::move(gathering));
+}
+
+/// Gives `whole` a reply with the results of the operations that no local shard executes.
+std::vector<CallPtr> RouterActor::make_parts(Call& whole, std::span<const Operation> operations,
+                                             const std::set<std::string_view>& ordered_keys) const {
+  const rpc::Request& request = whole.request;
+  auto& results = whole.reply.body.emplace<std::vector<OperationResult>>(operations.size());
+  const std::size_t expected = 2 * operations.size() / std::max<std::size_t>(local_shards_.size(), 2) + 1;
+  std::vector<CallPtr> parts;
+  std::vector<Call*> open(local_shards_.size());  // the part that takes each shard's next operation
+  for (std::uint32_t i = 0; i < operations.size(); ++i) {
+    const Operation& operation = operations[i];
+    const Place& place = place_of(operation);
+    if (auto checked = admit(request, operation); !checked) {
+      results[i] = OperationResult::failed(checked.error().code, checked.error().message);
+      continue;
+    }
+    if (!serves(place, operation, request.read)) {
+      results[i] = moved_result(place.moved);
+      continue;
+    }
+    const bool is_alone = operation.attaches() || ordered_keys.contains(operation.key);
+    Call* part = is_alone ? nullptr : open[place.index];
+    if (part == nullptr) {
+      part = parts.emplace_back(make_call(request)).get();
+      part->origin.connection = whole.origin.connection;
+      part->origin.summary.shard = place.moved->shard;
+      part->request.operations.reserve(is_alone ? 1 : expected);
+      part->part.indexes.reserve(is_alone ? 1 : expected);
+      open[place.index] = is_alone ? nullptr : part;
+    }
+    part->request.operations.push_back(operation);
+    part->part.indexes.push_back(i);
+  }
+  return parts;
+}
+
+void RouterActor::send_part(CallPtr&& part, Effects& out) {
+  const ShardId shard = part->origin.summary.shard;
+  forward(shard, std::move(part), out);
 }
 
 void RouterActor::send_next_part(Gathering& gathering, Effects& out) {
-  auto& [shard, part] = gathering.unsent.front();
-  out.send(member(shard), std::move(part));
+  send_part(std::move(gathering.unsent.front()), out);
   gathering.unsent.pop_front();
 }
 
-void RouterActor::handle(PartReply message, Effects& out) {
-  const auto part = parts_.find(message.token);
-  if (part == parts_.end()) return;
-  const auto gathering = gatherings_.find(part->second.gathering);
-  DKV_ASSERT(gathering != gatherings_.end());
-  auto* results = std::get_if<std::vector<OperationResult>>(&message.reply.body);
-  for (std::size_t i = 0; i < part->second.indexes.size(); ++i) {
-    OperationResult& result = gathering->second.results[part->second.indexes[i]];
-    std::size_t& room = gathering->second.room;
+/// The reply to a part.
+void RouterActor::handle(ClientReply&& message, Effects& out) {
+  Call& part = *message.call;
+  const auto found = gatherings_.find(part.part.whole);
+  DKV_ASSERT(found != gatherings_.end());
+  Gathering& gathering = found->second;
+  Call& whole = *gathering.call;
+  auto& all = std::get<std::vector<OperationResult>>(whole.reply.body);
+  auto* results = std::get_if<std::vector<OperationResult>>(&part.reply.body);
+  for (std::size_t i = 0; i < part.part.indexes.size(); ++i) {
+    OperationResult& result = all[part.part.indexes[i]];
     // An increment's sum may be told in any case: it was done.
-    if (results != nullptr && (*results)[i].value.size() > std::max(room, kMaxCounterBytes)) {
+    if (results != nullptr && (*results)[i].value.size() > std::max(gathering.room, kMaxCounterBytes)) {
       result = too_large_for_one_reply();
     } else if (results != nullptr) {
       result = std::move((*results)[i]);
-      room -= std::min(room, result.value.size());
+      gathering.room -= std::min(gathering.room, result.value.size());
     } else {
-      const Error& error = std::get<Error>(message.reply.body);
+      const Error& error = std::get<Error>(part.reply.body);
       result = OperationResult::failed(error.code, error.message);
     }
   }
-  gathering->second.origin.summary.shard = part->second.shard;
-  if (message.reply.trace) gathering->second.trace = std::move(message.reply.trace);
-  parts_.erase(part);
-  if (message.reply.session && gathering->second.session)
-    gathering->second.session->take(*message.reply.session);
-  if (--gathering->second.open_parts > gathering->second.unsent.size()) return;
-  if (!gathering->second.unsent.empty()) return send_next_part(gathering->second, out);
-  reply(std::move(gathering->second.origin),
-        {gathering->second.request_id, std::move(gathering->second.results),
-         std::move(gathering->second.session), std::move(gathering->second.trace)},
-        out);
-  gatherings_.erase(gathering);
+  whole.origin.summary.shard = part.origin.summary.shard;
+  if (part.reply.trace) whole.reply.trace = std::move(part.reply.trace);
+  if (part.reply.session && gathering.session) gathering.session->take(*part.reply.session);
+  if (--gathering.open_parts > gathering.unsent.size()) return;
+  if (!gathering.unsent.empty()) return send_next_part(gathering, out);
+  send_reply(self_.node, std::move(gathering.call), {0, std::move(all), std::move(gathering.session)}, out);
+  gatherings_.erase(found);
 }
 
-void RouterActor::query_status(ClientRequest message, Effects& out) {
+void RouterActor::query_status(CallPtr&& call, Effects& out) {
+  const rpc::Request& request = call->request;
   const std::size_t parts = local_shards_.size() + 1;  // and the registrar's
-  StatusGathering gathering{std::move(message.origin), message.request.request_id, {}, parts};
-  gathering.with_problems = message.request.with_problems;
+  StatusGathering gathering{std::move(call), {}, parts};
   gathering.status.node = name_;
   gathering.status.version = DKV_VERSION;
   gathering.status.topology_version = topology_->version;
   gathering.status.topology_change = topology_->change;
   gathering.status.ready = topology_->find_node(self_.node) != nullptr;
-  if (message.request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
-  if (message.request.whole && message.request.with_trust) gathering.status.security->trust.emplace();
-  if (message.request.with_usage) gathering.status.usage.emplace();           // the port fills it in
-  if (message.request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
-  if (message.request.with_problems && problems_) gathering.status.problems = problems_();
+  if (request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
+  if (request.whole && request.with_trust) gathering.status.security->trust.emplace();
+  if (request.with_usage) gathering.status.usage.emplace();           // the port fills it in
+  if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
+  if (request.with_problems && problems_) gathering.status.problems = problems_();
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)
-    out.send(member(shard), StatusQuery{token, message.request.with_usage});
+    out.send(member(shard), StatusQuery{token, request.with_usage});
   out.send({self_.node, Role::registrar, {}}, StatusQuery{token});
 }
 
@@ -371,7 +379,7 @@ void RouterActor::handle(RegisterReport message, Effects& out) {
   if (gathering == status_gatherings_.end()) return;
   gathering->second.status.isolated = message.isolated;
   gathering->second.status.keepers = std::move(message.keepers);
-  if (gathering->second.with_problems && !message.problem.empty())
+  if (gathering->second.call->request.with_problems && !message.problem.empty())
     gathering->second.status.problems.push_back(std::move(message.problem));
   finish_part(gathering, out);
 }
@@ -379,20 +387,20 @@ void RouterActor::handle(RegisterReport message, Effects& out) {
 void RouterActor::finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out) {
   StatusGathering& done = gathering->second;
   if (--done.open_parts > 0) return;
-  reply(std::move(done.origin), {done.request_id, std::move(done.status)}, out);
+  reply(std::move(done.call), std::move(done.status), out);
   status_gatherings_.erase(gathering);
 }
 
 // ---- what an operator asks for
 
 /// Handed to the member that can do it; one that is on another node must be asked there.
-void RouterActor::control(ClientRequest message, Effects& out) {
-  DKV_ASSERT(message.request.control != nullptr);
-  const rpc::Control& asked = *message.request.control;
-  const std::uint64_t id = message.request.request_id;
-  if (auto refusal = why_not(asked)) return reply(std::move(message.origin), {id, std::move(*refusal)}, out);
+void RouterActor::control(CallPtr&& call, Effects& out) {
+  const rpc::Request& request = call->request;
+  DKV_ASSERT(request.control != nullptr);
+  const rpc::Control& asked = *request.control;
+  if (auto refusal = why_not(asked)) return reply(std::move(call), std::move(*refusal), out);
   const std::uint64_t token = next_token_++;
-  controls_.emplace(token, Control{std::move(message.origin), id});
+  controls_.emplace(token, std::move(call));
   if (asked.action == rpc::ControlAction::rebuild_keepers)
     return out.send({self_.node, Role::registrar, {}}, ChangeLayout{token, asked});
   if (rpc::concerns_layout(asked.action))
@@ -426,13 +434,11 @@ std::optional<Error> RouterActor::why_not(const rpc::Control& control) const {
 void RouterActor::handle(ControlReport message, Effects& out) {
   const auto control = controls_.find(message.token);
   if (control == controls_.end()) return;
-  rpc::Reply answer{control->second.request_id, {}};
   if (message.code == Errc::ok) {
-    answer.body = rpc::ControlReply{std::move(message.text)};
+    reply(std::move(control->second), rpc::ControlReply{std::move(message.text)}, out);
   } else {
-    answer.body = Error{message.code, std::move(message.text)};
+    reply(std::move(control->second), Error{message.code, std::move(message.text)}, out);
   }
-  reply(std::move(control->second.origin), std::move(answer), out);
   controls_.erase(control);
 }
 

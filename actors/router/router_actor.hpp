@@ -34,39 +34,25 @@ class RouterActor : public Actor {
   struct Place {
     enum class Local : std::uint8_t { none, primary, replica } local = Local::none;
     std::shared_ptr<const Moved> moved;
+    std::size_t index = 0;  // in local_shards_
   };
-  /// A request in parts.
+  /// A call in parts. Its reply collects their results.
   struct Gathering {
-    Origin origin;
-    std::uint64_t request_id = 0;
-    std::vector<OperationResult> results;
+    CallPtr call;
     std::size_t open_parts = 0;
     std::size_t room = kMaxReplyValueBytes;  // for values, of all parts together
-    std::shared_ptr<Session> session;        // where it was asked for: what the parts have shown
-    std::list<std::pair<ShardId, PartRequest>> unsent{};  // each waits for the replies to all sent parts
-    TracePtr trace{};                                     // of the last part that has one
-  };
-  struct Part {
-    std::uint64_t gathering = 0;
-    std::vector<std::size_t> indexes;  // of its operations in the whole request
-    ShardId shard;
+    std::shared_ptr<Session> session{};      // where it was asked for: what the parts have shown
+    std::list<CallPtr> unsent{};             // each waits for the replies to all sent parts
   };
   struct StatusGathering {
-    Origin origin;
-    std::uint64_t request_id = 0;
+    CallPtr call;
     NodeStatus status;
     std::size_t open_parts = 0;
-    bool with_problems = false;
-  };
-  /// An operator's request, with the member that it concerns.
-  struct Control {
-    Origin origin;
-    std::uint64_t request_id = 0;
   };
 
   void handle(TopologyChanged message, Effects& out);
   void handle(ClientRequest&& message, Effects& out);
-  void handle(PartReply message, Effects& out);
+  void handle(ClientReply&& message, Effects& out);
   void handle(StatusReport message, Effects& out);
   void handle(RegisterReport message, Effects& out);
   void handle(ControlReport message, Effects& out);
@@ -78,21 +64,24 @@ class RouterActor : public Actor {
   Error not_enabled(const Error& error) const;
   Result<void> admit(const rpc::Request& request, const Operation& operation) const;
   std::string encoded_topology_for(const rpc::Request& request) const;
-  void route(ClientRequest&& message, Effects& out);
-  void route_atomic(ClientRequest message, Effects& out);
-  void route_scan(ClientRequest message, Effects& out);
-  void forward(ShardId shard, ClientRequest&& message, Effects& out);
-  void route_to(ShardId shard, ClientRequest& message, Effects& out);
-  void split(ClientRequest message, Effects& out);
+  void route(CallPtr&& call, Effects& out);
+  void route_atomic(CallPtr&& call, Effects& out);
+  void route_scan(CallPtr&& call, Effects& out);
+  void forward(ShardId shard, CallPtr&& call, Effects& out);
+  void route_to(ShardId shard, CallPtr&& call, Effects& out);
+  void split(CallPtr&& call, Effects& out);
+  std::vector<CallPtr> make_parts(Call& whole, std::span<const Operation> operations,
+                                  const std::set<std::string_view>& ordered_keys) const;
+  void send_part(CallPtr&& part, Effects& out);
   void send_next_part(Gathering& gathering, Effects& out);
-  void query_status(ClientRequest message, Effects& out);
+  void query_status(CallPtr&& call, Effects& out);
   void finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out);
-  void control(ClientRequest message, Effects& out);
+  void control(CallPtr&& call, Effects& out);
   std::optional<Error> why_not(const rpc::Control& control) const;
   const Place& place_of(const Operation& operation) const;
   static bool serves(const Place& place, const Operation& operation, ReadMode read);
   Address member(ShardId shard) const { return {self_.node, Role::member, shard}; }
-  void reply(Origin origin, rpc::Reply reply, Effects& out);
+  void reply(CallPtr&& call, decltype(rpc::Reply::body) body, Effects& out);
 
   Address self_;
   std::string name_;  // of this node; the topology no longer has it once the node is removed
@@ -107,9 +96,8 @@ class RouterActor : public Actor {
   std::vector<ShardId> local_shards_;
   std::set<ShardId> members_;  // that are here: a new copy is in the topology before it is
   std::map<std::uint64_t, Gathering> gatherings_;
-  std::map<std::uint64_t, Part> parts_;
   std::map<std::uint64_t, StatusGathering> status_gatherings_;
-  std::map<std::uint64_t, Control> controls_;
+  std::map<std::uint64_t, CallPtr> controls_;  // operators' requests
   std::uint64_t next_token_ = 1;
 };
 

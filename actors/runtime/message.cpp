@@ -45,7 +45,11 @@ const char* name_of(const Message& message) { return name_of_alternative(message
 // Each of a variant's own ways to fill it takes seconds to compile for so many kinds: one is enough.
 Message::Message() = default;
 Message::Message(const Message& other) : Message() {
-  std::visit([this](auto kind) { set(std::move(kind)); }, static_cast<const AnyMessage&>(other));
+  const auto copy = [this]<class Kind>(const Kind& kind) {
+    DKV_ASSERT(std::is_copy_constructible_v<Kind>);
+    if constexpr (std::is_copy_constructible_v<Kind>) set(Kind(kind));
+  };
+  std::visit(copy, static_cast<const AnyMessage&>(other));
 }
 Message::Message(Message&&) noexcept = default;
 Message& Message::operator=(const Message& other) { return *this = Message(other); }

@@ -13,12 +13,11 @@
 
 #include "actors/runtime/address.hpp"
 #include "actors/runtime/cached_file.hpp"
+#include "actors/runtime/call.hpp"
 #include "actors/runtime/import.hpp"
 #include "actors/runtime/measures.hpp"
-#include "actors/runtime/request_summary.hpp"
 #include "actors/runtime/request_trace.hpp"
 #include "actors/runtime/time.hpp"
-#include "messages/content_type.hpp"
 #include "messages/frame.hpp"
 #include "messages/peer/peer.hpp"
 #include "messages/rpc.hpp"
@@ -30,19 +29,6 @@
 namespace dkv {
 
 class Memtable;
-class SampledRequest;
-
-/// The door and the connection a request came through, so that its reply finds the way back. Never shown
-/// to anyone: it holds a ZeroMQ routing id.
-struct Origin {
-  std::uint8_t door = 0;
-  std::string connection;
-  Asked asked = Asked::node;
-  TimePoint came{};
-  TypedPlaces typed{};  // of its operations
-  RequestSummary summary{};
-  std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
-};
 
 /// world -> router, before all else: the topology that the node begins with; registrar -> its listeners, of
 /// the register's newest, after its first full round (R11), and never an older one than before: the topology
@@ -60,29 +46,19 @@ struct MemberStarted {};
 /// world -> member: this node is about to be stopped, as planned.
 struct Stopping {};
 
-/// door -> router -> member. The request's views stay valid as long as request.owner lives.
+/// port -> router -> member.
 struct ClientRequest {
-  Origin origin;
-  rpc::Request request;
+  ClientRequest() = default;
+  explicit ClientRequest(CallPtr given) : call(std::move(given)) {}
+  ClientRequest(Origin origin, rpc::Request request)
+      : call(std::make_unique<Call>(std::move(origin), std::move(request))) {}
+
+  CallPtr call;
 };
 
-/// member or router -> client, once what the reply depends on is committed.
+/// member or router -> port, once what the reply depends on is committed. A part goes to the router instead.
 struct ClientReply {
-  Origin origin;
-  rpc::Reply reply;
-};
-
-/// router -> member: operations of a client request whose keys live on several local shards.
-struct PartRequest {
-  std::uint64_t token = 0;  // the router's, comes back
-  rpc::Request request;
-  std::string connection{};  // Origin::connection of the whole request
-};
-
-/// member -> router, its answer.
-struct PartReply {
-  std::uint64_t token = 0;
-  rpc::Reply reply;
+  CallPtr call;
 };
 
 /// router -> member, registrar: for a client that asked for the node's status.
@@ -400,7 +376,7 @@ struct TopologyChosen {
 };
 
 using AnyMessage = std::variant<
-    TopologyChanged, ClientRequest, ClientReply, PartRequest, PartReply, StatusQuery, StatusReport,
+    TopologyChanged, ClientRequest, ClientReply, StatusQuery, StatusReport,
     EventFrame, peer::ReplicaAck, peer::PullRequest, peer::PullReply, peer::SnapshotRequest,
     peer::SnapshotReply, OpenLog, LogRecovered, ContinueRecovery, LogOpened, ResetLog, AppendFrame, Durable,
     TrimLog, ReadLog, LogRead, LogReadFailed, LogBlocked, LogFailed, CutLog, ReadEpochs, LogEpochs,
@@ -433,6 +409,7 @@ class Message : public AnyMessage {
   }
   template <class Kind>
   requires kIsAlternative<Kind, AnyMessage> Message(const Kind& message) : Message(Kind(message)) {}
+  /// Requires a message without a call.
   Message(const Message&);
   Message(Message&&) noexcept;
   Message& operator=(const Message&);

@@ -141,7 +141,7 @@ Result<void> ZmqWorld::Impl::start() {
   connect(0);
   run(0);
   state_ = State::running;
-  door_.open(main_thread.inbox());
+  door_.open(main_thread.inbox(), homes_.front().thread.get_id());
   if (watchers_home != residents_->end()) watch_door_.open(watchers_home->second->inbox(), watcher);
   return {};
 }
@@ -247,7 +247,6 @@ void ZmqWorld::Impl::stop() {
   // The main thread first: the replies that it still owes need the others.
   end(homes_.front());
   main_ended_.wait();
-  door_.close();
   // Nothing more is appended, so the logs can be sealed.
   for (const auto& [address, home] : *residents_) {
     if (address.role == Role::log && home != nullptr) home->inbox().post({address, address, Stopping{}});
@@ -284,11 +283,7 @@ rpc::Reply ZmqWorld::call(rpc::Request request, std::chrono::milliseconds timeou
   return impl_->door_.call(std::move(request), timeout);
 }
 
-void ZmqWorld::submit(std::vector<rpc::Request> requests) { impl_->door_.submit(std::move(requests)); }
-
-void ZmqWorld::submit_in_order(std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply) {
-  impl_->door_.submit_in_order(std::move(requests), std::move(on_reply));
-}
+void ZmqWorld::submit(CallPtr call) { impl_->door_.submit(std::move(call)); }
 
 void ZmqWorld::tell_watcher(Message message) { impl_->watch_door_.post(std::move(message)); }
 

@@ -62,9 +62,6 @@ struct ZmqWorldOptions {
   /// Takes what watches are told, on the watcher's thread: it must not wait. What the news points into lives
   /// as long as their owner.
   std::function<void(const WatchNews&)> on_news{};
-  /// Takes the replies to what was given to submit(), those of a turn together: on the main thread, or on the
-  /// one that submits. It must not wait.
-  std::function<void(std::vector<rpc::Reply>)> on_replies{};
   /// Where requests are counted.
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
   /// Takes each topology that the world is told of, on the main thread: it must not wait.
@@ -140,12 +137,9 @@ class ZmqWorld {
   /// in time, or when the world stops: unknown_outcome if an operation writes, else unavailable.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
 
-  /// The same without waiting: each reply comes to ZmqWorldOptions::on_replies, with the request's id. Who
-  /// wants a deadline keeps it: a reply may be lost, as when its actor has left. None comes after stop().
-  void submit(std::vector<rpc::Request> requests);
-  /// Like submit(), but each shard runs the requests in their order, and the replies go to `on_reply`, which
-  /// must not wait or call the world. Requires at least one request.
-  void submit_in_order(std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply);
+  /// The same without waiting. Requires Call::on_reply, which runs on the main thread, or at once if the world
+  /// is not running. The caller keeps its own deadline: a call may be lost. None comes back after stop().
+  void submit(CallPtr call);
 
   /// For the node's watcher (OpenWatch, CloseWatch, WatchTaken), from any thread, in order for each. Before
   /// start() and once stop() has begun nobody hears it.

@@ -54,18 +54,18 @@ void Decisions::on_applied(const TransactionStep& message, TimePoint now) {
     return;
   decided.versions.insert(decided.versions.end(), versions->begin(), versions->end());
   std::optional<DecidedCall>& client = decided.client;
-  if (client && client->call.request.session)
+  if (client && client->call->request.session)
     client->session.take({message.topology_version, {{message.from, message.seen}}});
   if (!context_.rules.decision_stays) decided.unapplied.clear();
   if (!decided.unapplied.empty()) return;
   finished_.push_back(message.attempt);
   if (!client) return;
   fill_versions(client->results, decided.versions);
-  Response response = context_.executor.respond(client->call.request, std::move(client->results), now);
+  Response response = context_.executor.respond(client->call->request, std::move(client->results), now);
   response.depends_on = {};  // Commit has waited for the decision
   if (response.reply.session)
     response.reply.session = std::make_shared<const Session>(std::move(client->session));
-  context_.host.answer(std::move(client->call.asker), std::move(response));
+  context_.host.answer(std::move(client->call), std::move(response));
   client.reset();
   --clients_;
 }
@@ -125,11 +125,9 @@ void Decisions::fail_clients(const std::string& reason, Effects& out) {
 
 void Decisions::fail_client(Decided& decided, const std::string& reason, Effects& out) {
   if (!decided.client) return;
-  ClientCall& call = decided.client->call;
-  send_reply(context_.state.self.node, std::move(call.asker),
-             {call.request.request_id,
-              Error{Errc::unknown_outcome, "the transaction may or may not have been applied: " + reason}},
-             out);
+  send_answer(context_.state.self.node, std::move(decided.client->call),
+              Error{Errc::unknown_outcome, "the transaction may or may not have been applied: " + reason},
+              out);
   decided.client.reset();
   --clients_;
 }

@@ -14,7 +14,7 @@ namespace dkv {
 
 /// A client that waits for the versions of its writes.
 struct DecidedCall {
-  ClientCall call;
+  ShardCall call;
   std::vector<OperationResult> results;  // with planned versions
   Session session;
   TimePoint deadline;

@@ -16,13 +16,12 @@ constexpr Duration kDecidedLifetime = 4s;
 
 // ---- beginning
 
-void TransactionDriver::begin(ClientCall&& call, TimePoint now, Effects& out) {
-  const rpc::Request& request = call.request;
+void TransactionDriver::begin(ShardCall&& call, TimePoint now, Effects& out) {
+  const rpc::Request& request = call->request;
   if (recall(call, now)) return;
   const bool is_exhausted = request.read_charge && request.read_charge->is_exhausted();
   if (auto error = is_exhausted ? ReadCharge::refusal() : context_.lacks_memory())
-    return send_reply(context_.state.self.node, std::move(call.asker),
-                      {request.request_id, std::move(*error)}, out);
+    return send_answer(context_.state.self.node, std::move(call), std::move(*error), out);
   const SlotId home = home_slot(*context_.state.topology, request.operations);
   const OnceId id = rpc::has_writes(request) ? OnceId{request.client_id, request.number} : OnceId{};
   MemoryCharge charge = context_.charge(bytes_in_transaction(request.operations));
@@ -38,8 +37,8 @@ AttemptId TransactionDriver::new_attempt() {
 }
 
 /// An outcome holds no session, but its versions tell how far each shard must be.
-bool TransactionDriver::recall(ClientCall& call, TimePoint now) {
-  auto response = context_.executor.recall(call.request, now);
+bool TransactionDriver::recall(ShardCall& call, TimePoint now) {
+  auto response = context_.executor.recall(call->request, now);
   if (!response) return false;
   if (response->reply.session) {
     const Topology& topology = *context_.state.topology;
@@ -47,8 +46,8 @@ bool TransactionDriver::recall(ClientCall& call, TimePoint now) {
     auto session = std::make_shared<Session>(*response->reply.session);
     for (std::size_t i = 0; i < results.size(); ++i) {
       const Position version = results[i].version;
-      if (call.request.operations[i].is_prefix || version == Position{}) continue;
-      const ShardInfo& owner = *topology.find_shard(topology.owner_of(call.request.operations[i].key));
+      if (call->request.operations[i].is_prefix || version == Position{}) continue;
+      const ShardInfo& owner = *topology.find_shard(topology.owner_of(call->request.operations[i].key));
       session->take({version.epoch.value, {{owner.id, std::max(version, Position{owner.gained, {}})}}});
     }
     if (session->topology_version > topology.version) {
@@ -58,7 +57,7 @@ bool TransactionDriver::recall(ClientCall& call, TimePoint now) {
     }
     response->reply.session = std::move(session);
   }
-  context_.host.answer(std::move(call.asker), std::move(*response));
+  context_.host.answer(std::move(call), std::move(*response));
   return true;
 }
 
@@ -69,7 +68,7 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
   const LockOwner owner{LockOwner::Role::driver, at->first};
   if (attempt.parts.empty()) {
     transaction.obstacle = {};
-    const auto& operations = transaction.call.request.operations;
+    const auto& operations = transaction.call->request.operations;
     for (BatchPart& part : split_batch(*context_.state.topology, operations)) {
       attempt.parts.push_back({std::move(part)});
       if (attempt.parts.back().shard == context_.state.self.shard && attempt.parts.size() > 1)
@@ -169,7 +168,7 @@ void TransactionDriver::on_vote(const TransactionStep& message, TimePoint now, E
   auto vote = peer::decode_vote(message.payload);
   if (!vote || vote->results.size() != part->indexes.size()) return;
   Attempt& attempt = at->second.attempt;
-  if (at->second.call.request.session)
+  if (at->second.call->request.session)
     attempt.session.take({message.topology_version, {{message.from, message.seen}}});
   const bool has_failed = std::ranges::any_of(
       vote->results, [](const OperationResult& result) { return !is_answer(result.code); });
@@ -219,7 +218,7 @@ MergedResults TransactionDriver::merge(Transaction& transaction) {
     if (!part.results.empty())
       parts.push_back({part.indexes, std::move(part.results), part.lease_keys.size()});
   }
-  return merge_results(transaction.call.request.operations, std::move(parts));
+  return merge_results(transaction.call->request.operations, std::move(parts));
 }
 
 void TransactionDriver::decide_if_ready(At at, TimePoint now, Effects& out) {
@@ -230,7 +229,7 @@ void TransactionDriver::decide_if_ready(At at, TimePoint now, Effects& out) {
   if (attempt.written_bytes > kMaxTransactionBytes) {
     const Error error = transaction_too_large();
     return fail(at,
-                {std::vector(transaction.call.request.operations.size(), failed_result(error)), error.code},
+                {std::vector(transaction.call->request.operations.size(), failed_result(error)), error.code},
                 now, out);
   }
   if (transaction.id || attempt.written_bytes != 0) {
@@ -249,7 +248,7 @@ void TransactionDriver::decide_if_ready(At at, TimePoint now, Effects& out) {
 void TransactionDriver::commit(At at, std::vector<OperationResult> results, TimePoint now, Effects& out) {
   Transaction& transaction = at->second;
   Attempt& attempt = transaction.attempt;
-  const rpc::Request& request = transaction.call.request;
+  const rpc::Request& request = transaction.call->request;
   const PrimaryState& state = context_.state;
   const bool has_intents = !attempt.intents.empty();
   const bool answers_now = !has_intents || (request.answers_early && !request.session);
@@ -294,7 +293,7 @@ void TransactionDriver::commit(At at, std::vector<OperationResult> results, Time
 void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects& out) {
   Transaction& transaction = at->second;
   if (transaction.call.position && merged.failure == Errc::condition_failed)  // a waiting put was overtaken
-    return refuse(at, repeat_reply(transaction.call.request), out);
+    return refuse(at, repeat_reply(transaction.call->request), out);
   const bool leaves_outcome =
       transaction.id && reveals_state(merged.failure) && context_.rules.failure_outcomes;
   if (leaves_outcome) {
@@ -302,7 +301,7 @@ void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects
     WorkingSet& records = context_.executor.begin(now);
     if (auto error = records.refusal(false, 0)) return refuse(at, std::move(*error), out);
     context_.executor.stage_outcome(transaction.home, transaction.id,
-                                    {fingerprint(transaction.call.request.operations), merged.results}, now);
+                                    {fingerprint(transaction.call->request.operations), merged.results}, now);
     records.flush_atomically(out);
   }
   abort(at, out);
@@ -313,8 +312,8 @@ void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects
 void TransactionDriver::answer(At at, std::vector<OperationResult> results, Seq depends_on, bool has_logged,
                                TimePoint now) {
   const PrimaryState& state = context_.state;
-  ClientCall& call = at->second.call;
-  Response response = context_.executor.respond(call.request, std::move(results), now);
+  ShardCall& call = at->second.call;
+  Response response = context_.executor.respond(call->request, std::move(results), now);
   response.depends_on = depends_on;
   response.has_writes = has_logged;
   if (response.reply.session) {
@@ -323,7 +322,7 @@ void TransactionDriver::answer(At at, std::vector<OperationResult> results, Seq 
     session.take({state.topology->version, {{state.self.shard, seen}}});
     response.reply.session = std::make_shared<const Session>(std::move(session));
   }
-  context_.host.answer(std::move(call.asker), std::move(response));
+  context_.host.answer(std::move(call), std::move(response));
   erase(at);
 }
 
@@ -345,7 +344,7 @@ TransactionDriver::At TransactionDriver::restart(At at, bool pauses, Effects& ou
   auto node = running_.extract(at);
   node.key() = new_attempt();
   node.mapped().attempt = {};
-  node.mapped().charge.set(bytes_in_transaction(node.mapped().call.request.operations));
+  node.mapped().charge.set(bytes_in_transaction(node.mapped().call->request.operations));
   if (!pauses) context_.locks.notify({LockOwner::Role::driver, node.key()});
   return running_.insert(std::move(node)).position;
 }
@@ -375,12 +374,12 @@ void TransactionDriver::on_reply(ShardId shard, TimePoint now) {
 
 void TransactionDriver::refuse(At at, rpc::Reply reply, Effects& out) {
   abort(at, out);
-  send_reply(context_.state.self.node, std::move(at->second.call.asker), std::move(reply), out);
+  send_reply(context_.state.self.node, std::move(at->second.call), std::move(reply), out);
   erase(at);
 }
 
 void TransactionDriver::refuse(At at, Error error, Effects& out) {
-  refuse(at, {at->second.call.request.request_id, std::move(error)}, out);
+  refuse(at, {at->second.call->request.request_id, std::move(error)}, out);
 }
 
 void TransactionDriver::erase(At at) {
@@ -446,7 +445,7 @@ void TransactionDriver::forget_lost_slots(Effects& out) {
   for (const AttemptId& id : attempts()) {
     const auto at = running_.find(id);
     if (context_.owns(at->second.home)) continue;
-    const rpc::Request& request = at->second.call.request;
+    const rpc::Request& request = at->second.call->request;
     refuse(at, moved_reply(request, moved_result(topology, home_key(topology, request.operations)).moved),
            out);
   }

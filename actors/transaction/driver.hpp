@@ -22,7 +22,7 @@ class TransactionDriver {
 
   /// Takes an atomic batch over several shards, and answers it sooner or later. Requires that this shard owns
   /// its home, and that no other transaction has claimed its idempotency key.
-  void begin(ClientCall&& call, TimePoint now, Effects& out);
+  void begin(ShardCall&& call, TimePoint now, Effects& out);
 
   void on_vote(const TransactionStep& message, TimePoint now, Effects& out);
   void on_confirmed(const TransactionStep& message, TimePoint now, Effects& out);
@@ -61,7 +61,7 @@ class TransactionDriver {
     TimePoint probe_at = kNever;   // likewise
   };
   struct Transaction {
-    ClientCall call;
+    ShardCall call;
     SlotId home;
     OnceId id;  // zero unless it leaves an outcome
     LockTicket ticket;
@@ -77,7 +77,7 @@ class TransactionDriver {
   using At = Running::iterator;
 
   AttemptId new_attempt();
-  bool recall(ClientCall& call, TimePoint now);
+  bool recall(ShardCall& call, TimePoint now);
   void start(At at, TimePoint now, Effects& out);
   void take_results(Transaction& transaction, Part& part, std::vector<OperationResult> results);
   void send_steps(At at, TimePoint now, Effects& out);

@@ -42,7 +42,7 @@ class TransactionHost {
   /// This copy is damaged, and a replica is about to take over.
   virtual bool awaits_successor() const = 0;
   /// Queues the reply until its conditions are met.
-  virtual void answer(Asker&& asker, Response&& response) = 0;
+  virtual void answer(CallPtr&& call, Response&& response) = 0;
   /// Wakes requests in the AdmissionQueue.
   virtual void wake(WaitReason reason, std::uint64_t subject) = 0;
 };

@@ -49,12 +49,12 @@ std::optional<WaitFor> Transactions::wait_for_first_attempt(OnceId id) const {
   return WaitFor{WaitReason::transaction, id.number};
 }
 
-void Transactions::begin(ClientCall&& call, TimePoint now, Effects& out) {
+void Transactions::begin(ShardCall&& call, TimePoint now, Effects& out) {
   if (!is_handing_over_ && context_.state.copy.transactions())
     return driver_.begin(std::move(call), now, out);
   const Error error =
       is_handing_over_ ? Error{Errc::unavailable, kHandingOver} : context_.state.copy.transactions().error();
-  send_reply(context_.state.self.node, std::move(call.asker), {call.request.request_id, error}, out);
+  send_answer(context_.state.self.node, std::move(call), error, out);
 }
 
 /// A read that any replica could answer ignores locks, unless it would delete the key as expired.
@@ -70,8 +70,8 @@ bool Transactions::is_blocked(const rpc::Request& request, const Operation& oper
   return context_.locks.blocks(operation) && must_wait(request, operation.key, writes(operation), now);
 }
 
-std::optional<Response> Transactions::execute(ClientCall& call, TimePoint now, Effects& out) {
-  const rpc::Request& request = call.request;
+std::optional<Response> Transactions::execute(ShardCall& call, TimePoint now, Effects& out) {
+  const rpc::Request& request = call->request;
   if (request.type == rpc::Type::scan) return scan(call, now, out);
   const auto waits = [&](const Operation& operation) { return is_blocked(request, operation, now); };
   if (std::ranges::none_of(request.operations, waits))
@@ -96,18 +96,18 @@ const KeyLock* Transactions::stuck_lock_of(const rpc::Request& request, const Op
 }
 
 /// T15: refuses a plain batch's operations on stuck keys, and executes the others.
-std::optional<Response> Transactions::pass_stuck_keys(ClientCall& call, TimePoint now, Effects& out) {
-  rpc::Request rest = call.request;
+std::optional<Response> Transactions::pass_stuck_keys(ShardCall& call, TimePoint now, Effects& out) {
+  rpc::Request rest = call->request;
   std::vector<OperationResult> results(rest.operations.size());
   std::vector<std::size_t> indexes;
   bool waits = false;
   for (std::size_t i = 0; i < results.size(); ++i) {
-    const Operation& operation = call.request.operations[i];
-    if (const KeyLock* stuck = stuck_lock_of(call.request, operation, now)) {
+    const Operation& operation = call->request.operations[i];
+    if (const KeyLock* stuck = stuck_lock_of(call->request, operation, now)) {
       results[i] = refusal_for(*stuck);
       continue;
     }
-    waits = waits || is_blocked(call.request, operation, now);
+    waits = waits || is_blocked(call->request, operation, now);
     rest.operations[indexes.size()] = operation;
     indexes.push_back(i);
   }
@@ -132,20 +132,20 @@ OperationResult Transactions::refusal_for(const KeyLock& stuck) const {
 }
 
 /// A page ends before the first key that a transaction writes. If that leaves it empty, it waits.
-std::optional<Response> Transactions::scan(ClientCall& call, TimePoint now, Effects& out) {
-  const rpc::Scan& range = *call.request.scan;
+std::optional<Response> Transactions::scan(ShardCall& call, TimePoint now, Effects& out) {
+  const rpc::Scan& range = *call->request.scan;
   const auto locked = context_.locks.written_key(
       range.down ? range.to : range.from, range.down ? range.from : range.to, range.down,
       [&](std::string_view key) {
-        const bool is_cold = call.request.read == ReadMode::replica &&
+        const bool is_cold = call->request.read == ReadMode::replica &&
                              !context_.state.copy.prepare({}, std::vector{HashedKey(key)}, call.disk);
-        return is_cold || must_wait(call.request, key, false, now);
+        return is_cold || must_wait(call->request, key, false, now);
       });
   if (call.disk.is_pending()) return Response{};
-  if (!locked) return context_.executor.execute(call.request, now, out, &call.disk);
+  if (!locked) return context_.executor.execute(call->request, now, out, &call.disk);
   const auto shorter = std::make_shared<rpc::Scan>(range);
   shorter->to = range.down ? *locked + '\0' : *locked;
-  rpc::Request request = call.request;
+  rpc::Request request = call->request;
   request.scan = shorter;
   Response response = context_.executor.execute(request, now, out, &call.disk);
   auto* page = std::get_if<rpc::ScanReply>(&response.reply.body);
@@ -163,7 +163,7 @@ std::optional<Response> Transactions::scan(ClientCall& call, TimePoint now, Effe
 }
 
 /// The request keeps its ticket, and younger transactions queue behind it.
-void Transactions::enqueue(ClientCall& call, Footprint keys) {
+void Transactions::enqueue(ShardCall& call, Footprint keys) {
   const LockTicket ticket = call.lock ? call.lock->ticket() : context_.new_ticket();
   const LockOwner owner{LockOwner::Role::request, {.number = ticket.counter}};
   call.lock = std::make_shared<KeyLock>(context_.locks, owner, ticket, std::move(keys));

@@ -26,11 +26,11 @@ class Transactions {
   /// T10: set if a transaction with this idempotency key has no outcome yet.
   std::optional<WaitFor> wait_for_first_attempt(OnceId id) const;
   /// See TransactionDriver::begin().
-  void begin(ClientCall&& call, TimePoint now, Effects& out);
+  void begin(ShardCall&& call, TimePoint now, Effects& out);
   LockTable& locks() { return context_.locks; }
   /// T3: Executor::execute() for a shard that has locks. Nothing if the call must wait_for_lock().
-  std::optional<Response> execute(ClientCall& call, TimePoint now, Effects& out);
-  static WaitFor wait_for_lock(const ClientCall& call) {
+  std::optional<Response> execute(ShardCall& call, TimePoint now, Effects& out);
+  static WaitFor wait_for_lock(const ShardCall& call) {
     return {WaitReason::lock, call.lock->ticket().counter, kNever, call.lock->meets_stuck_lock()};
   }
 
@@ -63,10 +63,10 @@ class Transactions {
   bool must_wait(const rpc::Request& request, std::string_view key, bool writes, TimePoint now);
   bool is_blocked(const rpc::Request& request, const Operation& operation, TimePoint now);
   const KeyLock* stuck_lock_of(const rpc::Request& request, const Operation& operation, TimePoint now);
-  std::optional<Response> pass_stuck_keys(ClientCall& call, TimePoint now, Effects& out);
+  std::optional<Response> pass_stuck_keys(ShardCall& call, TimePoint now, Effects& out);
   OperationResult refusal_for(const KeyLock& stuck) const;
-  void enqueue(ClientCall& call, Footprint keys);
-  std::optional<Response> scan(ClientCall& call, TimePoint now, Effects& out);
+  void enqueue(ShardCall& call, Footprint keys);
+  std::optional<Response> scan(ShardCall& call, TimePoint now, Effects& out);
   void deliver(const LockOwner& owner, TimePoint now, Effects& out);
   void clean_up(TimePoint now, Effects& out);
 

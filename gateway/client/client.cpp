@@ -216,14 +216,7 @@ Result<Completion> Client::wait(Ticket ticket) {
 }
 
 std::vector<Completion> Client::poll(std::chrono::steady_clock::time_point until) {
-  std::vector<Completion> finished;
-  const auto take_all = [&] {
-    for (Completion next; dispatcher_->take_any(next);) finished.push_back(std::exchange(next, {}));
-  };
-  take_all();
-  if (finished.empty()) dispatcher_->turn(until);
-  take_all();
-  return finished;
+  return dispatcher_->poll(until);
 }
 
 void Client::cancel(Ticket ticket) { dispatcher_->cancel(ticket); }

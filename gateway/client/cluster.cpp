@@ -18,12 +18,17 @@ Membership required_for(rpc::Type type) {
 
 Cluster::Cluster(const ClientOptions& options, std::uint64_t random)
     : options_(options),
+      local_(options.local_node ? options.local_node() : nullptr),
       transport_(static_cast<int>(options.max_in_flight) + 1024,
-                 CredentialsSource(options.credentials, options.allow_open), options.local_node),
+                 CredentialsSource(options.credentials, options.allow_open), local_.get()),
       topology_(options.seeds, transport_, random % 997),
       last_request_(options.is_among_nodes ? rpc::kFirstNodeRequestId : 0) {}
 
 bool Cluster::send(Peer peer, const rpc::Request& request) {
+  if (is_local(peer)) {
+    local_->send(request);
+    return true;
+  }
   const auto sent =
       transport_.send(peer, request.request_id, rpc::encode(request), required_for(request.type));
   if (!sent) problem_ = sent.error().message;
@@ -31,7 +36,7 @@ bool Cluster::send(Peer peer, const rpc::Request& request) {
 }
 
 std::optional<Target> Cluster::follow(const Moved& moved, Peer sender) {
-  if (moved.topology_version < topology_.version()) return std::nullopt;
+  if (!topology_.routes() || moved.topology_version < topology_.version()) return std::nullopt;
   if (moved.topology_version > topology_.version()) topology_.want_of(sender);
   const NodeInfo* node =
       options_.is_among_nodes ? topology_.routes()->topology()->find_node(moved.node_name) : nullptr;

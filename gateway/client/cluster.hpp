@@ -20,6 +20,10 @@ class Cluster {
   TopologySource& topology() { return topology_; }
   const TopologySource& topology() const { return topology_; }
 
+  /// Null unless the client is a node's own. That node is Transport::kLocalPeer.
+  LocalNode* local_node() const { return local_.get(); }
+  bool is_local(Peer peer) const { return local_ && peer == Transport::kLocalPeer; }
+
   /// Request ids rise.
   std::uint64_t next_request_id() { return ++last_request_; }
   /// False if the peer's endpoint is unusable; problem() then says why.
@@ -41,6 +45,7 @@ class Cluster {
 
  private:
   const ClientOptions& options_;
+  std::shared_ptr<LocalNode> local_;
   Transport transport_;
   TopologySource topology_;
   std::string problem_ = "no seed node is configured, or none has answered";

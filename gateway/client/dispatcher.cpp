@@ -9,8 +9,8 @@ namespace dkv::client {
 namespace {
 // A node that never stops talking must not keep time from passing.
 constexpr int kMostRounds = 64;
-/// Longer replies, such as pages of a scan, are not decoded twice.
-constexpr std::size_t kMaxLateRefusalBytes = 512;
+// Replies taken from the local node before the others have their turn.
+constexpr int kLocalBurst = 256;
 }  // namespace
 
 Dispatcher::Dispatcher(ClientOptions options, std::shared_ptr<NewestTopology> newest)
@@ -21,6 +21,21 @@ Dispatcher::Dispatcher(ClientOptions options, std::shared_ptr<NewestTopology> ne
 
 Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how, bool atomic) {
   return start(operations, std::move(how), atomic, PendingBatches::Storage::copied);
+}
+
+Ticket Dispatcher::resume(std::span<const Operation> operations, CallOptions how,
+                          std::vector<OperationResult> results) {
+  auto reserve_value = std::exchange(how.reserve_value, nullptr);
+  Batch& batch = batches_.open(operations, std::move(how), false, PendingBatches::Storage::copied);
+  const Ticket ticket = batch.ticket;
+  Flight flight{.peer = Transport::kLocalPeer};
+  flight.shares.push_back({ticket, 0, static_cast<std::uint32_t>(batch.order.size()), {}});
+  std::vector<OperationResult> of_valid;
+  for (const std::uint32_t place : batch.order) of_valid.push_back(std::move(results[place]));
+  rpc::Reply reply{0, std::move(of_valid)};
+  replies_.on_reply(flight, reply);
+  if (Batch* const unfinished = batches_.find(ticket)) unfinished->reserve_value = std::move(reserve_value);
+  return ticket;
 }
 
 std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> operations, CallOptions how,
@@ -56,6 +71,17 @@ std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   return batches_.take(ticket);
 }
 
+std::vector<Completion> Dispatcher::poll(Time until) {
+  std::vector<Completion> finished;
+  const auto take_all = [&] {
+    for (Completion next; take_any(next);) finished.push_back(std::exchange(next, {}));
+  };
+  take_all();
+  if (finished.empty()) turn(until);
+  take_all();
+  return finished;
+}
+
 void Dispatcher::pause(Clock::duration longest) {
   const double share = std::uniform_real_distribution<double>()(pauses_);
   const Time until = Clock::now() + std::chrono::duration_cast<Clock::duration>(share * longest);
@@ -82,9 +108,7 @@ void Dispatcher::turn(Time until) {
   const Time wake = std::min({until, next_expiry(), retries_.next_due(), sender_.next_due(),
                               cluster_.topology().next_ask(flights_.doubt_at())});
   Transport& transport = cluster_.transport();
-  transport.receive(
-      wake, [this](Peer peer, std::string_view bytes) { on_message(peer, bytes); },
-      questions_.is_waiting() ? std::nullopt : flights_.only_peer());
+  receive(wake, questions_.is_waiting() ? std::nullopt : flights_.only_peer());
   for (const Peer peer : transport.take_refusing()) on_refused_handshake(peer);
   for (const Peer peer : transport.take_unreachable()) on_unreachable(peer);
 }
@@ -95,41 +119,51 @@ Time Dispatcher::next_expiry() const {
 
 /// An answer that has arrived counts, however late its asker looks.
 void Dispatcher::take_what_came(Time now) {
-  bool more = true;
-  for (int round = 0; more && round < kMostRounds; ++round) {
-    more = false;
-    cluster_.transport().receive(now, [&](Peer peer, std::string_view bytes) {
-      more = true;
-      on_message(peer, bytes);
-    });
+  for (int round = 0; round < kMostRounds && receive(now); ++round) {
   }
 }
 
-void Dispatcher::on_message(Peer peer, std::string_view bytes) {
+/// Whether a message has come. See Transport::receive().
+bool Dispatcher::receive(Time until, std::optional<Peer> only) {
+  bool has_come = false;
+  const auto handler = [&](Peer peer, std::string_view bytes) {
+    has_come = true;
+    on_message(peer, Received(bytes));
+  };
+  cluster_.transport().receive(until, handler, only);
+  for (int taken = 0; cluster_.local_node() != nullptr && taken < kLocalBurst; ++taken) {
+    auto reply = cluster_.local_node()->receive();
+    if (!reply) break;
+    has_come = true;
+    on_message(Transport::kLocalPeer, Received(*reply));
+  }
+  return has_come;
+}
+
+void Dispatcher::on_message(Peer peer, Received message) {
   // Whatever is not the answer of the asked node to something still open is none of our business: late
   // answers, and garbage.
-  const auto id = rpc::peek_request_id(bytes);
+  const auto id = message.request_id();
   if (!id) return;
-  if (*id == Transport::kIdentifyRequest) return on_identity(peer, bytes);
+  if (*id == Transport::kIdentifyRequest) return on_identity(peer, message.take());
   std::optional<Result<rpc::Reply>> reply;
   const auto flight = flights_.take_if(*id, [&](std::uint64_t, const Flight& open) {
     if (open.peer != peer) return false;
-    reply.emplace(rpc::decode_reply(bytes, open.codes));
+    reply.emplace(message.take(open.codes));
     return reply->has_value() || reply->error().code == Errc::wrong_version;
   });
   if (!flight) {
     // A node that always takes longer than the try time would otherwise never be heard.
     if (const auto earlier = recovery_.take_unanswered(peer, *id)) {
-      auto late = rpc::decode_reply(bytes, earlier->codes);
+      auto late = message.take(earlier->codes);
       if (!late) return;
       recovery_.note_refusal(peer, *late);
       return replies_.on_late_reply(*earlier, *late);
     }
+    auto other = message.take();
     // A request waits for a locked key for longer than its try time, so the refusal is late.
-    if (bytes.size() <= kMaxLateRefusalBytes) {
-      if (const auto late = rpc::decode_reply(bytes, {})) recovery_.note_refusal(peer, *late);
-    }
-    return questions_.on_message(peer, *id, bytes);
+    if (other) recovery_.note_refusal(peer, *other);
+    return questions_.on_reply(peer, *id, std::move(other));
   }
   if (!*reply) return replies_.on_error(*flight, reply->error());
   recovery_.note_refusal(peer, reply->value());
@@ -139,8 +173,7 @@ void Dispatcher::on_message(Peer peer, std::string_view bytes) {
   replies_.on_reply(*flight, reply->value());
 }
 
-void Dispatcher::on_identity(Peer peer, std::string_view bytes) {
-  const auto reply = rpc::decode_reply(bytes, {});
+void Dispatcher::on_identity(Peer peer, const Result<rpc::Reply>& reply) {
   const auto* error = reply ? std::get_if<Error>(&reply->body) : nullptr;
   if (error != nullptr && error->code == Errc::unauthenticated)
     return cluster_.transport().log_in_again(peer);

@@ -12,6 +12,7 @@
 
 #include "gateway/client/newest_topology.hpp"
 #include "gateway/client/questions.hpp"
+#include "gateway/client/received.hpp"
 #include "gateway/client/recovery.hpp"
 #include "gateway/client/reply_handler.hpp"
 #include "gateway/client/sender.hpp"
@@ -29,12 +30,17 @@ class Dispatcher {
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way.
   Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false);
+  /// Like submit(), for a plain batch to which the local node has given `results`. It retries what they ask
+  /// for. Their values have been reserved already.
+  Ticket resume(std::span<const Operation> operations, CallOptions how, std::vector<OperationResult> results);
   /// Starts a batch and waits for its results. Encodes directly from the caller's keys and values.
   std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions how, bool atomic);
   /// Sends what has gathered.
   void flush();
   /// Does what is due, then waits for something to happen, at most until `until`.
   void turn(Time until);
+  /// See Client::poll().
+  std::vector<Completion> poll(Time until);
   /// Goes on turning for a random time, at most `longest`.
   void pause(Clock::duration longest);
   /// See Client::cancel().
@@ -65,8 +71,9 @@ class Dispatcher {
   Time next_expiry() const;
   void ask_for_topology(Time now);
   void take_what_came(Time now);
-  void on_message(Peer peer, std::string_view bytes);
-  void on_identity(Peer peer, std::string_view bytes);
+  bool receive(Time until, std::optional<Peer> only = std::nullopt);
+  void on_message(Peer peer, Received message);
+  void on_identity(Peer peer, const Result<rpc::Reply>& reply);
   void on_refused_handshake(Peer peer);
   void on_unreachable(Peer peer);
 

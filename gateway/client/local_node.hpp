@@ -1,7 +1,11 @@
-// A node in the client's own process. The transport hands it the messages for its endpoint, without a socket.
+// A node in the client's own process. The client hands it the requests for its endpoint as they are, without
+// a socket or an encoding.
 #pragma once
 
+#include <optional>
 #include <string>
+
+#include "messages/rpc.hpp"
 
 namespace dkv::client {
 
@@ -15,13 +19,13 @@ class LocalNode {
   /// How many replies libzmq may queue from each other node. They take this node's memory.
   virtual int max_queued_replies() const = 0;
 
-  /// Takes an encoded request, which may wait for flush().
-  virtual void send(std::string request) = 0;
+  /// Copies the request and its bytes. It may wait for flush().
+  virtual void send(const rpc::Request& request) = 0;
   virtual void flush() = 0;
   /// While it is readable, the client does not block.
   virtual int descriptor() const = 0;
-  /// Removes the oldest encoded reply. Empty if there is none.
-  virtual std::string receive() = 0;
+  /// Removes the oldest reply, if there is one.
+  virtual std::optional<rpc::Reply> receive() = 0;
 };
 
 }  // namespace dkv::client

@@ -40,8 +40,8 @@ struct ClientOptions {
   std::optional<std::string> credentials{};
   /// With credentials, also use nodes whose ports are not secured yet. The file can say so too.
   bool allow_open = false;
-  /// Only for a node's own clients. It must outlive the client.
-  client::LocalNode* local_node = nullptr;
+  /// Only for a node's own clients: connects each of them to that node.
+  std::function<std::shared_ptr<client::LocalNode>()> local_node{};
 };
 
 /// Names a batch that submit() started.

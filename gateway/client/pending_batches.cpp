@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <random>
+#include <ranges>
 
 #include "messages/limits.hpp"
+#include "messages/own_bytes.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv::client {
@@ -19,25 +21,8 @@ constexpr std::chrono::milliseconds kWithdrawalTime{500};
 
 /// Makes the operations that will be sent independent of the caller's buffers.
 void copy_into_storage(Batch& batch) {
-  std::size_t bytes = 0;
-  for (const std::uint32_t place : batch.order) {
-    const Operation& operation = batch.operations[place];
-    bytes += payload_bytes(operation) + operation.content_type.size();
-  }
-  batch.storage.clear();
-  batch.storage.reserve(bytes);
-  const auto keep = [&](std::string_view& text) {
-    const std::size_t start = batch.storage.size();
-    batch.storage.append(text);
-    text = std::string_view(batch.storage.data() + start, text.size());
-  };
-  for (const std::uint32_t place : batch.order) {
-    Operation& operation = batch.operations[place];
-    keep(operation.key);
-    keep(operation.value);
-    keep(operation.content_type);
-    if (!operation.condition.value.empty()) keep(operation.condition.value);
-  }
+  const auto operation_at = [&](std::uint32_t place) -> Operation& { return batch.operations[place]; };
+  own_bytes(batch.order | std::views::transform(operation_at), batch.storage);
 }
 
 /// Two clients draw the same id with a chance of 1 in 2^63.

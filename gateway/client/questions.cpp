@@ -56,10 +56,9 @@ void Questions::give_up(Asked& asked) {
                      : Error{if_sent, "no answer from " + transport_.endpoint(asked.peer)};
 }
 
-void Questions::on_message(Peer peer, std::uint64_t id, std::string_view bytes) {
+void Questions::on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply) {
   const auto asked = std::ranges::find(asked_, id, &Asked::id);
   if (asked == asked_.end() || !asked->awaits(peer)) return;
-  auto reply = rpc::decode_reply(bytes, {});
   if (!reply && reply.error().code != Errc::wrong_version) return;
   const Error* error = reply ? std::get_if<Error>(&reply->body) : &reply.error();
   asked->answer = error != nullptr ? cluster_.on_error(peer, *error) : std::move(reply);

@@ -30,7 +30,7 @@ class Questions {
   bool is_waiting() const;
 
   /// Ignores a message that answers no open question.
-  void on_message(Peer peer, std::uint64_t id, std::string_view bytes);
+  void on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply);
   void on_refused_handshake(Peer peer);
   /// Gives up the peer's scans, because another node may serve them.
   void on_unreachable(Peer peer);

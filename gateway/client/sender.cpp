@@ -195,7 +195,7 @@ void Sender::send(Gathering& open) {
   open.shares.clear();
   open.operations = open.bytes = 0;
   if (flight.shares.empty()) return;
-  flight.typed = part_types(request.operations);
+  if (!cluster_.is_local(flight.peer)) flight.typed = part_types(request.operations);
   for (const Operation& operation : request.operations) flight.codes.push_back(operation.code);
   if (!cluster_.send(flight.peer, request))
     return retries_.add_all(flight, cluster_.problem(), RetryQueue::When::after_pause);

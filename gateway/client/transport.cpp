@@ -139,7 +139,7 @@ struct Transport::Connection {
   };
 
   std::string endpoint;
-  bool is_local = false;  // State::local takes its messages
+  bool is_local = false;  // it has no socket
   Destination destination;
   Time connected_at{};
   Time check_name_at{};
@@ -294,7 +294,7 @@ struct Transport::State {
   std::shared_ptr<zmq::context_t> context = shared_context();
   int max_replies = 0;
   CredentialsSource credentials;
-  LocalNode* local = nullptr;          // it is Peer 0
+  LocalNode* local = nullptr;
   std::deque<Connection> connections;  // by Peer; a deque, whose elements stay put while a handler adds some
   std::map<std::string, Peer, std::less<>> numbers;
   std::vector<zmq::pollitem_t> items;
@@ -394,10 +394,6 @@ const std::string& Transport::endpoint(Peer peer) const { return state_->connect
 
 Result<void> Transport::send(Peer peer, std::uint64_t id, std::string bytes, Membership required) {
   Connection& connection = state_->connections[peer.value];
-  if (connection.is_local) {
-    state_->local->send(std::move(bytes));
-    return {};
-  }
   if (connection.is_closed() && Clock::now() >= connection.next_step) {
     auto opened = connection.open(*state_->context, state_->max_replies, state_->credentials);
     if (!opened) return opened;
@@ -500,11 +496,6 @@ void Transport::receive(Time until, const std::function<void(Peer, std::string_v
     const auto wait = wait_time(now, state_->prepare_items(now, until));
     if (state_->local != nullptr) state_->local->flush();
     zmq::poll(state_->items, wait);
-    for (int taken = 0; state_->local != nullptr && taken < kBurst; ++taken) {
-      const std::string reply = state_->local->receive();
-      if (reply.empty()) break;
-      handler(Peer{0}, reply);
-    }
     for (std::size_t i = 0; i < state_->polled.size(); ++i) {
       Connection& connection = state_->connections[state_->polled[i]];
       if ((state_->items[i].revents & ZMQ_POLLIN) == 0 || !connection.socket) continue;

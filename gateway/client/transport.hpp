@@ -49,6 +49,9 @@ class Transport {
   static constexpr std::size_t kMaxPeers = 2048;
   /// The id of the topology request that identifies a node. Pass the outcome to identify().
   static constexpr std::uint64_t kIdentifyRequest = UINT64_MAX;
+  /// The LocalNode, if there is one. It counts as connected, and receive() returns when it has a reply.
+  /// Messages to and from it do not pass through here.
+  static constexpr Peer kLocalPeer{0};
 
   /// `max_replies`: how many messages may wait to be received from one node; the requests in flight.
   /// `local` is optional, and must outlive the transport.

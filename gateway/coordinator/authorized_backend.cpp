@@ -3,6 +3,7 @@
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/own_bytes.hpp"
 
 namespace dkv {
 
@@ -69,6 +70,9 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         rpc::Request batch;
         batch.ack = ack;
         batch.operations = deletes;
+        const auto keys = std::make_shared<std::string>();
+        own_bytes(batch.operations, *keys);
+        batch.owner = keys;
         batch.session = session;
         rpc::Reply reply = backend_.call(std::move(batch), timeout, Scope::cluster);
         if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())

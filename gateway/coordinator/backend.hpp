@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/runtime/call.hpp"
 #include "gateway/coordinator/lease_operator.hpp"
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
@@ -24,14 +25,12 @@ enum class Scope {
 
 /// Operations for the owners of their keys, on any nodes.
 struct ClusterRequest {
-  rpc::Request request;
+  CallPtr call;
   /// Until then, the request is retried through failovers and migrations.
   std::chrono::steady_clock::time_point deadline{};
   /// Optional, and only without writes. It is told the size of each value as it arrives. If it returns false,
   /// the request ends at once. Runs on any thread, and must not wait.
   std::function<bool(std::size_t)> reserve_value{};
-  /// Optional: takes the reply in place of HttpServer::take(). Runs on any thread, and must not wait.
-  std::function<void(rpc::Reply)> on_reply{};
   /// A read that waiting requests share. Backend::cancel_waits() can end it too.
   bool is_for_waits = false;
 };
@@ -46,11 +45,13 @@ class Backend {
 
   /// Blocks for the reply. A timeout is unknown_outcome for a write and unavailable otherwise.
   virtual rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) = 0;
-  /// Returns at once. Replies go to HttpServer::take() and may be lost, so the caller keeps a deadline.
-  /// The reply to a topology request precedes the replies to later requests.
-  virtual void submit_to_node(std::vector<rpc::Request> requests) = 0;
-  /// Returns at once. Each request gets one reply by its deadline: a result for each operation, or an error
-  /// for all of them. The error overloaded means that nothing ran.
+  // The next two return at once, and each call comes back to its on_reply. A call that the router has may be
+  // lost or late, so the caller keeps a deadline.
+
+  /// The reply to a topology request precedes the replies to later calls.
+  virtual void submit_to_node(CallPtr call) = 0;
+  /// A reply has a result for each operation, or an error for all of them. The error overloaded means that
+  /// nothing ran.
   virtual void submit_to_cluster(std::vector<ClusterRequest> requests) = 0;
   /// Ends such requests with rpc::Wait early, by their ids. Their replies follow soon: a put's outcome if it
   /// has one, and unavailable if it never will.

@@ -20,29 +20,25 @@ constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 constexpr std::uint64_t kBudgetPerQueuedReply = std::uint64_t{64} << 20;
 constexpr std::uint64_t kMaxQueuedReplies = 1024;
 
-/// The only seed is this node: another cluster may be running at the address of any other.
-ClientOptions client_options(const Coordinator::Options& node) {
-  ClientOptions options;
-  options.is_among_nodes = true;
-  options.seeds.push_back(node.own_rpc_endpoint);
-  options.credentials = node.credentials;  // set even if empty, so that the environment is ignored
-  options.allow_open = node.allow_open;
-  return options;
-}
+/// A request to the cluster has a reply by its deadline, unless the router has it.
+constexpr std::chrono::milliseconds kReplySlack{500};
 
 RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& node) {
-  const auto submit = [&world](std::vector<rpc::Request> requests, std::function<void(rpc::Reply)> on_reply) {
-    world.submit_in_order(std::move(requests), std::move(on_reply));
-  };
   const auto queued =
       std::clamp<std::uint64_t>(node.memory_budget / kBudgetPerQueuedReply, 1, kMaxQueuedReplies);
-  return {.client = client_options(node),
-          .router = {.endpoint = node.own_rpc_endpoint,
-                     .submit = submit,
-                     .max_read_bytes = std::max<std::uint64_t>(node.memory_budget / 16, kMaxReplyValueBytes),
-                     .max_queued_replies = static_cast<int>(queued)},
-          .max_pending_bytes = node.memory_budget / 8,
-          .on_replies = node.on_replies};
+  const RouterLink::Options router{
+      .endpoint = node.own_rpc_endpoint,
+      .submit = [&world](CallPtr call) { world.submit(std::move(call)); },
+      .max_read_bytes = std::max<std::uint64_t>(node.memory_budget / 16, kMaxReplyValueBytes),
+      .max_queued_replies = static_cast<int>(queued)};
+  ClientOptions client;
+  client.is_among_nodes = true;
+  // The only seed is this node: another cluster may be running at the address of any other.
+  client.seeds.push_back(node.own_rpc_endpoint);
+  client.credentials = node.credentials;  // set even if empty, so that the environment is ignored
+  client.allow_open = node.allow_open;
+  client.local_node = [router] { return std::make_shared<RouterLink>(router); };
+  return {.client = client, .router = router, .max_pending_bytes = node.memory_budget / 8};
 }
 
 template <class Value>
@@ -61,8 +57,8 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options)
 Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestLoop::Options& loop)
     : world_(world),
       options_(options),
-      clients_(client_options(options),
-               std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
+      client_options_(loop.client),
+      clients_(loop.client, std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
       reads_(loop),
       writes_(loop),
       waits_(loop) {}
@@ -71,8 +67,6 @@ void Coordinator::learn(const Topology& topology, NodeId self) {
   reads_.learn(topology, self);
   writes_.learn(topology, self);
 }
-
-ClientOptions Coordinator::node_client_options() const { return client_options(options_); }
 
 rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) {
   if (scope == Scope::node) {
@@ -85,23 +79,26 @@ rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds tim
     if (!done) return {request.request_id, done.error()};
     return {request.request_id, rpc::ControlReply{std::move(*done)}};
   }
-  auto promise = std::make_shared<std::promise<rpc::Reply>>();
+  rpc::Reply none{request.request_id, rpc::no_reply(rpc::has_writes(request))};
+  const auto promise = std::make_shared<std::promise<rpc::Reply>>();
   std::future<rpc::Reply> future = promise->get_future();
   std::vector<ClusterRequest> requests;
-  requests.push_back({std::move(request), std::chrono::steady_clock::now() + timeout, nullptr,
-                      [kept = std::move(promise)](rpc::Reply reply) { kept->set_value(std::move(reply)); }});
+  requests.push_back(
+      {make_call(std::move(request), [promise](CallPtr call) { promise->set_value(std::move(call->reply)); }),
+       std::chrono::steady_clock::now() + timeout});
   submit_to_cluster(std::move(requests));
-  return future.get();
+  return future.wait_for(timeout + kReplySlack) == std::future_status::ready ? future.get() : none;
 }
 
-void Coordinator::submit_to_node(std::vector<rpc::Request> requests) { world_.submit(std::move(requests)); }
+void Coordinator::submit_to_node(CallPtr call) { world_.submit(std::move(call)); }
 
 void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
   std::vector<ClusterRequest> reads;
   std::vector<ClusterRequest> writes;
   std::vector<ClusterRequest> waits;
   for (ClusterRequest& one : requests) {
-    auto& kind = one.request.wait || one.is_for_waits ? waits : rpc::has_writes(one.request) ? writes : reads;
+    const rpc::Request& request = one.call->request;
+    auto& kind = request.wait || one.is_for_waits ? waits : rpc::has_writes(request) ? writes : reads;
     kind.reserve(requests.size());  // they are usually of one kind
     kind.push_back(std::move(one));
   }

@@ -23,8 +23,7 @@ class Coordinator final : public Backend {
     std::function<Result<std::string>(bool with_keys)> slow_requests{};
     std::function<Result<std::string>(std::size_t limit, bool with_keys)> top{};
     TrafficSampler* sampler = nullptr;
-    std::function<void(NodeStatus&)> amend_status;            // adds what the router does not know
-    std::function<void(std::vector<rpc::Reply>)> on_replies;  // to submit_to_cluster()
+    std::function<void(NodeStatus&)> amend_status;  // adds what the router does not know
     /// The node's credentials folder. Empty on an open node.
     std::string credentials{};
     bool allow_open = false;                   // with credentials, also connect to nodes whose ports are open
@@ -35,7 +34,7 @@ class Coordinator final : public Backend {
   Coordinator(ZmqWorld& world, const Options& options);
 
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
-  void submit_to_node(std::vector<rpc::Request> requests) override;
+  void submit_to_node(CallPtr call) override;
   void submit_to_cluster(std::vector<ClusterRequest> requests) override;
   void cancel_waits(std::vector<std::uint64_t> request_ids) override { waits_.cancel(request_ids); }
   Result<ScanResult> scan(const ScanOptions& options) override;
@@ -54,7 +53,7 @@ class Coordinator final : public Backend {
   void learn(const Topology& topology, NodeId self);
 
   /// For another client that reaches the cluster as this node does.
-  ClientOptions node_client_options() const;
+  const ClientOptions& node_client_options() const { return client_options_; }
 
   /// Refuses scans that have not started. Call it before the HTTP server is destroyed.
   void begin_stop() { clients_.stop(); }
@@ -66,6 +65,7 @@ class Coordinator final : public Backend {
 
   ZmqWorld& world_;
   const Options options_;
+  const ClientOptions client_options_;
   ClientPool clients_;
   // Writes have their own connections: a node discards replies while a connection has large ones unread, and
   // only a read can always be repeated.

@@ -5,80 +5,88 @@
 #include <sys/eventfd.h>
 #include <system_error>
 
+#include "messages/codec/little_endian.hpp"
+#include "messages/own_bytes.hpp"
+
 namespace dkv {
 
-namespace {
-/// A shard that leaves the node does not answer. No shard holds a request for this long.
-constexpr std::chrono::seconds kLostReplyTimeout{30};
-}  // namespace
-
-RouterLink::RouterLink(Options options)
-    : options_(std::move(options)), event_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  if (event_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
+void RouterLink::Options::charge(rpc::Request& request) const {
+  if (!std::ranges::all_of(request.operations, writes))
+    request.read_charge = std::make_shared<ReadCharge>(read_bytes, max_read_bytes);
 }
 
-void RouterLink::send(std::string bytes) {
-  const auto owner = std::make_shared<const std::string>(std::move(bytes));
-  std::uint64_t id = 0;
-  auto request = rpc::decode_request(*owner, id);
-  const auto now = std::chrono::steady_clock::now();
-  while (!unanswered_.empty() && now - unanswered_.begin()->second.since > kLostReplyTimeout)
-    unanswered_.erase(unanswered_.begin());
-  Unanswered& entry = unanswered_[++last_id_];
-  entry.client_request_id = id;
-  entry.since = now;
-  if (!request) return add_reply({last_id_, request.error()});
-  request->request_id = last_id_;
-  request->owner = owner;
-  entry.typed = join_types(request->operations);
-  if (!std::ranges::all_of(request->operations, writes))
-    request->read_charge = entry.charge =
-        std::make_shared<ReadCharge>(options_.read_bytes, options_.max_read_bytes);
-  unsent_.push_back(std::move(*request));
+RouterLink::RouterLink(Options options)
+    : options_(std::move(options)),
+      replies_(std::make_shared<Replies>(Descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)))) {
+  if (descriptor() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
+}
+
+std::string RouterLink::new_connection() {
+  static std::atomic<std::uint64_t> last = 0;
+  std::string connection;
+  append_little_endian(connection, ++last);
+  return connection;
+}
+
+void RouterLink::send(const rpc::Request& request) {
+  CallPtr call = make_call(request, [replies = replies_, resets = replies_->resets](CallPtr answered) {
+    answered->request.owner.reset();
+    const std::lock_guard lock(replies->mutex);
+    if (resets != replies->resets) return;
+    replies->answered.push_back(std::move(answered));
+    replies->update_event();
+  });
+  // The client frees its bytes at its deadline, when a shard may still have the call.
+  const auto bytes = std::make_shared<std::string>();
+  own_bytes(call->request.operations, *bytes);
+  call->request.owner = bytes;
+  options_.charge(call->request);
+  unsent_.push_back(std::move(call));
 }
 
 void RouterLink::flush() {
   if (unsent_.empty()) return;
-  options_.submit(std::exchange(unsent_, {}), [this](rpc::Reply reply) { add_reply(std::move(reply)); });
-}
-
-void RouterLink::add_reply(rpc::Reply reply) {
-  {
-    const std::lock_guard lock(mutex_);
-    replies_.push_back(std::move(reply));
+  const std::string connection = new_connection();
+  for (CallPtr& call : std::exchange(unsent_, {})) {
+    call->origin.connection = connection;
+    options_.submit(std::move(call));
   }
-  wake();
 }
 
-std::string RouterLink::receive() {
-  std::unique_lock lock(mutex_);
-  if (replies_.empty()) return {};
-  rpc::Reply reply = std::move(replies_.front());
-  replies_.pop_front();
-  lock.unlock();
-  const auto entry = unanswered_.extract(reply.request_id);
-  if (entry.empty()) return {};  // the descriptor stays readable if more replies wait
-  reply.request_id = entry.mapped().client_request_id;
-  if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body))
-    part_types(*results, entry.mapped().typed);
-  return rpc::encode(reply);
+std::optional<rpc::Reply> RouterLink::receive() {
+  const std::lock_guard lock(replies_->mutex);
+  if (replies_->answered.empty()) return std::nullopt;
+  rpc::Reply reply = std::move(replies_->answered.front()->reply);
+  replies_->answered.pop_front();
+  replies_->update_event();
+  return reply;
 }
 
 void RouterLink::reset() {
   unsent_.clear();
-  unanswered_.clear();
+  const std::lock_guard lock(replies_->mutex);
+  ++replies_->resets;
+  replies_->answered.clear();
+  replies_->update_event();
 }
 
 void RouterLink::wake() {
-  const std::lock_guard lock(mutex_);
-  if (!std::exchange(is_awake_, true)) static_cast<void>(::eventfd_write(event_.get(), 1));
+  const std::lock_guard lock(replies_->mutex);
+  replies_->is_woken = true;
+  replies_->update_event();
 }
 
 void RouterLink::clear_wake() {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(replies_->mutex);
+  replies_->is_woken = false;
+  replies_->update_event();
+}
+
+void RouterLink::Replies::update_event() {
+  const bool must_be_readable = is_woken || !answered.empty();
+  if (std::exchange(is_readable, must_be_readable) == must_be_readable) return;
   eventfd_t count = 0;
-  if (replies_.empty() && std::exchange(is_awake_, false))
-    static_cast<void>(::eventfd_read(event_.get(), &count));
+  static_cast<void>(must_be_readable ? ::eventfd_write(event.get(), 1) : ::eventfd_read(event.get(), &count));
 }
 
 }  // namespace dkv

@@ -238,7 +238,7 @@ int run(DaemonOptions& options) {
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());
     const auto announcer =
-        announce_zone(*security, *first->topology->find_node(options.node), options.zone, log_line);
+        announce_zone(*node, *first->topology->find_node(options.node), options.zone, log_line);
     code = wait_for_end(*node, taken);
     discovered = node->discovered();
   }

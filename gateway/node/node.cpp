@@ -103,13 +103,6 @@ bool knows_its_keys(const MemberStatus& copy) {
   return copy.damage.empty() && (copy.ready || state == compat::State::other);
 }
 
-/// For this node's own clients, which forward batches and scans.
-void route_own_rpc(const NodeInfo& self, const std::string& address) {
-  const std::string endpoint = inner_addresses(self).rpc;
-  const std::string host = address == "0.0.0.0" || address == "::" ? "127.0.0.1" : address;
-  route_locally(endpoint, {host, parse_endpoint(endpoint)->port});
-}
-
 class RunningNode final : public Node {
  public:
   RunningNode(const NodeSetup& setup, DataFolder data)
@@ -128,7 +121,6 @@ class RunningNode final : public Node {
                 .topology = setup.first.topology,
                 .log = setup.log,
                 .on_news = [this](const WatchNews& news) { tell(news); },
-                .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
                 .measures = options_.measures,
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
                 .on_introduction = [this](const ReportedTopology& reported) { take_introduction(reported); },
@@ -150,7 +142,6 @@ class RunningNode final : public Node {
              .top = [this](std::size_t limit, bool with_keys) { return monitor_.top(limit, with_keys); },
              .sampler = sampler_.get(),
              .amend_status = [this](NodeStatus& status) { amend(status); },
-             .on_replies = [this](std::vector<rpc::Reply> replies) { take(std::move(replies)); },
              .credentials = setup.security.folder(),
              .allow_open = setup.security.allows_open(),
              .memory_budget = setup.options.memory.budget}),
@@ -183,6 +174,10 @@ class RunningNode final : public Node {
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;
+  }
+
+  rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) override {
+    return world_.call(std::move(request), timeout);
   }
 
   void drain() override {
@@ -480,9 +475,6 @@ class RunningNode final : public Node {
     if (http_) http_->tell(news);
   }
 
-  /// The same of those that ask.
-  void take(std::vector<rpc::Reply> replies) { http_->take(std::move(replies)); }
-
   /// Also while the actors are too busy to give a status.
   std::string metrics() {
     auto status = this->status(true);
@@ -621,7 +613,6 @@ std::unique_ptr<Node> Node::start(const NodeSetup& setup, Failure& failure) {
   const Topology& topology = *setup.first.topology;
   if (topology.keepers.size() > 2 || find_keeper(topology, self.id) == nullptr)
     replace_unreadable_keeper(*data, warn);
-  route_own_rpc(self, setup.first.address);
   auto node = std::make_unique<RunningNode>(setup, std::move(*data));
   if (auto started = node->serve(); !started) return fail(started.error());
   return node;

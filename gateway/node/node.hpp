@@ -47,6 +47,8 @@ class Node {
   /// To be asked every second or so: this is when the node follows changes of the layout.
   virtual State tend() = 0;
   virtual ReportedTopology discovered() const = 0;
+  /// See ZmqWorld::call(). Any thread.
+  virtual rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout) = 0;
   /// Before a planned stop: hands the node's shards over and takes its replicas out of the in-sync sets,
   /// where other nodes stay to take over. Returns within about 3 s.
   virtual void drain() = 0;

@@ -65,6 +65,7 @@ class Conversation {
       }
     }
     ADD_FAILURE() << "no such message was sent: " << name_of(Message{T{}});
+    if constexpr (requires { T{}.call; }) return T{std::make_unique<Call>()};
     return {};
   }
   template <class T>
@@ -125,8 +126,14 @@ inline rpc::Request remove(std::string key, std::uint64_t id = 1) {
   return request_of({{OpCode::remove, {std::move(key), ""}}}, id);
 }
 
+/// What a member sends for this request.
+inline ClientReply answered(ClientRequest&& asked, rpc::Reply reply) {
+  asked.call->answer(std::move(reply));
+  return {std::move(asked.call)};
+}
+
 inline OperationResult result_of(const ClientReply& reply, std::size_t index = 0) {
-  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.call->reply.body);
   if (results == nullptr || index >= results->size()) {
     ADD_FAILURE() << "the reply has no result " << index;
     return OperationResult::failed(Errc::internal, "no results");
@@ -135,7 +142,7 @@ inline OperationResult result_of(const ClientReply& reply, std::size_t index = 0
 }
 
 inline Errc error_of(const ClientReply& reply) {
-  const auto* error = std::get_if<Error>(&reply.reply.body);
+  const auto* error = std::get_if<Error>(&reply.call->reply.body);
   return error != nullptr ? error->code : Errc::ok;
 }
 

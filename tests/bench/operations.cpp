@@ -103,7 +103,7 @@ class Nodes {
       waiting_.pop_front();
       const auto actor = actors_.find(next.to);
       if (actor == actors_.end()) {
-        if (auto* answer = std::get_if<ClientReply>(&next.message)) reply_ = std::move(answer->reply);
+        if (auto* answer = std::get_if<ClientReply>(&next.message)) reply_ = std::move(answer->call->reply);
         continue;
       }
       actor->second->on_message({next.from, next.to, std::move(next.message)}, now_, out_);
@@ -134,7 +134,7 @@ class Nodes {
 class Silent final : public Backend {
  public:
   rpc::Reply call(rpc::Request, std::chrono::milliseconds, Scope) override { return {}; }
-  void submit_to_node(std::vector<rpc::Request>) override {}
+  void submit_to_node(CallPtr) override {}
   void submit_to_cluster(std::vector<ClusterRequest>) override {}
   void cancel_waits(std::vector<std::uint64_t>) override {}
   Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }

@@ -144,7 +144,7 @@ bool ActorThread::wait() {
 
 /// How long to wait for messages. Negative: for ever.
 std::chrono::milliseconds ActorThread::patience() const {
-  if (!queue_.empty()) return 0ms;
+  if (!queue_.empty() || (ports_ != nullptr && ports_->has_calls())) return 0ms;
   TimePoint wake = ports_ == nullptr ? give_up_ : std::min(give_up_, ports_->tidy_at());
   if (watch_port_ != nullptr) wake = std::min(wake, watch_port_->tidy_at());
   wake = std::min(wake, first_wake_);
@@ -165,7 +165,7 @@ void ActorThread::run_timers() {
 
 std::vector<Inbox::Order> ActorThread::gather() {
   auto orders = inbox_.take(queue_);
-  if (ports_ != nullptr) ports_->drain(queue_);
+  if (ports_ != nullptr) ports_->drain(queue_, now_);
   if (watch_port_ != nullptr && watch_port_->awaited().is_ready()) watch_port_->drain(queue_);
   return orders;
 }
@@ -183,9 +183,9 @@ void ActorThread::hand_over() {
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
   for (const Envelope& envelope : envelopes) {
-    const auto* call = std::get_if<ClientRequest>(&envelope.message);
-    if (call == nullptr || envelope.to.role != Role::member) continue;
-    if (Resident* here = find(envelope.to)) here->upcoming.push_back(&call->request);
+    const auto* asked = std::get_if<ClientRequest>(&envelope.message);
+    if (asked == nullptr || envelope.to.role != Role::member) continue;
+    if (Resident* here = find(envelope.to)) here->upcoming.push_back(&asked->call->request);
   }
   for (Resident& one : residents_) {
     if (one.upcoming.size() > 1) handle(one, [&](Actor& actor) { actor.prefetch(one.upcoming); });
@@ -235,6 +235,8 @@ void ActorThread::carry_out(Resident& resident) {
 }
 
 void ActorThread::route(const Address& from, const Address& to, Message&& message) {
+  if (ports_ != nullptr && to.role == Role::client && std::holds_alternative<ClientReply>(message))
+    return ports_->send(to, std::move(message));
   if (find(to) != nullptr) {
     Envelope& envelope = queue_.emplace_back();  // in place: a message is slow to move
     envelope.from = from;

@@ -1,15 +1,12 @@
-// The local door: how threads that are no actors (the HTTP server's) ask this node's router, and wait or not.
+// The port for calls from this process: those of the HTTP server and of the node's own clients.
 //
-// A request goes into the main thread's inbox like any message. Its reply finds the asker by a number of this
-// door's own; when the asker has given up, a late reply finds nobody, whatever request ids the callers chose.
-//
-// Who does not wait gives requests by the batch, and gets the replies of a turn together.
+// A call from the main thread joins the next turn without a lock. Other threads post theirs to its inbox.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
-#include <functional>
 #include <mutex>
-#include <unordered_map>
+#include <thread>
 #include <vector>
 
 #include "actors/runtime/zmq/inbox.hpp"
@@ -21,44 +18,32 @@ inline constexpr std::uint8_t kLocalDoor = 2;
 
 class LocalDoor {
  public:
-  using OnReply = std::function<void(rpc::Reply)>;
-
   explicit LocalDoor(Shared& shared) : shared_(shared) {}
 
-  /// From now on calls go to this inbox; before, and after close(), they are answered `unavailable`.
-  void open(Inbox& main_inbox);
-  /// No new calls.
+  /// Before this, and after refuse(), calls are answered `unavailable`.
+  void open(Inbox& main_inbox, std::thread::id main_thread);
   void refuse();
-  /// Answers all who still wait, and lets go of the inbox.
-  void close();
 
+  /// See ZmqWorld for both.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
-  void submit(std::vector<rpc::Request> requests);
-  /// Returns the number under which the requests wait.
-  std::uint64_t submit_in_order(std::vector<rpc::Request> requests, OnReply on_reply);
+  void submit(CallPtr call);
+
   // From the main thread:
-  void reply(ClientReply&& reply);
-  /// Hands out the replies to what was submitted.
-  void end_turn();
-  std::uint64_t owed();
+  bool has_calls() const { return !own_.empty(); }
+  /// Adds the calls that the main thread has submitted.
+  void drain(std::vector<Envelope>& arrived, TimePoint now);
+  void reply(CallPtr call);
+  bool owes_replies() const { return owed_ > 0; }
 
  private:
-  /// Requests that the shards treat as those of one connection.
-  struct Group {
-    OnReply on_reply;  // runs under the mutex
-    std::size_t unanswered = 0;
-  };
-
-  Envelope envelope_of(std::string connection, rpc::Request&& request) const;
+  Envelope envelope_of(CallPtr call, TimePoint now);
 
   Shared& shared_;
-  std::vector<rpc::Reply> replies_;  // of this turn, to what was submitted; the main thread's own
+  std::atomic<std::thread::id> main_thread_{};  // set while open
+  std::vector<CallPtr> own_;
+  std::atomic<std::int64_t> owed_ = 0;
   std::mutex mutex_;
   Inbox* inbox_ = nullptr;  // set while open
-  bool refusing_ = false;
-  std::uint64_t last_number_ = 0;
-  std::unordered_map<std::uint64_t, Group> waiting_;
-  std::uint64_t submitted_ = 0;  // and not replied to
 };
 
 }  // namespace dkv::runtime

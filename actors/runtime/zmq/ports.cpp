@@ -27,7 +27,8 @@ void Ports::add_awaited(std::vector<Awaited*>& all) {
   events_.add_awaited(all);
 }
 
-void Ports::drain(std::vector<Envelope>& arrived) {
+void Ports::drain(std::vector<Envelope>& arrived, TimePoint now) {
+  local_.drain(arrived, now);
   peer_.follow_handshakes();
   if (peer_.awaited().is_ready()) peer_.drain(arrived);
   if (rpc_.awaited().is_ready()) rpc_.drain(arrived);
@@ -45,7 +46,6 @@ void Ports::tidy(TimePoint now) {
 }
 
 void Ports::end_turn() {
-  local_.end_turn();
   peer_.flush();
   rpc_.flush();
 }
@@ -55,7 +55,7 @@ void Ports::send(const Address& to, Message&& message) {
     peer_.send(to, std::move(message));
   } else if (auto* answer = std::get_if<ClientReply>(&message);
              answer != nullptr && to.role == Role::client) {
-    reply(std::move(*answer));
+    reply(std::move(answer->call));
   } else if (to.role == Role::world) {  // a listener like others, which wants only this
     if (const auto* news = std::get_if<TopologyChanged>(&message)) learn(news->topology);
   } else {
@@ -65,19 +65,33 @@ void Ports::send(const Address& to, Message&& message) {
   }
 }
 
-void Ports::reply(ClientReply&& reply) {
+void Ports::reply(CallPtr call) {
+  const Origin& origin = call->origin;
+  const bool is_rpc = origin.door == kRpcDoor;
   Measures& measures = *shared_.options.measures;
-  auto& door = reply.origin.door == kRpcDoor ? measures.rpc : measures.http;
   const TimePoint now = boot_now();
-  door[static_cast<std::size_t>(reply.origin.asked)].add(reply.reply, now - reply.origin.came);
-  note_if_slow(reply, now);
-  if (auto* slow = std::get_if<rpc::SlowReply>(&reply.reply.body)) {
+  (is_rpc ? measures.rpc : measures.http)[static_cast<std::size_t>(origin.asked)].add(call->reply,
+                                                                                      now - origin.came);
+  note_if_slow(*call, now);
+  if (origin.sampled) origin.sampled->finish(call->reply);
+  if (origin.asked == Asked::node) complete_report(call->reply, now);
+  if (is_rpc) {
+    rpc_.reply(*call);
+  } else {
+    local_.reply(std::move(call));
+  }
+}
+
+/// Adds what only the ports know.
+void Ports::complete_report(rpc::Reply& reply, TimePoint now) const {
+  Measures& measures = *shared_.options.measures;
+  if (auto* slow = std::get_if<rpc::SlowReply>(&reply.body)) {
     slow->report = slow->detail == rpc::SlowDetail::probe
                        ? std::string(rpc::kProbeBytes, '\0')
                        : encode(shared_.options.slow_log->report(measures, slow->detail, now));
   }
-  if (auto* top = std::get_if<rpc::TopReply>(&reply.reply.body)) top->report = top_report(top->detail);
-  if (auto* status = std::get_if<NodeStatus>(&reply.reply.body)) {
+  if (auto* top = std::get_if<rpc::TopReply>(&reply.body)) top->report = top_report(top->detail);
+  if (auto* status = std::get_if<NodeStatus>(&reply.body)) {
     if (status->security && shared_.options.access) {
       const bool with_trust = status->security->trust.has_value();
       status->security = shared_.options.access->status();
@@ -89,35 +103,30 @@ void Ports::reply(ClientReply&& reply) {
           !shared_.options.listen.empty() && !is_loopback_host(shared_.options.listen);
     }
   }
-  if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.reply.body); topology && topology->founders)
+  if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.body); topology && topology->founders)
     topology->founders = peer_.admission().identity().founders;
-  if (reply.origin.door == kRpcDoor) {
-    rpc_.reply(std::move(reply));
-  } else {
-    local_.reply(std::move(reply));
-  }
 }
 
 /// The HTTP server records its own requests, because it knows their clients. Their replies leave with a
 /// complete trace if they are slow, and otherwise with none.
-void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
+void Ports::note_if_slow(Call& call, TimePoint now) {
   SlowLog& log = *shared_.options.slow_log;
-  const Origin& origin = reply.origin;
-  const TracePtr partial = std::move(reply.reply.trace);
+  const Origin& origin = call.origin;
+  const TracePtr partial = std::move(call.reply.trace);
   const bool is_rpc = origin.door == kRpcDoor;
   const bool is_slow = log.is_slow(now - origin.came);
   const bool is_large =
-      is_rpc && log.is_large(std::max<std::size_t>(origin.summary.bytes, value_bytes_of(reply.reply)));
+      is_rpc && log.is_large(std::max<std::size_t>(origin.summary.bytes, value_bytes_of(call.reply)));
   if ((!is_slow && !is_large) || origin.asked == Asked::node) return;
   const RequestTrace trace = attribute(partial.get(), origin.came, now, origin.asked == Asked::wait);
   if (!is_large && !log.is_slow(trace.total())) return;
-  if (!is_rpc) reply.reply.trace = std::make_shared<const RequestTrace>(trace);
+  if (!is_rpc) call.reply.trace = std::make_shared<const RequestTrace>(trace);
   if (origin.connection.empty()) return;
   const auto describe = [&](SlowRequest& request) {
     request.api = is_rpc ? "rpc" : "internal";
     request.operation = label_of(origin.asked);
     request.operations = origin.summary.operations;
-    request.outcome = outcome_of(reply.reply);
+    request.outcome = outcome_of(call.reply);
     request.key = origin.summary.first_key();
     if (const auto* client = is_rpc ? rpc_.client_of(origin) : nullptr) {
       request.user = client->user;
@@ -125,7 +134,7 @@ void Ports::note_if_slow(ClientReply& reply, TimePoint now) {
     }
     return origin.summary.shard;
   };
-  log.add(trace, origin.summary.bytes, value_bytes_of(reply.reply), now, describe, !is_rpc);
+  log.add(trace, origin.summary.bytes, value_bytes_of(call.reply), now, describe, !is_rpc);
 }
 
 std::string Ports::top_report(rpc::TopDetail detail) const {

@@ -26,7 +26,9 @@ class Ports {
 
   void add_awaited(std::vector<Awaited*>& all);
   /// One burst from each port that has something.
-  void drain(std::vector<Envelope>& arrived);
+  void drain(std::vector<Envelope>& arrived, TimePoint now);
+  /// Whether drain() has something that no descriptor announces.
+  bool has_calls() const { return local_.has_calls(); }
 
   /// When tidy() is due.
   TimePoint tidy_at() const { return tidy_at_; }
@@ -45,11 +47,12 @@ class Ports {
   /// From now on requests are answered with `unavailable`.
   void refuse_requests();
   /// Whether a client still waits for a reply.
-  bool owes_replies() { return rpc_.owed() > 0 || local_.owed() > 0; }
+  bool owes_replies() { return rpc_.owed() > 0 || local_.owes_replies(); }
 
  private:
-  void reply(ClientReply&& reply);
-  void note_if_slow(ClientReply& reply, TimePoint now);
+  void reply(CallPtr call);
+  void complete_report(rpc::Reply& reply, TimePoint now) const;
+  void note_if_slow(Call& call, TimePoint now);
   std::string top_report(rpc::TopDetail detail) const;
   void learn(const TopologyPtr& topology);
 

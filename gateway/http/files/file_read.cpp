@@ -44,12 +44,13 @@ Answer FileRead::finish(KeyApi& keys, rpc::Reply&& reply) const {
 }
 
 void FileRead::extend(Position version) const {
-  std::vector<ClusterRequest> calls(1);
-  ClusterRequest& call = calls.front();
-  call.request.operations.emplace_back(touch_).condition = {Condition::Kind::version, version};
-  call.request.owner = owned;
-  call.deadline = std::chrono::steady_clock::now() + timeout_;
-  call.on_reply = [](const rpc::Reply&) {};  // after a failure, the next read tries again
+  rpc::Request request;
+  request.operations.emplace_back(touch_).condition = {Condition::Kind::version, version};
+  request.owner = owned;
+  std::vector<ClusterRequest> calls;
+  // After a failure, the next read tries again.
+  calls.push_back(
+      {make_call(std::move(request), [](CallPtr) {}), std::chrono::steady_clock::now() + timeout_});
   backend_.submit_to_cluster(std::move(calls));
 }
 

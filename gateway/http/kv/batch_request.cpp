@@ -84,7 +84,7 @@ bool BatchRequest::reserve() {
 }
 
 ClusterRequest BatchRequest::cluster_request() const {
-  ClusterRequest call{request_};
+  ClusterRequest call{make_call(request_)};
   if (has_writes_) return call;
   call.reserve_value = [room = room_, budget = budget_](std::size_t bytes) {
     room->value_bytes += bytes;

@@ -61,8 +61,9 @@ bool watch(int epoll, int operation, int fd, std::uint32_t events) {
   return ::epoll_ctl(epoll, operation, fd, &event) == 0;
 }
 
-std::uint64_t request_id_of(const rpc::Request& request) { return request.request_id; }
-std::uint64_t request_id_of(const ClusterRequest& call) { return call.request.request_id; }
+Error internal_error() {
+  return {Errc::internal, "internal server error; the outcome of the request is unknown"};
+}
 
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
@@ -454,8 +455,9 @@ void EventLoop::ask_again(Held& held) {
 
 void EventLoop::add_forward(const Held& held) {
   const BatchRequest* batch = held.connection->batch();
-  ClusterRequest call = batch != nullptr ? batch->cluster_request() : ClusterRequest{question_of(held)};
-  call.request.request_id = held.question;
+  ClusterRequest call =
+      batch != nullptr ? batch->cluster_request() : ClusterRequest{make_call(question_of(held))};
+  call.call->request.request_id = held.question;
   call.deadline = held.deadline - kForwardSlack;
   forwards_.push_back(std::move(call));
 }
@@ -492,30 +494,45 @@ void EventLoop::end_read(Held& held) {
 
 void EventLoop::submit() {
   submit_reads();
-  hand_over(questions_, &Backend::submit_to_node);
+  submit_to_node(questions_);
   if (writes_.size() >= answered_writes_ || Clock::now() >= gathers_until_) {
     if (!writes_.empty()) answered_writes_ = 0;
-    hand_over(writes_, &Backend::submit_to_node);
+    submit_to_node(writes_);
   }
   resume_batches();
   if (prefix_waits_.wake_at() != Clock::time_point::max())
     prefix_waits_.tend(Clock::now(), {forwards_, cancelled_waits_, mail_.replies});
-  hand_over(forwards_, &Backend::submit_to_cluster);
+  submit_forwards();
   if (!cancelled_waits_.empty()) backend_.cancel_waits(std::exchange(cancelled_waits_, {}));
 }
 
-template <class Requests>
-void EventLoop::hand_over(Requests& requests, void (Backend::*send)(Requests)) {
-  if (requests.empty()) return;
-  std::vector<std::uint64_t> ids;
-  ids.reserve(requests.size());
-  for (const auto& request : requests) ids.push_back(request_id_of(request));
-  try {
-    (backend_.*send)(std::exchange(requests, {}));
-  } catch (const std::exception&) {
-    for (const auto id : ids)
-      answer({id, Error{Errc::internal, "internal server error; the outcome of the request is unknown"}});
+void EventLoop::submit_to_node(std::vector<rpc::Request>& requests) {
+  for (rpc::Request& request : std::exchange(requests, {})) {
+    const std::uint64_t id = request.request_id;
+    try {
+      backend_.submit_to_node(make_call(std::move(request), to_mailbox()));
+    } catch (const std::exception&) {
+      answer({id, internal_error()});
+    }
   }
+}
+
+void EventLoop::submit_forwards() {
+  if (forwards_.empty()) return;
+  std::vector<std::uint64_t> ids;
+  for (const ClusterRequest& forward : forwards_) {
+    forward.call->on_reply = to_mailbox();
+    ids.push_back(forward.call->request.request_id);
+  }
+  try {
+    backend_.submit_to_cluster(std::exchange(forwards_, {}));
+  } catch (const std::exception&) {
+    for (const auto id : ids) answer({id, internal_error()});
+  }
+}
+
+std::function<void(CallPtr)> EventLoop::to_mailbox() {
+  return [this](CallPtr call) { mailbox_.add(std::move(call->reply)); };
 }
 
 bool EventLoop::may_submit() const {

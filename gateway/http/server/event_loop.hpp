@@ -49,8 +49,6 @@ class EventLoop final : private HostedLoop {
   void start();
   /// Any thread: a connection that a worker has served as far as it could.
   void add(ConnectionPtr connection, const Wait& wait) { mailbox_.add(std::move(connection), wait); }
-  /// Any thread: what the backend has replied to what it was given.
-  void take(std::vector<rpc::Reply> replies) { mailbox_.add(std::move(replies)); }
   /// The watcher's thread. False if the watch is not one of a waiting request.
   bool tell(const WatchNews& news);
   /// Has the listener closed, and every connection after its next answer or a short silence. Never waits.
@@ -122,8 +120,9 @@ class EventLoop final : private HostedLoop {
   List::iterator asker(std::uint64_t question);
   bool may_submit() const;
   void submit();
-  template <class Requests>
-  void hand_over(Requests& requests, void (Backend::*send)(Requests));
+  void submit_to_node(std::vector<rpc::Request>& requests);
+  void submit_forwards();
+  std::function<void(CallPtr)> to_mailbox();
   void answer(rpc::Reply&& reply);
   void give_up(List::iterator held);
 

@@ -12,9 +12,9 @@ Mailbox::Mailbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (bell_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
 }
 
-void Mailbox::add(std::vector<rpc::Reply> replies) {
+void Mailbox::add(rpc::Reply&& reply) {
   const std::lock_guard lock(mutex_);
-  move_behind(mail_.replies, replies);
+  mail_.replies.push_back(std::move(reply));
   ring();
 }
 

@@ -25,7 +25,7 @@ class Mailbox {
   Mailbox();
 
   // Any thread:
-  void add(std::vector<rpc::Reply> replies);
+  void add(rpc::Reply&& reply);
   void add(ConnectionPtr connection, const Wait& wait);
   void add_news(WatchNews news);
   void stop();

@@ -178,12 +178,13 @@ ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   group.room = std::make_shared<ByteBudget::Share>();
   by_id_.emplace(group.read, &group);
   const auto prefix = std::make_shared<const std::string>(group.prefix);
-  ClusterRequest call;
-  call.request.request_id = group.read;
-  call.request.atomic = true;
-  call.request.operations.push_back({.key = *prefix, .value = {}, .is_prefix = true});
-  call.request.owner = prefix;
-  call.request.session = std::make_shared<const Session>();  // for the requests that have one
+  ClusterRequest call{std::make_unique<Call>()};
+  rpc::Request& request = call.call->request;
+  request.request_id = group.read;
+  request.atomic = true;
+  request.operations.push_back({.key = *prefix, .value = {}, .is_prefix = true});
+  request.owner = prefix;
+  request.session = std::make_shared<const Session>();  // for the requests that have one
   call.deadline = now + read_timeout_;
   call.reserve_value = [room = group.room, budget = &answers_](std::size_t bytes) {
     return bytes <= kSmallBytes || room->grow(*budget, bytes);

@@ -178,10 +178,6 @@ void HttpServer::announce(const Topology& topology) {
   if (impl_->streams_) impl_->streams_->announce(topology);
 }
 
-void HttpServer::take(std::vector<rpc::Reply> replies) {
-  if (impl_->loop_) impl_->loop_->take(std::move(replies));
-}
-
 std::uint16_t HttpServer::port() const { return impl_->port_; }
 
 HttpServer::Open HttpServer::open() const {

@@ -77,8 +77,6 @@ class HttpServer {
   void tell(const WatchNews& news);
   /// Lets open watches follow the cluster. From any thread once start() has returned; never waits.
   void announce(const Topology& topology);
-  /// What the backend replies to submitted requests: from any thread, never waits.
-  void take(std::vector<rpc::Reply> replies);
   /// Accepts nothing more, and closes every event stream. Other connections close after their next answer or
   /// a short silence. Returns when all have closed, or after `stop_grace`. Idempotent.
   void stop();

@@ -19,11 +19,11 @@ class OfferActor final : public Actor {
   void on_message(Envelope&& envelope, TimePoint /*now*/, Effects& out) override {
     auto* const asked = std::get_if<ClientRequest>(&envelope.message);
     if (asked == nullptr) return;
-    const rpc::Request& request = asked->request;
+    const rpc::Request& request = asked->call->request;
     rpc::Reply reply{request.request_id, Error{Errc::unavailable, refusal()}};
     if (obstacle_.empty() && request.type == rpc::Type::topology && request.with_founders)
       reply.body = rpc::TopologyReply{offer_->version, encode(*offer_), Founders{}};
-    send_reply(self_, std::move(asked->origin), std::move(reply), out);
+    send_reply(self_, std::move(asked->call), std::move(reply), out);
   }
 
  private:

@@ -6,9 +6,7 @@
 #include <stop_token>
 #include <utility>
 
-#include "gateway/client/client.hpp"
 #include "messages/compat.hpp"
-#include "topology/inner.hpp"
 
 namespace dkv {
 
@@ -28,20 +26,21 @@ void pause_announcing(const std::stop_token& stop) {
 
 }  // namespace
 
-std::jthread announce_zone(const NodeSecurity& security, const NodeInfo& self, const std::string& zone,
+std::jthread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
                            std::function<void(LogLevel, std::string_view)> log) {
   if (zone.empty() || zone == self.zone) return {};
-  const std::string endpoint = inner_addresses(self).rpc;
-  const ClientOptions options = security.client_options({endpoint}, kZoneAnswerWithin);
   rpc::Control command{rpc::ControlAction::set_zone, "", self.name};
   compat::add_zone(command, zone);
-  return std::jthread([endpoint, options, command, zone, say = std::move(log)](const std::stop_token& stop) {
+  rpc::Request request;
+  request.type = rpc::Type::control;
+  request.control = std::make_shared<const rpc::Control>(std::move(command));
+  return std::jthread([&node, request, zone, say = std::move(log)](const std::stop_token& stop) {
     for (int attempt = 1; !stop.stop_requested(); ++attempt) {
-      const auto done = Client(options).control(endpoint, command);
-      if (done) return say(LogLevel::info, "this node is now in zone " + zone);
+      const rpc::Reply reply = node.call(request, kZoneAnswerWithin);
+      const auto* error = std::get_if<Error>(&reply.body);
+      if (error == nullptr) return say(LogLevel::info, "this node is now in zone " + zone);
       if (attempt == kQuietZoneAttempts)
-        say(LogLevel::warning,
-            "--zone " + zone + " is not registered yet; retrying: " + done.error().message);
+        say(LogLevel::warning, "--zone " + zone + " is not registered yet; retrying: " + error->message);
       pause_announcing(stop);
     }
   });

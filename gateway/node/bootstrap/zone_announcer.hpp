@@ -8,13 +8,13 @@
 #include <thread>
 
 #include "actors/runtime/actor.hpp"
-#include "gateway/node/security.hpp"
+#include "gateway/node/node.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
 
 /// Starts no thread if `zone` is empty or is already the node's. Joining the thread takes up to 2 s.
-std::jthread announce_zone(const NodeSecurity& security, const NodeInfo& self, const std::string& zone,
+std::jthread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
                            std::function<void(LogLevel, std::string_view)> log);
 
 }  // namespace dkv

@@ -18,25 +18,25 @@ class Admission : public ::testing::Test, public RequestHandler {
   static constexpr WaitFor kHold{WaitReason::slot_hold};
   static constexpr WaitFor kSession{WaitReason::session};
 
-  bool prepare(ClientCall& call) override {
+  bool prepare(ShardCall& call) override {
     ++visits_;
-    const auto wait = waits_.find(call.request.request_id);
+    const auto wait = waits_.find(call->request.request_id);
     if (wait == waits_.end() || wait->second.reason != WaitReason::disk) return true;
     disk_.request({nullptr, {{0, 1}}, {}}, call.disk);
     disk_.end_turn(loads_);
-    tokens_[call.request.request_id] = call.disk.token();
+    tokens_[call->request.request_id] = call.disk.token();
     return false;
   }
-  std::optional<WaitFor> run(ClientCall& call, TimePoint, Effects&) override {
-    if (const auto wait = waits_.find(call.request.request_id); wait != waits_.end()) return wait->second;
-    ran_.push_back(call.request.request_id);
-    traces_[call.request.request_id] = call.trace;
+  std::optional<WaitFor> run(ShardCall& call, TimePoint, Effects&) override {
+    if (const auto wait = waits_.find(call->request.request_id); wait != waits_.end()) return wait->second;
+    ran_.push_back(call->request.request_id);
+    traces_[call->request.request_id] = call->reply.trace;
     return std::nullopt;
   }
 
   void submit(std::uint64_t id, const std::string& connection, std::optional<WaitFor> wait = {}) {
     if (wait) waits_[id] = *wait;
-    queue_.submit(ClientCall(ClientRequest{{0, connection}, get("key", id)}), now_, out_);
+    queue_.submit(ShardCall(ClientRequest{{0, connection}, get("key", id)}.call), now_, out_);
   }
   /// The pages that the request asked for arrive. They were the last that it needs, unless it has a `next`.
   void load(std::uint64_t id, std::optional<WaitFor> next = {}) {
@@ -47,7 +47,7 @@ class Admission : public ::testing::Test, public RequestHandler {
     queue_.on_pages_loaded(loaded);
   }
   void wake_sessions(std::uint64_t first, std::uint64_t last) {
-    queue_.wake(WaitReason::session, first, last, [&](const ClientCall&) { return ++visits_ > 0; });
+    queue_.wake(WaitReason::session, first, last, [&](const ShardCall&) { return ++visits_ > 0; });
   }
   /// Ends the turn, and returns the requests that have run in it.
   RequestIds end_turn(Duration later = {}) {
@@ -59,7 +59,7 @@ class Admission : public ::testing::Test, public RequestHandler {
     Refusals all;
     for (const auto& [to, message] : std::exchange(out_.sends, {})) {
       const auto& reply = std::get<ClientReply>(message);
-      all.emplace_back(reply.reply.request_id, error_of(reply));
+      all.emplace_back(reply.call->reply.request_id, error_of(reply));
     }
     return all;
   }
@@ -80,7 +80,9 @@ class Admission : public ::testing::Test, public RequestHandler {
 TEST_F(Admission, ARequestThatWaitsForTheDiskBlocksOnlyItsConnection) {  // R26
   submit(1, "a", kDisk);
   submit(2, "a");
-  queue_.submit(ClientCall(PartRequest{7, get("key", 3), "a"}), now_, out_);
+  CallPtr part = ClientRequest({0, "a"}, get("key", 3)).call;
+  part->part.whole = 7;
+  queue_.submit(ShardCall(std::move(part)), now_, out_);
   submit(4, "b");
   EXPECT_EQ(end_turn(), RequestIds{4});
   load(1);
@@ -115,7 +117,7 @@ TEST_F(Admission, EachWaitIsTracedUnderItsOwnStage) {
 TEST_F(Admission, TheRefusalOfALockedRequestHasItsTrace) {
   submit(1, "a", WaitFor{WaitReason::lock});
   end_turn(2s);
-  const TracePtr trace = std::get<ClientReply>(out_.sends.at(0).second).reply.trace;
+  const TracePtr trace = std::get<ClientReply>(out_.sends.at(0).second).call->reply.trace;
   ASSERT_NE(trace, nullptr);
   EXPECT_EQ((*trace)[Stage::lock], 2s);
 }

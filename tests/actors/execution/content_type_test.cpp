@@ -56,7 +56,7 @@ class ContentTypes : public Shard {
     ask(std::move(request));
     if (world_.has_said<AppendFrame>()) world_.tell(Durable{appended().last});
     const auto reply = world_.said<ClientReply>();
-    return std::get<std::vector<OperationResult>>(reply.reply.body);
+    return std::get<std::vector<OperationResult>>(reply.call->reply.body);
   }
   /// "none" where the value has none, or the error.
   std::string type_of(std::string_view key) {

@@ -240,7 +240,7 @@ TEST_F(Once, NoScanMeetsIt) {
       request.scan = std::make_shared<rpc::Scan>(scan);
       ask(std::move(request));
       const auto reply = world_.said<ClientReply>();
-      const auto& page = std::get<rpc::ScanReply>(reply.reply.body);
+      const auto& page = std::get<rpc::ScanReply>(reply.call->reply.body);
       for (const rpc::ScanItem& item : page.items) all.push_back(item.key);
       if (page.ended) return all;
       scan.from = page.next;

@@ -258,9 +258,9 @@ TEST_F(Expiring, OfAScanIsLeftOutAndWrittenDown) {
   EXPECT_FALSE(world_.has_said<ClientReply>());
   world_.tell(Durable{appended().last});
   const auto reply = world_.said<ClientReply>();
-  const auto& page = std::get<rpc::ScanReply>(reply.reply.body);
+  const auto& page = std::get<rpc::ScanReply>(reply.call->reply.body);
   ASSERT_EQ(page.items.size(), 1U);
-  EXPECT_EQ(reply.reply.session->of(kShard), shard_.copy().last()) << "the session has seen the removal";
+  EXPECT_EQ(reply.call->reply.session->of(kShard), shard_.copy().last()) << "the session has seen the removal";
   EXPECT_EQ(page.items[0].key, "b");
   EXPECT_EQ(page.items[0].ttl_ms, 59'000U);
 }

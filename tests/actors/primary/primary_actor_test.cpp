@@ -104,8 +104,8 @@ TEST_F(Shard, OneTurnIsOneFrame) {
   EXPECT_FALSE(world_.has_said<AppendFrame>());
   EXPECT_EQ(decode_frame(*append.bytes)->events.size(), 2U);
   world_.tell(Durable{append.last});
-  EXPECT_EQ(world_.said<ClientReply>().origin.connection, "a");
-  EXPECT_EQ(world_.said<ClientReply>().origin.connection, "b");
+  EXPECT_EQ(world_.said<ClientReply>().call->origin.connection, "a");
+  EXPECT_EQ(world_.said<ClientReply>().call->origin.connection, "b");
 }
 
 TEST_F(Shard, ATurnOfLargeValuesIsCutIntoSeveralFrames) {
@@ -514,7 +514,7 @@ TEST_F(CheckpointingShard, AnswersAllInTheirOrderOnceTheCheckpointIsThrough) {
   for (int i = 4; i >= 0; --i) {
     const auto reply = world_.said<ClientReply>();
     EXPECT_EQ(result_of(reply).code, Errc::ok);
-    EXPECT_EQ(reply.reply.request_id, static_cast<std::uint64_t>(writes_ - i));
+    EXPECT_EQ(reply.call->reply.request_id, static_cast<std::uint64_t>(writes_ - i));
   }
   EXPECT_EQ(result_of(write_and_wait()).code, Errc::ok);
 }

@@ -44,7 +44,7 @@ class SlowStages : public Shard {
     acknowledge(kReplicaNode, last);
   }
   RequestTrace next_reply() {
-    return attribute(world_.said<ClientReply>().reply.trace.get(), came_, world_.now(), false);
+    return attribute(world_.said<ClientReply>().call->reply.trace.get(), came_, world_.now(), false);
   }
   std::optional<Duration> slowness_of_replica() {
     return shard_.copy().measures().latencies().at("beta")->slowness(world_.now());
@@ -55,7 +55,7 @@ class SlowStages : public Shard {
 
 TEST_F(SlowStages, AFastWriteHasNoTrace) {
   commit(write(), 2ms, 1ms, 1ms);
-  EXPECT_EQ(world_.said<ClientReply>().reply.trace, nullptr);
+  EXPECT_EQ(world_.said<ClientReply>().call->reply.trace, nullptr);
 }
 
 TEST_F(SlowStages, TheLastReplicaToAcknowledgeIsNamed) {
@@ -163,10 +163,10 @@ TEST(SlowStage, APacedReplyIsThrottled) {
   const TimePoint came = TimePoint{} + 1000s;
   ReplyQueue replies(kPrimaryNode, 25ms);
   Effects out;
-  replies.push({Origin{}, Response{.reply = {}, .not_before = came + 150ms}});
+  replies.push({std::make_unique<Call>(), Response({}, {.not_before = came + 150ms})});
   replies.send(came, true, out);
   replies.send(came + 150ms, true, out);
-  const TracePtr trace = std::get<ClientReply>(out.sends.at(0).second).reply.trace;
+  const TracePtr trace = std::get<ClientReply>(out.sends.at(0).second).call->reply.trace;
   EXPECT_EQ(times_of(attribute(trace.get(), came, came + 150ms, false)), (StageTimes{{"throttle", 150}}));
 }
 

@@ -468,8 +468,8 @@ TEST_F(Replica, ASessionWaitsForWhatItHasSeen) {
   world_.tell(Durable{world_.said<AppendFrame>().last});
   const auto reply = world_.said<ClientReply>();
   EXPECT_EQ(result_of(reply).value, "v");
-  ASSERT_NE(reply.reply.session, nullptr);
-  EXPECT_EQ(reply.reply.session->of(kShard), (Position{Epoch{1}, Seq{1}}));
+  ASSERT_NE(reply.call->reply.session, nullptr);
+  EXPECT_EQ(reply.call->reply.session->of(kShard), (Position{Epoch{1}, Seq{1}}));
   // What has been seen in an earlier epoch is older than anything of this one.
   world_.tell(ClientRequest{{0, "reader"}, in_session("k", {Epoch{0}, Seq{9}})});
   EXPECT_EQ(result_of(world_.said<ClientReply>()).value, "v");
@@ -505,7 +505,7 @@ TEST_F(Replica, ASessionsScanWaitsToo) {
   request.scan = std::make_shared<rpc::Scan>(rpc::Scan{kShard, "", "", false, false, 10});
   world_.tell(ClientRequest{{0, "reader"}, request});
   world_.pass(200ms);
-  EXPECT_NE(std::get<rpc::ScanReply>(world_.said<ClientReply>().reply.body).moved, nullptr);
+  EXPECT_NE(std::get<rpc::ScanReply>(world_.said<ClientReply>().call->reply.body).moved, nullptr);
 }
 
 TEST_F(Replica, SessionsThatWaitAreToldWhenItBecomesPrimary) {

@@ -53,9 +53,9 @@ TEST_F(Router, HandsARequestForOneLocalShardOnWhole) {
   ask(request_of({{OpCode::put, {key_of(kShard), "v"}}, {OpCode::get, {key_of(kShard, 1), ""}}}, 42));
   const auto request = world_.said<ClientRequest>();
   EXPECT_EQ(world_.last_to(), (Address{kPrimaryNode, Role::member, kShard}));
-  EXPECT_EQ(request.origin.connection, "caller");
-  EXPECT_EQ(request.request.request_id, 42U);
-  EXPECT_EQ(request.request.operations.size(), 2U);
+  EXPECT_EQ(request.call->origin.connection, "caller");
+  EXPECT_EQ(request.call->request.request_id, 42U);
+  EXPECT_EQ(request.call->request.operations.size(), 2U);
 }
 
 TEST_F(Router, TellsWhereAnotherShardLives) {
@@ -107,7 +107,7 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
   };
   const auto tagged = [&](ShardId shard) { return "{" + key_of(shard) + "}"; };
   ask(batch({tagged(kNear) + "a", tagged(kNear) + "b"}));
-  EXPECT_EQ(world_.said<ClientRequest>().request.operations.size(), 3U);
+  EXPECT_EQ(world_.said<ClientRequest>().call->request.operations.size(), 3U);
   EXPECT_EQ(world_.last_to().shard, kNear);
   for (const ShardId away : {kFar, kReplicated}) {
     ask(batch({tagged(away) + "a", tagged(away) + "b"}));
@@ -116,11 +116,11 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
   }
   ask(batch({tagged(kNear), tagged(kNear) + std::string(kMaxKeyBytes, 'k')}));
   const auto refused = world_.said<ClientReply>();
-  EXPECT_EQ(refused.reply.request_id, 7U);
+  EXPECT_EQ(refused.call->reply.request_id, 7U);
   EXPECT_EQ(result_of(refused, 0).code, Errc::aborted);
   EXPECT_EQ(result_of(refused, 1).code, Errc::too_large);
   EXPECT_EQ(result_of(refused, 2).code, Errc::aborted);
-  EXPECT_FALSE(world_.has_said<PartRequest>());
+  EXPECT_FALSE(world_.has_said<ClientRequest>());
 }
 
 TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
@@ -145,7 +145,7 @@ TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
   world_.tell(TopologyChanged{enabled});
   for (const rpc::Request& request : {transfer, bounded}) {
     ask(request);
-    EXPECT_EQ(world_.said<ClientRequest>().request.operations.size(), request.operations.size());
+    EXPECT_EQ(world_.said<ClientRequest>().call->request.operations.size(), request.operations.size());
     EXPECT_EQ(world_.last_to().shard, kNear);
   }
 }
@@ -158,7 +158,7 @@ TEST_F(Router, RefusesAWaitThatCannotBeServedAndRedirectsOthers) {
   };
   const auto expect_refusal = [](const ClientReply& reply, const char* cause) {
     ASSERT_EQ(error_of(reply), Errc::bad_request) << cause;
-    EXPECT_NE(std::get<Error>(reply.reply.body).message.find(cause), std::string::npos) << cause;
+    EXPECT_NE(std::get<Error>(reply.call->reply.body).message.find(cause), std::string::npos) << cause;
   };
   auto next = std::make_shared<Topology>(*topology_);
   world_.tell(TopologyChanged{next});
@@ -183,18 +183,18 @@ TEST_F(Router, PutsResultsTogetherInTheOrderAsked) {
                   {OpCode::get, {key_of(kNear, 1), ""}}},
                  7));
   EXPECT_FALSE(world_.has_said<ClientReply>());
-  const auto city = world_.said<PartRequest>();
+  auto city = world_.said<ClientRequest>();
   EXPECT_EQ(world_.last_to().shard, kShard);
-  EXPECT_EQ(city.request.operations.size(), 1U);
-  const auto near = world_.said<PartRequest>();
+  EXPECT_EQ(city.call->request.operations.size(), 1U);
+  auto near = world_.said<ClientRequest>();
   EXPECT_EQ(world_.last_to().shard, kNear);
-  EXPECT_EQ(near.request.operations.size(), 2U);
-  world_.tell(PartReply{near.token, versions({10, 11})});
+  EXPECT_EQ(near.call->request.operations.size(), 2U);
+  world_.tell(answered(std::move(near), versions({10, 11})));
   EXPECT_FALSE(world_.has_said<ClientReply>());
-  world_.tell(PartReply{city.token, versions({20})});
+  world_.tell(answered(std::move(city), versions({20})));
   const auto reply = world_.said<ClientReply>();
-  EXPECT_EQ(reply.reply.request_id, 7U);
-  EXPECT_EQ(reply.origin.connection, "caller");
+  EXPECT_EQ(reply.call->reply.request_id, 7U);
+  EXPECT_EQ(reply.call->origin.connection, "caller");
   EXPECT_EQ(result_of(reply, 0).version.seq, Seq{10});
   EXPECT_EQ(result_of(reply, 1).code, Errc::moved);
   EXPECT_EQ(result_of(reply, 2).version.seq, Seq{20});
@@ -208,32 +208,32 @@ TEST_F(Router, PutsTogetherWhatASessionHasSeenOfSeveralShards) {
   request.session = std::make_shared<const Session>(Session{3, {{kNear, {Epoch{1}, Seq{5}}}}});
   ask(request);
   for (std::uint64_t i = 1; i <= 2; ++i) {
-    const auto part = world_.said<PartRequest>();
-    ASSERT_NE(part.request.session, nullptr);
-    EXPECT_EQ(*part.request.session, *request.session);
+    auto part = world_.said<ClientRequest>();
+    ASSERT_NE(part.call->request.session, nullptr);
+    EXPECT_EQ(*part.call->request.session, *request.session);
     rpc::Reply answer = versions({i});
     answer.session =
         std::make_shared<const Session>(Session{i, {{world_.last_to().shard, {Epoch{2}, Seq{i}}}}});
-    world_.tell(PartReply{part.token, std::move(answer)});
+    world_.tell(answered(std::move(part), std::move(answer)));
   }
   const auto reply = world_.said<ClientReply>();
-  ASSERT_NE(reply.reply.session, nullptr);
-  EXPECT_EQ(reply.reply.session->topology_version, 2U);
-  EXPECT_NE(reply.reply.session->of(kShard), Position{});
-  EXPECT_NE(reply.reply.session->of(kNear), Position{});
+  ASSERT_NE(reply.call->reply.session, nullptr);
+  EXPECT_EQ(reply.call->reply.session->topology_version, 2U);
+  EXPECT_NE(reply.call->reply.session->of(kShard), Position{});
+  EXPECT_NE(reply.call->reply.session->of(kNear), Position{});
 }
 
 TEST_F(Router, AReplyOverSeveralShardsFitsIntoAMessage) {
   ask(request_of({{OpCode::get, {key_of(kNear), ""}}, {OpCode::get, {key_of(kShard), ""}}}));
-  const auto city = world_.said<PartRequest>();
-  const auto near = world_.said<PartRequest>();
+  auto city = world_.said<ClientRequest>();
+  auto near = world_.said<ClientRequest>();
   const auto large = [] {
     std::vector<OperationResult> results(1);
     results[0].value.resize(kMaxValueBytes);
     return rpc::Reply{1, std::move(results)};
   };
-  world_.tell(PartReply{city.token, large()});
-  world_.tell(PartReply{near.token, large()});
+  world_.tell(answered(std::move(city), large()));
+  world_.tell(answered(std::move(near), large()));
   const auto reply = world_.said<ClientReply>();
   EXPECT_EQ(result_of(reply, 1).code, Errc::ok);
   EXPECT_EQ(result_of(reply, 0).code, Errc::too_large);
@@ -246,23 +246,23 @@ TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
         request_of({{OpCode::put, {key_of(kShard), "v"}}, {OpCode::get, {second_key, ""}}});
     request.operations[0].attach(lease);
     ask(request);
-    return world_.said<PartRequest>();
+    return world_.said<ClientRequest>();
   };
   world_.tell(TopologyChanged{topology_});  // now it is the register's
-  world_.tell(PartReply{ask_attaching(key_of(kShard)).token, versions({1})});
+  world_.tell(answered(ask_attaching(key_of(kShard)), versions({1})));
   const std::string refusal = result_of(world_.said<ClientReply>()).message;
   EXPECT_NE(refusal.find("distrikv enable transactions"), std::string::npos) << refusal;
 
   auto enabled = std::make_shared<Topology>(*topology_);
   enabled->transactions = true;
   world_.tell(TopologyChanged{enabled});
-  EXPECT_EQ(ask_attaching(key_of(kShard, 1)).request.operations.size(), 1U);
-  EXPECT_EQ(world_.said<PartRequest>().request.operations.at(0).code, OpCode::get);
+  EXPECT_EQ(ask_attaching(key_of(kShard, 1)).call->request.operations.size(), 1U);
+  EXPECT_EQ(world_.said<ClientRequest>().call->request.operations.at(0).code, OpCode::get);
 
-  const PartRequest first = ask_attaching(key_of(kShard));
-  EXPECT_FALSE(world_.has_said<PartRequest>());
-  world_.tell(PartReply{first.token, versions({2})});
-  world_.tell(PartReply{world_.said<PartRequest>().token, versions({3})});
+  auto first = ask_attaching(key_of(kShard));
+  EXPECT_FALSE(world_.has_said<ClientRequest>());
+  world_.tell(answered(std::move(first), versions({2})));
+  world_.tell(answered(world_.said<ClientRequest>(), versions({3})));
   EXPECT_EQ(result_of(world_.said<ClientReply>(), 1).version.seq, Seq{3});
 }
 
@@ -275,14 +275,14 @@ TEST_F(Router, HoldsBackOnlyTheOperationsOnARepeatedLeasedKey) {
                                      {OpCode::put, {key_of(kShard, 1), "plain"}}});
   request.operations[0].attach({SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs});
   ask(request);
-  const auto plain = world_.said<PartRequest>();
-  EXPECT_EQ(plain.request.operations.at(0).value, "plain") << "the next request must not pass it";
-  const auto first = world_.said<PartRequest>();
-  EXPECT_EQ(first.request.operations.at(0).value, "1");
-  world_.tell(PartReply{plain.token, versions({1})});
-  EXPECT_FALSE(world_.has_said<PartRequest>());
-  world_.tell(PartReply{first.token, versions({2})});
-  world_.tell(PartReply{world_.said<PartRequest>().token, versions({3})});
+  auto plain = world_.said<ClientRequest>();
+  EXPECT_EQ(plain.call->request.operations.at(0).value, "plain") << "the next request must not pass it";
+  auto first = world_.said<ClientRequest>();
+  EXPECT_EQ(first.call->request.operations.at(0).value, "1");
+  world_.tell(answered(std::move(plain), versions({1})));
+  EXPECT_FALSE(world_.has_said<ClientRequest>());
+  world_.tell(answered(std::move(first), versions({2})));
+  world_.tell(answered(world_.said<ClientRequest>(), versions({3})));
   EXPECT_EQ(result_of(world_.said<ClientReply>(), 1).version.seq, Seq{3});
 }
 
@@ -301,13 +301,13 @@ TEST_F(Router, RoutesARenewalByTheLeasesSlot) {
 
 TEST_F(Router, TellsWhatAnIncrementCameToHoweverFullTheReplyIs) {
   ask(request_of({{OpCode::get, {key_of(kNear), ""}}, {OpCode::increment, {key_of(kShard), ""}}}));
-  const auto city = world_.said<PartRequest>();
-  const auto near = world_.said<PartRequest>();
+  auto city = world_.said<ClientRequest>();
+  auto near = world_.said<ClientRequest>();
   std::vector<OperationResult> results(1);
   results[0].value.resize(kMaxReplyValueBytes);
-  world_.tell(PartReply{near.token, {1, results}});
+  world_.tell(answered(std::move(near), {1, results}));
   results[0].value = "9223372036854775807";
-  world_.tell(PartReply{city.token, {1, results}});
+  world_.tell(answered(std::move(city), {1, results}));
   const auto reply = world_.said<ClientReply>();
   EXPECT_EQ(result_of(reply, 1).code, Errc::ok) << "it was done";
   EXPECT_EQ(result_of(reply, 1).value, "9223372036854775807");
@@ -315,10 +315,10 @@ TEST_F(Router, TellsWhatAnIncrementCameToHoweverFullTheReplyIs) {
 
 TEST_F(Router, APartThatFailsFailsItsOperationsOnly) {
   ask(request_of({{OpCode::get, {key_of(kNear), ""}}, {OpCode::get, {key_of(kShard), ""}}}));
-  const auto city = world_.said<PartRequest>();
-  const auto near = world_.said<PartRequest>();
-  world_.tell(PartReply{city.token, {1, Error{Errc::unavailable, "starting"}}});
-  world_.tell(PartReply{near.token, versions({5})});
+  auto city = world_.said<ClientRequest>();
+  auto near = world_.said<ClientRequest>();
+  world_.tell(answered(std::move(city), {1, Error{Errc::unavailable, "starting"}}));
+  world_.tell(answered(std::move(near), versions({5})));
   const auto reply = world_.said<ClientReply>();
   EXPECT_EQ(result_of(reply, 0).code, Errc::ok);
   EXPECT_EQ(result_of(reply, 1).code, Errc::unavailable);
@@ -329,7 +329,7 @@ TEST_F(Router, GivesTheTopology) {
   request.type = rpc::Type::topology;
   ask(request);
   const auto reply = world_.said<ClientReply>();
-  const auto& topology = std::get<rpc::TopologyReply>(reply.reply.body);
+  const auto& topology = std::get<rpc::TopologyReply>(reply.call->reply.body);
   EXPECT_EQ(topology.version, 9U);
   EXPECT_EQ(topology.encoded, encode(*topology_));
 }
@@ -342,11 +342,11 @@ TEST_F(Router, GivesAllOfTheTopologyToWhoAsksForIt) {
   rpc::Request request;
   request.type = rpc::Type::topology;
   ask(request);
-  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).encoded,
+  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().call->reply.body).encoded,
             encode_for_clients(*changed));
   request.whole = true;
   ask(request);
-  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).encoded, encode(*changed));
+  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().call->reply.body).encoded, encode(*changed));
 }
 
 TEST_F(Router, GathersStatusFromEveryLocalMemberAndTheRegistrar) {
@@ -366,7 +366,7 @@ TEST_F(Router, GathersStatusFromEveryLocalMemberAndTheRegistrar) {
   EXPECT_EQ(world_.last_to(), (Address{kPrimaryNode, Role::registrar, {}}));
   world_.tell(RegisterReport{query.token, true, {{"alpha", false, 2600}}});
   const auto reply = world_.said<ClientReply>();
-  const auto& status = std::get<NodeStatus>(reply.reply.body);
+  const auto& status = std::get<NodeStatus>(reply.call->reply.body);
   EXPECT_EQ(status.node, "alpha");
   EXPECT_EQ(status.members.size(), 3U);
   EXPECT_FALSE(status.ready);
@@ -386,7 +386,7 @@ TEST_F(Router, ARemovedNodeReportsThatItIsNotReady) {
   request.type = rpc::Type::status;
   ask(request);
   world_.tell(RegisterReport{world_.said<StatusQuery>().token, false, {}});
-  const auto status = std::get<NodeStatus>(world_.said<ClientReply>().reply.body);
+  const auto status = std::get<NodeStatus>(world_.said<ClientReply>().call->reply.body);
   EXPECT_EQ(status.node, "alpha");
   EXPECT_FALSE(status.ready);
 }
@@ -413,9 +413,9 @@ TEST_F(Router, GivesAHandOverToThePrimaryBesideItAndItsOutcomeToTheAsker) {
 
   world_.tell(ControlReport{asked.token, Errc::ok, "beta leads"});
   const auto reply = world_.said<ClientReply>();
-  EXPECT_EQ(reply.origin.connection, "caller");
-  EXPECT_EQ(reply.reply.request_id, 7U);
-  EXPECT_EQ(std::get<rpc::ControlReply>(reply.reply.body).text, "beta leads");
+  EXPECT_EQ(reply.call->origin.connection, "caller");
+  EXPECT_EQ(reply.call->reply.request_id, 7U);
+  EXPECT_EQ(std::get<rpc::ControlReply>(reply.call->reply.body).text, "beta leads");
   world_.tell(ControlReport{asked.token, Errc::ok, "again"});
   EXPECT_FALSE(world_.has_said<ClientReply>());
 }
@@ -430,7 +430,7 @@ TEST_F(Router, SaysWhichNodeMustBeAskedInstead) {
   ask(control(rpc::ControlAction::hand_over, "replicated", "alpha"));
   const auto hand_over = world_.said<ClientReply>();
   EXPECT_EQ(error_of(hand_over), Errc::unavailable);
-  EXPECT_NE(std::get<Error>(hand_over.reply.body).message.find("node beta; send the request to 127.0.0.2:2"),
+  EXPECT_NE(std::get<Error>(hand_over.call->reply.body).message.find("node beta; send the request to 127.0.0.2:2"),
             std::string::npos);
   ask(control(rpc::ControlAction::promote, "city", "beta"));
   EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::unavailable);
@@ -486,7 +486,7 @@ TEST_F(RouterAtStart, AnswersAnOperatorByTheFile) {
   rpc::Request request;
   request.type = rpc::Type::topology;
   ask(request);
-  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().reply.body).version, 9U);
+  EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().call->reply.body).version, 9U);
   ask(control(rpc::ControlAction::promote_without_missing, "city", "alpha"));
   EXPECT_TRUE(world_.said<ForcePromotion>().gives_up_silent);
 
@@ -500,7 +500,7 @@ TEST_F(RouterAtStart, AnswersAnOperatorByTheFile) {
   }
   world_.tell(RegisterReport{world_.said<StatusQuery>().token, true, {}});
   const auto reply = world_.said<ClientReply>();
-  const auto& status = std::get<NodeStatus>(reply.reply.body);
+  const auto& status = std::get<NodeStatus>(reply.call->reply.body);
   EXPECT_FALSE(status.ready);
   EXPECT_EQ(status.members.at(0).shard_name, "city");
 }

@@ -57,8 +57,7 @@ struct AskingLoop final : HostedLoop {
   std::chrono::nanoseconds patience() override { return 0ns; }
   void before_turn(bool) override {
     if (std::exchange(has_asked, true)) return;
-    world.submit_in_order({get_request(1, "delhi")},
-                          [this](const rpc::Reply& reply) { value = value_of(reply); });
+    world.submit(make_call(get_request(1, "delhi"), [this](CallPtr call) { value = value_of(call->reply); }));
   }
   void after_turn() override {
     if (has_asked && turns++ == 0) answered.add(value);
@@ -93,7 +92,7 @@ Script hoarding_router(std::size_t count) {
     if (asked == nullptr) return;
     kept->push_back(std::move(*asked));
     if (kept->size() < count) return;
-    for (const ClientRequest& one : *kept) out.send(kClient, ClientReply{one.origin, echo(one.request)});
+    for (ClientRequest& one : *kept) out.send(kClient, reply_to(one, echo(one.call->request)));
     kept->clear();
   };
   return script;
@@ -135,18 +134,21 @@ TEST(LocalDoor, RefusesBeforeTheStartAndAfterTheStop) {
   EXPECT_EQ(error_of(test.world.call(put_request(1, "k", "v"), kPatience)), Errc::unavailable);
 }
 
-TEST(LocalDoor, HandsOutTheRepliesOfATurnTogetherToWhoDoesNotWait) {
+TEST(LocalDoor, ReturnsEachCallToItsSender) {
+  Seen<std::string> returned;
   TestWorld test(make_topology());
   test.spawn(kMainThread, kRouter, hoarding_router(3));
   test.start();
-  test.world.submit({get_request(7, "first"), get_request(8, "second")});
+  for (const char* key : {"first", "second"}) {
+    CallPtr call = make_call(get_request(7, key));
+    call->on_reply = [&, sent = call.get()](CallPtr answered) {
+      EXPECT_EQ(answered.get(), sent);
+      returned.add(value_of(answered->reply));
+    };
+    test.world.submit(std::move(call));
+  }
   EXPECT_EQ(value_of(test.world.call(get_request(7, "third"), kPatience)), "third") << "beside who waits";
-  const auto replies = test.replies->wait_for(1);
-  ASSERT_EQ(replies.size(), 1U);
-  ASSERT_EQ(replies[0].size(), 2U);
-  EXPECT_EQ(replies[0][0].request_id, 7U);
-  EXPECT_EQ(value_of(replies[0][0]), "first");
-  EXPECT_EQ(replies[0][1].request_id, 8U);
+  EXPECT_EQ(returned.wait_for(2), (std::vector<std::string>{"first", "second"}));
 }
 
 TEST(LocalDoor, RefusesWhatIsSubmittedAfterTheStop) {
@@ -154,11 +156,10 @@ TEST(LocalDoor, RefusesWhatIsSubmittedAfterTheStop) {
   test.spawn(kMainThread, kRouter, echo_router());
   test.start();
   test.world.stop();
-  test.world.submit({put_request(9, "k", "v")});
-  const auto replies = test.replies->now();
-  ASSERT_EQ(replies.size(), 1U);
-  EXPECT_EQ(replies[0].at(0).request_id, 9U);
-  EXPECT_EQ(error_of(replies[0].at(0)), Errc::unavailable);
+  rpc::Reply reply;
+  test.world.submit(make_call(put_request(9, "k", "v"), [&](CallPtr call) { reply = call->reply; }));
+  EXPECT_EQ(reply.request_id, 9U);
+  EXPECT_EQ(error_of(reply), Errc::unavailable);
 }
 
 TEST(LocalDoor, AnswersThoseWhoWaitWhenTheWorldStops) {
@@ -201,7 +202,7 @@ TEST(LocalDoor, StillGivesTheRepliesThatAreOwedWhenTheWorldStops) {
   router.on_wake = [=](TimePoint now, Effects& out) {
     *now_is = now;
     if (!*stopping) return;
-    for (const ClientRequest& one : *kept) out.send(kClient, ClientReply{one.origin, echo(one.request)});
+    for (ClientRequest& one : *kept) out.send(kClient, reply_to(one, echo(one.call->request)));
     kept->clear();
   };
   test.spawn(kMainThread, kRouter, std::move(router));

@@ -118,8 +118,8 @@ TEST_F(RpcDoor, TakesTheLargestRequestAndReturnsTheLargestReply) {
     auto* asked = std::get_if<ClientRequest>(&envelope.message);
     if (asked == nullptr) return;
     OperationResult result;
-    result.value = std::string(asked->request.operations.front().value);
-    out.send(kClient, ClientReply{asked->origin, rpc::Reply{asked->request.request_id, std::vector{result}}});
+    result.value = std::string(asked->call->request.operations.front().value);
+    out.send(kClient, reply_to(*asked, rpc::Reply{asked->call->request.request_id, std::vector{result}}));
   };
   start(std::move(router));
   RawSocket client = dealer();
@@ -228,11 +228,11 @@ Script waiting_router(std::shared_ptr<std::atomic<int>> arrived) {
                           Envelope envelope, TimePoint, Effects& out) {
     auto* asked = std::get_if<ClientRequest>(&envelope.message);
     if (asked == nullptr) return;
-    const bool go = asked->request.operations.front().key == "go";
+    const bool go = asked->call->request.operations.front().key == "go";
     kept->push_back(std::move(*asked));
     ++*arrived;
     if (!go) return;
-    for (const ClientRequest& one : *kept) out.send(kClient, ClientReply{one.origin, echo(one.request)});
+    for (ClientRequest& one : *kept) out.send(kClient, reply_to(one, echo(one.call->request)));
     kept->clear();
   };
   return router;
@@ -268,8 +268,8 @@ Script router_of_large_replies(std::shared_ptr<std::atomic<std::size_t>> handled
     if (asked == nullptr) return;
     // Not copied: under ThreadSanitizer that is what these tests would spend their time with.
     std::vector<OperationResult> results(1);
-    if (asked->request.operations.front().key == "large") results.front().value.assign(256'000, 'x');
-    out.send(kClient, ClientReply{asked->origin, rpc::Reply{asked->request.request_id, std::move(results)}});
+    if (asked->call->request.operations.front().key == "large") results.front().value.assign(256'000, 'x');
+    out.send(kClient, reply_to(*asked, rpc::Reply{asked->call->request.request_id, std::move(results)}));
     ++*handled;
   };
   return router;
@@ -467,7 +467,7 @@ bool arrives_at_the_end(std::size_t bytes, std::launch reads) {
   auto reply = std::async(reads, [&] { return client.receive_reply(); });
   std::vector<OperationResult> results(1);
   results.front().value.assign(bytes, 'x');
-  door->reply({std::get<ClientRequest>(arrived.front().message).origin, rpc::Reply{1, std::move(results)}});
+  door->reply(*reply_to(std::get<ClientRequest>(arrived.front().message), rpc::Reply{1, std::move(results)}).call);
   door->flush();
   door.reset();
   context.close();
@@ -503,7 +503,8 @@ TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {
     client.send(request);
   }
   for (int i = 0; i < 2; ++i) {
-    door.reply({std::get<ClientRequest>(arrived.front().message).origin, rpc::Reply{1, Error{}}});
+    Call call(std::get<ClientRequest>(arrived.front().message).call->origin, {});
+    door.reply(call);
     door.flush();
   }
   EXPECT_TRUE(takes(2));

@@ -20,16 +20,17 @@ class SecureRpc : public testing::Test {
   }
 
   /// The reply to a get of "a/held" leaves just before the next one.
-  void route(const ClientRequest& asked, Effects& out) {
-    routed_.add(asked.request);
-    ClientReply reply{asked.origin, echo(asked.request)};
-    if (asked.request.type == rpc::Type::status) {
+  void route(ClientRequest& asked, Effects& out) {
+    const rpc::Request& request = asked.call->request;
+    routed_.add(request);
+    ClientReply reply = reply_to(asked, echo(request));
+    if (request.type == rpc::Type::status) {
       NodeStatus status;
       status.security = open_node_status();
-      reply.reply.body = status;
+      reply.call->reply.body = status;
     }
     if (held_) out.send(kClient, *std::exchange(held_, std::nullopt));
-    if (!asked.request.operations.empty() && asked.request.operations[0].key == "a/held") {
+    if (!request.operations.empty() && request.operations[0].key == "a/held") {
       held_ = std::move(reply);
     } else {
       out.send(kClient, std::move(reply));

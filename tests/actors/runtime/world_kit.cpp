@@ -136,7 +136,6 @@ TestWorld::TestWorld(TopologyPtr topology_in, NodeId self_in, std::chrono::milli
              [kept = lines](LogLevel, std::string_view text) { kept->add(std::string(text)); },
              grace,
              {},
-             [kept = replies](Replies some) { kept->add(std::move(some)); },
              std::make_shared<Measures>(),
              {},
              {},
@@ -177,7 +176,7 @@ Script echo_router() {
   Script script;
   script.on_message = [](Envelope envelope, TimePoint, Effects& out) {
     if (auto* asked = std::get_if<ClientRequest>(&envelope.message)) {
-      out.send({envelope.to.node, Role::client, {}}, ClientReply{asked->origin, echo(asked->request)});
+      out.send({envelope.to.node, Role::client, {}}, reply_to(*asked, echo(asked->call->request)));
     }
   };
   return script;

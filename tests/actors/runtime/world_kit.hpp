@@ -32,6 +32,12 @@ struct Script {
 };
 std::unique_ptr<Actor> actor(Script script);
 
+/// Takes the call out of `asked`.
+inline ClientReply reply_to(ClientRequest& asked, rpc::Reply reply) {
+  asked.call->answer(std::move(reply));
+  return {std::move(asked.call)};
+}
+
 /// A list that one thread fills and another waits for.
 template <class T>
 class Seen {
@@ -93,9 +99,6 @@ class TestWorld {
   TopologyPtr topology;
   NodeId self;
   std::shared_ptr<Seen<std::string>> lines = std::make_shared<Seen<std::string>>();
-  /// To what was submitted, as they were handed out.
-  using Replies = std::vector<rpc::Reply>;
-  std::shared_ptr<Seen<Replies>> replies = std::make_shared<Seen<Replies>>();
   ZmqWorld world;
 };
 

@@ -48,9 +48,7 @@ TEST(ZmqWorld, AnnouncesToEachMemberTheRequestsThatArriveTogether) {
   Script router;
   router.on_start = [other](TimePoint, Effects& out) {
     for (std::uint64_t id = 1; id <= 3; ++id) {
-      ClientRequest call;
-      call.request.request_id = id;
-      out.send(id == 2 ? other : kMember, std::move(call));
+      out.send(id == 2 ? other : kMember, ClientRequest({}, get_request(id, "k")));
     }
   };
   Script member;
@@ -58,8 +56,8 @@ TEST(ZmqWorld, AnnouncesToEachMemberTheRequestsThatArriveTogether) {
     for (const rpc::Request* request : requests) seen->add("hint " + std::to_string(request->request_id));
   };
   member.on_message = [seen](Envelope envelope, TimePoint, Effects&) {
-    if (const auto* call = std::get_if<ClientRequest>(&envelope.message))
-      seen->add(std::to_string(call->request.request_id));
+    if (const auto* asked = std::get_if<ClientRequest>(&envelope.message))
+      seen->add(std::to_string(asked->call->request.request_id));
   };
   test.spawn(kMainThread, kRouter, router);
   test.spawn(kMainThread, kMember, member);

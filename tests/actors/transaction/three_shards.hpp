@@ -210,7 +210,8 @@ class ThreeShards : public ::testing::Test {
     Node& node = nodes_[shard];
     for (auto& [to, message] : out.sends) {
       if (auto* reply = std::get_if<ClientReply>(&message)) {
-        EXPECT_TRUE(replies_.emplace(reply->reply.request_id, reply->reply).second) << "answered twice";
+        EXPECT_TRUE(replies_.emplace(reply->call->reply.request_id, reply->call->reply).second)
+            << "answered twice";
       } else if (const auto* frame = std::get_if<AppendFrame>(&message)) {
         node.log.push_back(*frame);
       } else if (const auto* load = std::get_if<LoadPages>(&message)) {

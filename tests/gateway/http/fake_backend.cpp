@@ -61,55 +61,47 @@ std::unique_lock<std::mutex> FakeBackend::await_release() {
   return lock;
 }
 
-void FakeBackend::submit_to_node(std::vector<rpc::Request> requests) {
+void FakeBackend::submit_to_node(CallPtr asked) {
   if (throws) throw std::runtime_error("a secret of the inside");
-  std::vector<rpc::Reply> replies;
-  for (rpc::Request& request : requests) {
-    if (refuses_all || request.type != rpc::Type::operations) {
-      const std::uint64_t id = request.request_id;
-      replies.push_back(call(request));
-      replies.back().request_id = id;
-      continue;
-    }
-    const std::lock_guard lock(mutex_);
-    if (held_) {
-      ++waiting_;
-      changed_.notify_all();
-      submitted_.push_back(std::move(request));
-    } else {
-      replies.push_back(reply_to(request));
-    }
+  if (refuses_all || asked->request.type != rpc::Type::operations) {
+    asked->answer(call(asked->request));
+  } else if (const std::lock_guard lock(mutex_); held_) {
+    ++waiting_;
+    changed_.notify_all();
+    return submitted_.push_back(std::move(asked));
+  } else {
+    asked->answer(reply_to(asked->request));
   }
-  if (on_replies) on_replies(std::move(replies));
+  return_call(std::move(asked));
 }
 
 rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds, Scope scope) {
-  return scope == Scope::node || request.control ? call(request) : execute({std::move(request)});
+  return scope == Scope::node || request.control ? call(request) : execute({make_call(std::move(request))});
 }
 
 void FakeBackend::submit_to_cluster(std::vector<ClusterRequest> requests) {
   if (std::unique_lock lock(mutex_); held_) {
     waiting_ += static_cast<int>(requests.size());
-    forwarded_.insert(forwarded_.end(), requests.begin(), requests.end());
+    for (ClusterRequest& request : requests) forwarded_.push_back(std::move(request));
     changed_.notify_all();
     return;
   }
-  std::vector<rpc::Reply> replies;
-  for (const ClusterRequest& request : requests)
-    request.on_reply ? request.on_reply(execute(request)) : replies.push_back(execute(request));
-  if (on_replies) on_replies(std::move(replies));
+  for (ClusterRequest& request : requests) {
+    request.call->answer(execute(request));
+    return_call(std::move(request.call));
+  }
 }
 
 void FakeBackend::cancel_waits(std::vector<std::uint64_t> request_ids) {
-  std::vector<rpc::Reply> replies;
   for (const std::uint64_t id : request_ids) {
     const std::lock_guard lock(mutex_);
-    if (std::erase_if(forwarded_, [&](const auto& call) { return call.request.request_id == id; }) == 0)
-      continue;
+    const auto found =
+        std::ranges::find(forwarded_, id, [](const auto& one) { return one.call->request.request_id; });
+    if (found == forwarded_.end()) continue;
     --waiting_;
-    replies.push_back({id, Error{Errc::unavailable, "cancelled"}});
+    return_call(std::move(found->call), {id, Error{Errc::unavailable, "cancelled"}});
+    forwarded_.erase(found);
   }
-  on_replies(std::move(replies));
 }
 
 rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
@@ -122,7 +114,7 @@ rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
 }
 
 rpc::Reply FakeBackend::execute(const ClusterRequest& call) {
-  const rpc::Request& request = call.request;
+  const rpc::Request& request = call.call->request;
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   const std::lock_guard lock(mutex_);
   last_ = request;
@@ -210,7 +202,7 @@ void FakeBackend::hold() {
 }
 
 void FakeBackend::release(bool holds_next) {
-  std::vector<rpc::Reply> replies;
+  std::vector<CallPtr> calls;
   std::vector<ClusterRequest> forwarded;
   {
     const std::lock_guard lock(mutex_);
@@ -218,11 +210,15 @@ void FakeBackend::release(bool holds_next) {
     changed_.notify_all();
     forwarded.swap(forwarded_);
     waiting_ -= static_cast<int>(submitted_.size() + forwarded.size());
-    for (const rpc::Request& request : std::exchange(submitted_, {})) replies.push_back(reply_to(request));
+    calls.swap(submitted_);
+    for (const CallPtr& one : calls) one->answer(reply_to(one->request));
   }
-  for (const ClusterRequest& request : forwarded) replies.push_back(execute(request));
-  if (replies_last_first) std::reverse(replies.begin(), replies.end());
-  if (on_replies) on_replies(std::move(replies));
+  for (ClusterRequest& request : forwarded) {
+    request.call->answer(execute(request));
+    calls.push_back(std::move(request.call));
+  }
+  if (replies_last_first) std::reverse(calls.begin(), calls.end());
+  for (CallPtr& one : calls) return_call(std::move(one));
 }
 
 void FakeBackend::await_held(int count) {

@@ -22,7 +22,7 @@ std::string key_of_shard(std::string_view shard_name, const std::string& stem = 
 class FakeBackend : public Backend {
  public:
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) override;
-  void submit_to_node(std::vector<rpc::Request> requests) override;
+  void submit_to_node(CallPtr asked) override;
   void submit_to_cluster(std::vector<ClusterRequest> requests) override;
   /// Refuses those that are held.
   void cancel_waits(std::vector<std::uint64_t> request_ids) override;
@@ -42,7 +42,6 @@ class FakeBackend : public Backend {
   void tell_watcher(WatchCommand command) override;
 
   // Set before requests come.
-  std::function<void(std::vector<rpc::Reply>)> on_replies;
   std::optional<Error> refuses_all;            // every request as a whole
   std::optional<OperationResult> answers_all;  // every operation
   std::string moves_to_node = "mumbai";        // keys of the other shard
@@ -83,7 +82,7 @@ class FakeBackend : public Backend {
   std::condition_variable changed_;
   bool held_ = false;
   int waiting_ = 0;
-  std::vector<rpc::Request> submitted_;  // and held
+  std::vector<CallPtr> submitted_;         // and held
   std::vector<ClusterRequest> forwarded_;  // likewise
   std::uint64_t seq_ = 0;
   std::size_t operations_ = 0;

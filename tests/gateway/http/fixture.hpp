@@ -25,7 +25,6 @@ class ServerTest : public ::testing::Test {
   HttpServer& server() {
     if (!server_) {
       server_ = std::make_unique<HttpServer>(options, backend);
-      backend.on_replies = [this](std::vector<rpc::Reply> replies) { server_->take(std::move(replies)); };
       const auto started = server_->start();
       EXPECT_TRUE(started) << started.error().message;
     }

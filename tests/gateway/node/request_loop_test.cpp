@@ -6,6 +6,7 @@
 
 #include "tests/gateway/client/fake_node.hpp"
 #include "topology/codec.hpp"
+#include "topology/members.hpp"
 
 namespace dkv {
 namespace {
@@ -20,13 +21,9 @@ class RequestLoopTest : public ::testing::Test {
     other_.set_topology(topology_);
     options_.client.seeds = {own_.endpoint()};
     options_.router.endpoint = own_.endpoint();
-    options_.router.submit = [this](const std::vector<rpc::Request>& requests, const auto& on_reply) {
-      for (const rpc::Request& request : requests) on_reply(route(request));
-    };
-    options_.on_replies = [this](std::vector<rpc::Reply> replies) {
-      const std::lock_guard lock(mutex_);
-      for (rpc::Reply& reply : replies) replies_.emplace(reply.request_id, std::move(reply));
-      came_.notify_all();
+    options_.router.submit = [this](CallPtr call) {
+      call->answer(route(call->request));
+      return_call(std::move(call));
     };
   }
 
@@ -45,10 +42,23 @@ class RequestLoopTest : public ::testing::Test {
   void submit(std::uint64_t id, std::vector<Operation> operations, std::chrono::milliseconds timeout = 10min,
               std::function<bool(std::size_t)> reserve_value = nullptr) {
     if (!loop_) loop_.emplace(options_);
-    ClusterRequest call{{}, std::chrono::steady_clock::now() + timeout, std::move(reserve_value)};
-    call.request.request_id = id;
-    call.request.operations = std::move(operations);
-    loop_->submit({call});
+    rpc::Request request;
+    request.request_id = id;
+    request.operations = std::move(operations);
+    submit(std::move(request), timeout, std::move(reserve_value));
+  }
+
+  void submit(rpc::Request request, std::chrono::milliseconds timeout = 10min,
+              std::function<bool(std::size_t)> reserve_value = nullptr) {
+    const auto keep_reply = [this](CallPtr call) {
+      const std::lock_guard lock(mutex_);
+      replies_.emplace(call->reply.request_id, std::move(call->reply));
+      came_.notify_all();
+    };
+    std::vector<ClusterRequest> requests;
+    requests.push_back({make_call(std::move(request), keep_reply), std::chrono::steady_clock::now() + timeout,
+                        std::move(reserve_value)});
+    loop_->submit(std::move(requests));
   }
 
   std::vector<OperationResult> results(std::uint64_t id) {
@@ -124,14 +134,10 @@ TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
 class DirectBatch : public RequestLoopTest {
  protected:
   DirectBatch() {
-    options_.direct_read_timeout = 10min;
     options_.router.submit = [this, test_thread = std::this_thread::get_id(),
-                              for_client = options_.router.submit](std::vector<rpc::Request> requests,
-                                                                   std::function<void(rpc::Reply)> on_reply) {
-      if (std::this_thread::get_id() != test_thread)
-        return for_client(std::move(requests), std::move(on_reply));
-      direct_.push_back(std::move(requests.at(0)));
-      on_reply_ = std::move(on_reply);
+                              for_client = options_.router.submit](CallPtr call) {
+      if (std::this_thread::get_id() != test_thread) return for_client(std::move(call));
+      direct_.push_back(std::move(call));
     };
   }
 
@@ -141,22 +147,21 @@ class DirectBatch : public RequestLoopTest {
     std::vector<OperationResult> results;
     for (const Errc code : codes) {
       OperationResult& result = results.emplace_back(OperationResult::failed(code, ""));
-      if (code == Errc::ok && !writes(direct_.back().operations.at(results.size() - 1)))
+      if (code == Errc::ok && !writes(direct_.back()->request.operations.at(results.size() - 1)))
         result.value = "direct";
     }
-    on_reply_({direct_.back().request_id, std::move(results)});
+    return_call(std::move(direct_.back()), {0, std::move(results)});
   }
 
   const Operation local_put_{OpCode::put, local_key_, "v"};
-  std::vector<rpc::Request> direct_;
-  std::function<void(rpc::Reply)> on_reply_;
+  std::vector<CallPtr> direct_;
 };
 
 TEST_F(DirectBatch, IsAnsweredOnTheRoutersThread) {
   start();
   submit(1, {local_put_, local_get_, local_get_});
   ASSERT_EQ(direct_.size(), 1U);
-  EXPECT_NE(direct_[0].read_charge, nullptr);
+  EXPECT_NE(direct_[0]->request.read_charge, nullptr);
   answer({Errc::ok, Errc::ok, Errc::not_found});
   ASSERT_TRUE(has_ended(1));
   EXPECT_EQ(results(1).at(1).value, "direct");
@@ -168,13 +173,13 @@ TEST_F(DirectBatch, IsOnlyAPlainBatchOfLocalKeys) {
   loop_->learn(topology_, topology_.shards[0].primary);
   submit(1, {local_get_, remote_get_});
   submit(2, std::vector(1025, local_get_));
-  std::vector<ClusterRequest> calls(4, {{}, std::chrono::steady_clock::now() + 10min});
-  for (ClusterRequest& call : calls) call.request.operations = {local_get_};
-  calls[0].request.atomic = true;
-  calls[1].request.client_id = 7;
-  calls[2].request.session = std::make_shared<Session>();
-  calls[3].request.read = ReadMode::replica;
-  loop_->submit(calls);
+  std::vector<rpc::Request> requests(4);
+  for (rpc::Request& request : requests) request.operations = {local_get_};
+  requests[0].atomic = true;
+  requests[1].client_id = 7;
+  requests[2].session = std::make_shared<Session>();
+  requests[3].read = ReadMode::replica;
+  for (const rpc::Request& request : requests) submit(request);
   EXPECT_TRUE(direct_.empty());
   submit(3, {local_get_});
   EXPECT_EQ(direct_.size(), 1U);
@@ -190,7 +195,7 @@ TEST_F(DirectBatch, LeavesTheClientOnlyWhatWasNotExecutedInItsOrder) {
   start();
   const auto put = [&](std::string_view value) { return Operation{OpCode::put, remote_key_, value}; };
   submit(1, {put("unknown"), put("first"), local_get_, put("second"), local_get_, put("done")});
-  answer({Errc::unknown_outcome, Errc::moved, Errc::ok, Errc::unavailable, Errc::overloaded, Errc::ok});
+  answer({Errc::unknown_outcome, Errc::unavailable, Errc::ok, Errc::unavailable, Errc::overloaded, Errc::ok});
   const auto batch = results(1);
   ASSERT_EQ(batch.size(), 6U);
   EXPECT_EQ(batch[0].code, Errc::unknown_outcome);
@@ -200,19 +205,26 @@ TEST_F(DirectBatch, LeavesTheClientOnlyWhatWasNotExecutedInItsOrder) {
   EXPECT_EQ(forwarded, (std::vector<std::string>{"first", "second"}));
 }
 
-TEST_F(DirectBatch, RepeatsAReadWithoutAReplyButNoWrite) {
-  options_.direct_read_timeout = 1ms;
+TEST_F(DirectBatch, FollowsARedirectBeforeItsClientHasATopology) {
   start();
-  submit(1, {local_get_});
-  EXPECT_EQ(results(1).at(0).value, "local");
-  submit(2, {remote_put_}, 20ms);
-  EXPECT_EQ(results(2).at(0).code, Errc::unknown_outcome);
-  answer({Errc::moved});  // too late
-  submit(3, {remote_put_, local_get_});
+  submit(1, {remote_put_});
+  OperationResult moved = OperationResult::failed(Errc::moved, "");
+  moved.moved = std::make_shared<const Moved>(to_primary(topology_, topology_.shards[1]));
+  return_call(std::move(direct_.back()), {0, std::vector{moved}});
+  EXPECT_EQ(results(1).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(DirectBatch, GivesBackItsMemoryIfTheRouterLosesIt) {
+  options_.max_pending_bytes = 1;
+  start();
+  submit(1, {local_put_});
+  direct_.clear();
+  submit(2, {local_put_});
+  ASSERT_EQ(direct_.size(), 1U);
   loop_->stop();
-  EXPECT_EQ(results(3).at(0).code, Errc::unknown_outcome);
-  EXPECT_EQ(results(3).at(1).code, Errc::unavailable);
-  EXPECT_EQ(other_.requests(), 0);
+  answer({Errc::unavailable});
+  EXPECT_EQ(results(2).at(0).code, Errc::unknown_outcome);
 }
 
 TEST_F(DirectBatch, KeepsTheMemoryLimits) {

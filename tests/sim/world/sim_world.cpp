@@ -494,10 +494,10 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
       if (const auto* changed = std::get_if<TopologyChanged>(&message)) follow(id, changed->topology);
     } else if (to.role == Role::client) {
       auto& reply = std::get<ClientReply>(message);
-      const auto waiting = node.waiting.find(reply.origin.connection);
+      const auto waiting = node.waiting.find(reply.call->origin.connection);
       if (waiting == node.waiting.end()) continue;
       this->at(leaves, [this, id, generation = node.generation, done = std::move(waiting->second),
-                        answer = std::move(reply.reply)] {
+                        answer = std::move(reply.call->reply)] {
         if (nodes_.at(id).generation == generation) done(answer);
       });
       node.waiting.erase(waiting);

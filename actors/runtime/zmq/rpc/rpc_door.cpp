@@ -79,7 +79,7 @@ void RpcDoor::drain(std::vector<Envelope>& arrived) {
     const std::size_t before = arrived.size();
     take(parts, now, arrived);
     if (arrived.size() > before)
-      operations += std::get<ClientRequest>(arrived.back().message).request.operations.size();
+      operations += std::get<ClientRequest>(arrived.back().message).call->request.operations.size();
   };
   reader_.read_burst(take_and_count, [&] { return operations < kOperationsPerTurn; });
 }
@@ -182,15 +182,14 @@ void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error)
   queue_reply(std::move(address), rpc::Reply{request_id, std::move(error)});
 }
 
-void RpcDoor::reply(ClientReply reply) {
+void RpcDoor::reply(Call& call) {
   if (owed_ > 0) --owed_;
-  if (reply.origin.sampled) reply.origin.sampled->finish(reply.reply);
-  auto* results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
-  if (results != nullptr) part_types(*results, reply.origin.typed);
-  if (auto refusal = scans_.check(routing_id_of(reply.origin.connection), reply.reply, reply.origin.came))
-    reply.reply.body = std::move(*refusal);
-  queue_reply(std::move(reply.origin.connection), reply.reply);
-  results = std::get_if<std::vector<OperationResult>>(&reply.reply.body);
+  auto* results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
+  if (results != nullptr) part_types(*results, call.origin.typed);
+  if (auto refusal = scans_.check(routing_id_of(call.origin.connection), call.reply, call.origin.came))
+    call.reply.body = std::move(*refusal);
+  queue_reply(std::move(call.origin.connection), call.reply);
+  results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
   if (results != nullptr) recycle_values(*results);
 }
 

@@ -31,7 +31,7 @@ class RpcDoor {
   /// One burst of requests, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
   /// Queues the reply until flush().
-  void reply(ClientReply reply);
+  void reply(Call& call);
   /// The sender of a request, or null if it is no longer known.
   const RecentClients::Client* client_of(const Origin& origin) const {
     return clients_.find(routing_id_of(origin.connection));

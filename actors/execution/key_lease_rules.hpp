@@ -1,4 +1,5 @@
-// The safety rules of leases, L1 to L7 (README.md), clause by clause. Mutation tests can disable each.
+// The safety rules of leases, L1 to L7 (../key_lease/README.md), clause by clause. Mutation tests can
+// disable each.
 #pragma once
 
 #include "actors/safety_rule.hpp"
