@@ -28,10 +28,12 @@ constexpr Duration kMaxPacing = 1s;
 
 bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
-// flatten: moving a result takes several calls otherwise.
-[[gnu::flatten]] void add_result(Executor::Results& results, OperationResult&& result) {
-  results.push_back(std::move(result));
-}
+/// Lets emplace_back() construct a result in place, because moving one takes as long as finding it.
+template <class Make>
+struct ResultOf {
+  Make make;
+  operator OperationResult() const { return make(); }
+};
 
 OnceId batch_id(const rpc::Request& request) { return {request.client_id, request.number}; }
 OnceId operation_id(const rpc::Request& request, const Operation& operation) {
@@ -54,37 +56,51 @@ std::optional<rpc::Reply> Executor::refuse_batch(const rpc::Request& request, Ti
   return rpc::Reply{request.request_id, std::move(*error)};
 }
 
+ReplyTerms Executor::execute(const rpc::Request& request, rpc::Reply& reply, TimePoint now, Effects& out,
+                             DiskWait* wait) {
+  reply.request_id = request.request_id;
+  reply.session.reset();
+  return request.type == rpc::Type::scan ? scan(request, reply, now, out, wait)
+                                         : run_operations(request, reply, now, out, wait);
+}
+
 /// A page also shows which keys are missing, so it depends on every earlier event.
-Response Executor::scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait) {
+ReplyTerms Executor::scan(const rpc::Request& request, rpc::Reply& reply, TimePoint now, Effects& out,
+                          DiskWait* wait) {
   std::vector<std::string> expired;
   auto page = scan_page(state_.copy, *request.scan, now, &expired,
                         records_of(*state_.topology, state_.self.shard), wait);
   if (awaits_disk(wait)) return {};
   if (const auto error = journal_.backpressure(); page && !expired.empty() && error) page = *error;
-  Response response({request.request_id, {}}, {.bytes = kReplyBytes});
+  ReplyTerms terms{.bytes = kReplyBytes};
   if (page) {
     for (const std::string& key : expired) journal_.append(state_.expiry_of(key), out);
     for (const rpc::ScanItem& item : page->items)
-      response.bytes += kResultBytes + item.key.size() + item.value.size();
-    response.reply.body = std::move(*page);
+      terms.bytes += kResultBytes + item.key.size() + item.value.size();
+    reply.body = std::move(*page);
   } else {
-    response.reply.body = page.error();
+    reply.body = page.error();
   }
-  if (request.session) response.reply.session = session_at(state_.head.seq);
-  if (options_.scans_wait) response.depends_on = state_.head.seq;
-  return response;
+  if (request.session) reply.session = session_at(state_.head.seq);
+  if (options_.scans_wait) terms.depends_on = state_.head.seq;
+  return terms;
 }
 
-Response Executor::run_operations(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait) {
-  if (request.read_charge && request.read_charge->is_exhausted())
-    return Response({request.request_id, ReadCharge::refusal()});
+ReplyTerms Executor::run_operations(const rpc::Request& request, rpc::Reply& reply, TimePoint now,
+                                    Effects& out, DiskWait* wait) {
+  if (request.read_charge && request.read_charge->is_exhausted()) {
+    reply.body = ReadCharge::refusal();
+    return {};
+  }
   const Seq head_before = state_.head.seq;
   begin(now);
   const bool accepts_one_copy =
       request.ack == AckMode::local && state_.topology->min_in_sync == 1 &&
       std::ranges::none_of(request.operations, [](const Operation& one) { return is_on_lease(one.code); });
   if (accepts_one_copy) records_.accept_one_copy();
-  Results executed;
+  if (!std::holds_alternative<Results>(reply.body)) reply.body.emplace<Results>();
+  Results& executed = std::get<Results>(reply.body);  // a call that is used again has their memory
+  executed.clear();
   executed.reserve(request.operations.size());
   if (request.atomic) {
     // Checks alone leave no outcome.
@@ -94,14 +110,14 @@ Response Executor::run_operations(const rpc::Request& request, TimePoint now, Ef
   } else {
     run_each(request, now, executed, out);
   }
-  Response response = make_response(request, std::move(executed));
-  response.accepts_one_copy = accepts_one_copy;
-  if (records_.lacks_copies()) response.has_writes = false;  // none was executed or recalled
+  ReplyTerms terms = conclude(request, reply);
+  terms.accepts_one_copy = accepts_one_copy;
+  if (records_.lacks_copies()) terms.has_writes = false;  // none was executed or recalled
   // A paced renewal would use up its holder's trust in the lease.
   const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
   if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))
-    response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
-  return response;
+    terms.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+  return terms;
 }
 
 WorkingSet& Executor::begin(TimePoint now) {
@@ -112,24 +128,29 @@ WorkingSet& Executor::begin(TimePoint now) {
 }
 
 Response Executor::make_response(const rpc::Request& request, Results executed) {
-  if (request.read_charge) request.read_charge->add(executed);
-  Response response({request.request_id, std::move(executed)},
-                    {.depends_on = records_.depends_on(),
-                     .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
-                     .bytes = kReplyBytes});
-  const Results& results = std::get<Results>(response.reply.body);
+  rpc::Reply reply{request.request_id, std::move(executed)};
+  const ReplyTerms terms = conclude(request, reply);
+  return Response(std::move(reply), terms);
+}
+
+ReplyTerms Executor::conclude(const rpc::Request& request, rpc::Reply& reply) {
+  const Results& results = std::get<Results>(reply.body);
+  if (request.read_charge) request.read_charge->add(results);
+  ReplyTerms terms{.depends_on = records_.depends_on(),
+                   .ack = state_.topology->min_in_sync > 1 ? AckMode::committed : request.ack,
+                   .bytes = kReplyBytes};
   for (std::size_t i = 0; i < results.size(); ++i) {
     const Operation& operation = request.operations[i];
     if (results[i].code == Errc::moved) continue;
     const bool is_read = !writes(operation) || reveals_state(results[i].code);
     const bool is_idempotent = writes(operation) && (batch_id(request) || operation_id(request, operation));
-    if (is_read || is_on_lease(operation.code)) response.ack = AckMode::committed;  // whatever was asked for
-    if (!state_.lease_rules.renewal_waits && operation.code == OpCode::lease_renew) response.depends_on = {};
-    if (!is_read || is_idempotent) response.has_writes = true;
-    response.bytes += kResultBytes + results[i].value.size();
+    if (is_read || is_on_lease(operation.code)) terms.ack = AckMode::committed;  // whatever was asked for
+    if (!state_.lease_rules.renewal_waits && operation.code == OpCode::lease_renew) terms.depends_on = {};
+    if (!is_read || is_idempotent) terms.has_writes = true;
+    terms.bytes += kResultBytes + results[i].value.size();
   }
-  if (request.session) response.reply.session = session_at(response.depends_on);
-  return response;
+  if (request.session) reply.session = session_at(terms.depends_on);
+  return terms;
 }
 
 void Executor::run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out) {
@@ -141,7 +162,8 @@ void Executor::run_each(const rpc::Request& request, TimePoint now, Results& res
     } else if (id && writes(operation)) {
       run_atomically({&operation, 1}, id, now, results, out);
     } else {
-      add_result(results, run_operation(operation, records_, options_.max_value_bytes, room));
+      const auto run = [&] { return run_operation(operation, records_, options_.max_value_bytes, room); };
+      results.emplace_back(ResultOf<decltype(run)>{run});
       records_.flush(out);
     }
   }

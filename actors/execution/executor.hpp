@@ -59,10 +59,13 @@ class Executor {
   /// Requires request.atomic.
   std::optional<rpc::Reply> refuse_batch(const rpc::Request& request, TimePoint now);
   /// Executes a scan, a list of independent operations, or an atomic batch that was not refused and is within
-  /// this shard. If it leaves `wait` pending, it has had no effect and its response is void.
+  /// this shard. If it leaves `wait` pending, it has had no effect and its reply is void.
+  ReplyTerms execute(const rpc::Request& request, rpc::Reply& reply, TimePoint now, Effects& out,
+                     DiskWait* wait = nullptr);
   Response execute(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait = nullptr) {
-    return request.type == rpc::Type::scan ? scan(request, now, out, wait)
-                                           : run_operations(request, now, out, wait);
+    Response response;
+    static_cast<ReplyTerms&>(response) = execute(request, response.reply, now, out, wait);
+    return response;
   }
 
   // The steps of a batch over several shards.
@@ -94,8 +97,12 @@ class Executor {
     DiskWait* wait = nullptr;
   };
 
-  Response scan(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
-  Response run_operations(const rpc::Request& request, TimePoint now, Effects& out, DiskWait* wait);
+  ReplyTerms scan(const rpc::Request& request, rpc::Reply& reply, TimePoint now, Effects& out,
+                  DiskWait* wait);
+  ReplyTerms run_operations(const rpc::Request& request, rpc::Reply& reply, TimePoint now, Effects& out,
+                            DiskWait* wait);
+  /// Requires a reply with results, and adds its session.
+  ReplyTerms conclude(const rpc::Request& request, rpc::Reply& reply);
   Response make_response(const rpc::Request& request, Results executed);
   // These append one result for each operation.
   void run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out);

@@ -154,7 +154,7 @@ void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out
 void CommitQueue::publish(TimePoint now, Effects& out) {
   for (auto frame = frame_after(frames_, published_.seq); frame != frames_.end(); ++frame) {
     frame->sealed_at = now;
-    out.publish(frame->bytes);
+    if (!state_.shard->replicas.empty()) out.publish(frame->bytes);
     published_ = frame->last;
   }
 }
@@ -263,6 +263,7 @@ void CommitQueue::fail(Topic topic, const std::string& reason, Effects& out) {
 }
 
 void CommitQueue::send_committed(Topic topic, bool has_lease, TimePoint now, Effects& out) {
+  if (messages_.empty()) return;
   const auto may_leave = [&](const PendingMessage& message) {
     return message.topic == topic && message.depends_on <= commit_ && (has_lease || !message.needs_lease);
   };

@@ -328,9 +328,9 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
   if (request.maintenance) return reply_later(call, verify_range(state_, request, call.disk));
   if (transactions_.locks().empty()) {
     const Seq before = state_.head.seq;
-    Response response = executor_.execute(request, now, out, &call.disk);
+    const ReplyTerms terms = executor_.execute(request, call->reply, now, out, &call.disk);
     if (state_.head.seq != before && is_plain(request)) commits_.allow_hold(before);
-    return reply_later(call, std::move(response));
+    return reply_later(call, terms);
   }
   auto response = transactions_.execute(call, now, out);
   return response ? reply_later(call, std::move(*response)) : Transactions::wait_for_lock(call);
@@ -341,13 +341,21 @@ KeyWaits::Decision PrimaryActor::decide_wait(ShardCall& call, TimePoint now) {
   return waits_.decide(call, transactions_.locks().blocks(call->request.operations.front()), now);
 }
 
-/// Queues the response, unless it is void because the call waits for the disk.
 std::optional<WaitFor> PrimaryActor::reply_later(ShardCall& call, Response&& response) {
-  if (call.disk.is_pending()) return WaitFor{WaitReason::disk};
-  if (!call->request.maintenance) invite_retry(response.reply);
-  if (!options_.waits.answer_waits && call->request.wait && !response.has_writes) response.depends_on = {};
-  if (!call->request.maintenance) count_operations(call->request, response.has_writes);
-  commits_.enqueue({std::move(call), std::move(response)});
+  call->answer(std::move(response.reply));
+  return reply_later(call, static_cast<const ReplyTerms&>(response));
+}
+
+/// Queues an answered call, unless its reply is void because it waits for the disk.
+std::optional<WaitFor> PrimaryActor::reply_later(ShardCall& call, ReplyTerms terms) {
+  if (call.disk.is_pending()) {
+    call->answer({});  // the admission queue does not count its memory
+    return WaitFor{WaitReason::disk};
+  }
+  if (!call->request.maintenance) invite_retry(call->reply);
+  if (!options_.waits.answer_waits && call->request.wait && !terms.has_writes) terms.depends_on = {};
+  if (!call->request.maintenance) count_operations(call->request, terms.has_writes);
+  commits_.enqueue({std::move(call), terms});
   return std::nullopt;
 }
 
@@ -411,7 +419,8 @@ void PrimaryActor::answer(CallPtr&& call, Response&& response) {
   invite_retry(response.reply);
   commits_.end_hold();
   response.reply.trace = transaction_trace();
-  commits_.enqueue({std::move(call), std::move(response)});
+  call->answer(std::move(response.reply));
+  commits_.enqueue({std::move(call), response});
 }
 
 void PrimaryActor::wake(WaitReason reason, std::uint64_t subject) { admission_.wake(reason, subject); }

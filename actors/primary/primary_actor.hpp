@@ -139,6 +139,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
   KeyWaits::Decision decide_wait(ShardCall& call, TimePoint now);
   std::optional<WaitFor> reply_later(ShardCall& call, Response&& response);
+  std::optional<WaitFor> reply_later(ShardCall& call, ReplyTerms terms);
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
   void count_operations(const rpc::Request& request, bool has_writes);
   void invite_retry(rpc::Reply& reply) const;

@@ -14,8 +14,7 @@ namespace dkv {
 
 /// An answered call that must not leave yet.
 struct PendingReply : ReplyTerms {
-  PendingReply(CallPtr&& answered, Response&& response) : ReplyTerms(response), call(std::move(answered)) {
-    call->answer(std::move(response.reply));
+  PendingReply(CallPtr&& answered, const ReplyTerms& terms) : ReplyTerms(terms), call(std::move(answered)) {
     call->release_operations();
   }
 

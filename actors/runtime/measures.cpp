@@ -14,7 +14,7 @@ std::string_view label_of(Asked asked) {
 }
 
 void Times::add(Duration took) {
-  const auto bound = std::lower_bound(kBounds.begin(), kBounds.end(), took);
+  const auto bound = std::ranges::find_if(kBounds, [took](Duration upper) { return upper >= took; });
   buckets_[static_cast<std::size_t>(bound - kBounds.begin())].add();
   sum_us_.add(
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(took).count()));

@@ -171,14 +171,19 @@ std::vector<Inbox::Order> ActorThread::gather() {
 }
 
 void ActorThread::hand_over() {
-  std::size_t done = 0;
-  while (done < queue_.size() && done < kHandOversPerTurn) {
-    const std::size_t count = std::min(queue_.size() - done, kAnnouncedMessages);
-    if (count > 1) announce_requests(std::span(queue_).subspan(done, count));
-    // Each message leaves the queue first, because its handler can make the queue grow.
-    for (const std::size_t end = done + count; done < end; ++done) deliver(std::move(queue_[done]));
+  for (std::size_t total = 0; !queue_.empty() && total < kHandOversPerTurn;) {
+    delivering_.swap(queue_);  // handlers add to the queue
+    const auto round = std::span(delivering_).first(std::min(delivering_.size(), kHandOversPerTurn - total));
+    for (std::size_t done = 0; done < round.size(); done += kAnnouncedMessages) {
+      const auto next = round.subspan(done, std::min(round.size() - done, kAnnouncedMessages));
+      if (next.size() > 1) announce_requests(next);
+      for (Envelope& envelope : next) deliver(envelope);
+    }
+    total += round.size();
+    queue_.insert(queue_.begin(), std::move_iterator(delivering_.begin() + std::ssize(round)),
+                  std::move_iterator(delivering_.end()));
+    delivering_.clear();
   }
-  queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(done));
 }
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
@@ -193,11 +198,12 @@ void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
   }
 }
 
-void ActorThread::deliver(Envelope envelope) {
+void ActorThread::deliver(Envelope& envelope) {
   if (Resident* here = find(envelope.to)) {
     handle(*here, [&](Actor& actor) { actor.on_message(std::move(envelope), now_, effects_); });
   } else {
     route(envelope.from, envelope.to, std::move(envelope.message));
+    replied_at_.reset();
   }
 }
 
@@ -232,11 +238,14 @@ void ActorThread::carry_out(Resident& resident) {
   for (const FrameBytes& frame : effects_.publications) ports_->publish(frame);
   for (auto& [to, message] : effects_.sends) route(resident.address, to, std::move(message));
   effects_.clear();
+  replied_at_.reset();
 }
 
 void ActorThread::route(const Address& from, const Address& to, Message&& message) {
-  if (ports_ != nullptr && to.role == Role::client && std::holds_alternative<ClientReply>(message))
-    return ports_->send(to, std::move(message));
+  if (auto* reply = std::get_if<ClientReply>(&message); reply && ports_ && to.role == Role::client) {
+    if (!replied_at_) replied_at_ = boot_now();
+    return ports_->reply(std::move(reply->call), *replied_at_);
+  }
   if (find(to) != nullptr) {
     Envelope& envelope = queue_.emplace_back();  // in place: a message is slow to move
     envelope.from = from;
@@ -273,13 +282,17 @@ bool ActorThread::tell_watchers(const Message& message) {
 }
 
 ActorThread::Resident* ActorThread::find(const Address& address) {
+  std::uint16_t& hint = hints_[(address.shard.value * 2 + static_cast<std::size_t>(address.role)) % hints_.size()];
+  if (hint < residents_.size() && residents_[hint].address == address) return &residents_[hint];
   // All residents are of one node, so one number orders them.
   const auto rank = [](const Address& of) {
     return static_cast<std::uint64_t>(of.role) << 32 | of.shard.value;
   };
   const auto place = std::ranges::lower_bound(residents_, rank(address), {},
                                               [&](const Resident& one) { return rank(one.address); });
-  return place != residents_.end() && place->address == address ? &*place : nullptr;
+  if (place == residents_.end() || place->address != address) return nullptr;
+  hint = static_cast<std::uint16_t>(place - residents_.begin());
+  return &*place;
 }
 
 }  // namespace dkv::runtime

@@ -7,8 +7,10 @@
 // While an actor blocks in on_turn_end (a log that syncs) messages gather: they are its next batch.
 #pragma once
 
+#include <array>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -80,7 +82,7 @@ class ActorThread {
   std::vector<Inbox::Order> gather();
   void hand_over();
   void announce_requests(std::span<const Envelope> envelopes);
-  void deliver(Envelope envelope);
+  void deliver(Envelope& envelope);
   void end_turn();
   bool may_end();
 
@@ -94,6 +96,8 @@ class ActorThread {
   const std::string name_;
   Shared& shared_;
   std::vector<Resident> residents_;  // ordered by address
+  /// Where find() looks first: indexes into residents_, which may be out of date.
+  std::array<std::uint16_t, 256> hints_{};
   std::shared_ptr<const Residents> everyone_;
   ActorThread* main_ = nullptr;
 
@@ -103,10 +107,12 @@ class ActorThread {
   HostedLoop* hosted_ = nullptr;
   std::vector<Awaited*> awaited_;
 
-  std::vector<Envelope> queue_;  // for actors of this thread
-  TimePoint first_wake_{};       // of the residents, when this turn began
+  std::vector<Envelope> queue_;       // for actors of this thread
+  std::vector<Envelope> delivering_;  // the older ones, while hand_over() runs
+  TimePoint first_wake_{};            // of the residents, when this turn began
   Effects effects_;
   TimePoint now_{};
+  std::optional<TimePoint> replied_at_;  // the replies of one handler share a reading of the clock
   bool is_to_stop_ = false;
   TimePoint give_up_ = kNever;
 };

@@ -53,9 +53,6 @@ void Ports::end_turn() {
 void Ports::send(const Address& to, Message&& message) {
   if (to.node != shared_.options.self) {
     peer_.send(to, std::move(message));
-  } else if (auto* answer = std::get_if<ClientReply>(&message);
-             answer != nullptr && to.role == Role::client) {
-    reply(std::move(answer->call));
   } else if (to.role == Role::world) {  // a listener like others, which wants only this
     if (const auto* news = std::get_if<TopologyChanged>(&message)) learn(news->topology);
   } else {
@@ -65,11 +62,10 @@ void Ports::send(const Address& to, Message&& message) {
   }
 }
 
-void Ports::reply(CallPtr call) {
+void Ports::reply(CallPtr call, TimePoint now) {
   const Origin& origin = call->origin;
   const bool is_rpc = origin.door == kRpcDoor;
   Measures& measures = *shared_.options.measures;
-  const TimePoint now = boot_now();
   (is_rpc ? measures.rpc : measures.http)[static_cast<std::size_t>(origin.asked)].add(call->reply,
                                                                                       now - origin.came);
   note_if_slow(*call, now);

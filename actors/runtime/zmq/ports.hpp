@@ -34,8 +34,9 @@ class Ports {
   TimePoint tidy_at() const { return tidy_at_; }
   void tidy(TimePoint now);
 
-  /// Carries out what no actor of this node takes: replies to clients, messages to other nodes and to the
-  /// world.
+  /// Returns an answered call to the port that it came from.
+  void reply(CallPtr call, TimePoint now);
+  /// Carries out what no actor of this node takes: messages to other nodes and to the world.
   void send(const Address& to, Message&& message);
   /// Replies may have gathered, and messages.
   void end_turn();
@@ -50,7 +51,6 @@ class Ports {
   bool owes_replies() { return rpc_.owed() > 0 || local_.owes_replies(); }
 
  private:
-  void reply(CallPtr call);
   void complete_report(rpc::Reply& reply, TimePoint now) const;
   void note_if_slow(Call& call, TimePoint now);
   std::string top_report(rpc::TopDetail detail) const;

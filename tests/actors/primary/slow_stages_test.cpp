@@ -163,7 +163,7 @@ TEST(SlowStage, APacedReplyIsThrottled) {
   const TimePoint came = TimePoint{} + 1000s;
   ReplyQueue replies(kPrimaryNode, 25ms);
   Effects out;
-  replies.push({std::make_unique<Call>(), Response({}, {.not_before = came + 150ms})});
+  replies.push({std::make_unique<Call>(), {.not_before = came + 150ms}});
   replies.send(came, true, out);
   replies.send(came + 150ms, true, out);
   const TracePtr trace = std::get<ClientReply>(out.sends.at(0).second).call->reply.trace;
