@@ -30,8 +30,8 @@ class WatchedCity : public City {
     ASSERT_TRUE(event.has_value()) << event.error().message;
     EXPECT_EQ(event->kind, Kind::open);
   }
-  /// What is told up to a put of `last`, but for reconnecting.
-  static std::vector<WatchEvent> upto(Watch& watch, const std::string& last) {
+  /// What is told up to a put of `last`, but for reconnecting, which `reconnects` counts.
+  static std::vector<WatchEvent> upto(Watch& watch, const std::string& last, int* reconnects = nullptr) {
     std::vector<WatchEvent> events;
     for (;;) {
       auto event = watch.next(kReadyTimeout);
@@ -39,6 +39,7 @@ class WatchedCity : public City {
         ADD_FAILURE() << "no put of " << last << ": " << event.error().message;
         return events;
       }
+      if (event->kind == Kind::open && reconnects != nullptr) ++*reconnects;
       if (event->kind == Kind::open) continue;
       events.push_back(std::move(*event));
       if (events.back().key == last) return events;
@@ -151,6 +152,7 @@ TEST_F(WatchedCity, IsToldOfAGapWhenTheLogNoLongerReachesBack) {
 TEST_F(WatchedCity, WhoDoesNotReadHoldsUpNobodyAndLosesNothing) {
   start(kCity, 0);
   // It reads only in next(). If the writes take half a minute, the node cuts it, and it resumes.
+  const auto earliest_cut = std::chrono::steady_clock::now() + 30s;
   auto stuck = watch({"witness"}, "w");
   expect_open(stuck);
   auto other = watch({"witness"}, "w");
@@ -164,7 +166,9 @@ TEST_F(WatchedCity, WhoDoesNotReadHoldsUpNobodyAndLosesNothing) {
     // Told as it happens, though another one takes nothing.
     EXPECT_EQ(keys(upto(other, key)), std::vector{key});
   }
-  EXPECT_EQ(keys(upto(stuck, written.back())), written);
+  int reconnects = 0;
+  EXPECT_EQ(keys(upto(stuck, written.back(), &reconnects)), written);
+  EXPECT_TRUE(reconnects == 0 || std::chrono::steady_clock::now() >= earliest_cut);
 }
 
 TEST_F(WatchedCity, ZeroMqSubscribersGetWhatBeginsWithTheirPrefix) {
