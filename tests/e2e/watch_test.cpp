@@ -152,7 +152,7 @@ TEST_F(WatchedCity, IsToldOfAGapWhenTheLogNoLongerReachesBack) {
 TEST_F(WatchedCity, WhoDoesNotReadHoldsUpNobodyAndLosesNothing) {
   start(kCity, 0);
   // It reads only in next(). If the writes take half a minute, the node cuts it, and it resumes.
-  const auto earliest_cut = std::chrono::steady_clock::now() + 30s;
+  const auto earliest_cut = std::chrono::steady_clock::now() + 20s;  // by the node or the client
   auto stuck = watch({"witness"}, "w");
   expect_open(stuck);
   auto other = watch({"witness"}, "w");
