@@ -6,6 +6,7 @@
 #include "gateway/client/request_options.hpp"
 #include "gateway/client/scan_round.hpp"
 #include "gateway/remove_all.hpp"
+#include "messages/compat_requests.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/identity.hpp"
@@ -51,27 +52,16 @@ rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool wi
   return request;
 }
 
-/// An older release refuses a request for details that it lacks. It is asked again without the newest one.
-std::vector<Result<NodeStatus>> ask_for_status(client::Dispatcher& dispatcher,
-                                               std::span<const std::string> endpoints, rpc::Request request,
-                                               std::chrono::milliseconds deadline) {
+/// The bodies of the nodes' answers to the same request.
+template <class Body>
+std::vector<Result<Body>> ask_all(client::Dispatcher& dispatcher, std::span<const std::string> endpoints,
+                                  const rpc::Request& request, std::chrono::milliseconds timeout) {
   std::vector<client::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
-  std::vector<Result<NodeStatus>> statuses;
-  for (auto& answer : dispatcher.ask_each(std::move(questions), Clock::now() + deadline))
-    statuses.push_back(body_of<NodeStatus>(std::move(answer)));
-  if (!request.whole) return statuses;
-  for (bool* detail :
-       {&request.with_problems, &request.with_trust, &request.with_disk, &request.with_usage, &request.whole}) {
-    if (std::exchange(*detail, false)) break;
-  }
-  // Without credentials, the security status alone is of no use.
-  request.whole = request.whole && (request.with_usage || dispatcher.has_credentials());
-  for (std::size_t i = 0; i < statuses.size(); ++i) {
-    if (!statuses[i] && statuses[i].error().code == Errc::bad_request)
-      statuses[i] = ask_for_status(dispatcher, endpoints.subspan(i, 1), request, deadline).front();
-  }
-  return statuses;
+  std::vector<Result<Body>> bodies;
+  for (auto& answer : dispatcher.ask_each(questions, Clock::now() + timeout))
+    bodies.push_back(body_of<Body>(std::move(answer)));
+  return bodies;
 }
 }  // namespace
 
@@ -174,10 +164,9 @@ std::vector<OperationResult> Client::execute_request(const rpc::Request& request
   options.most_value_bytes = most_value_bytes;
   options.session = std::move(session);
   auto results = dispatcher_->execute(request.operations, options, request.atomic);
-  if (!client::needs_retry_without_types(request, results)) return results;
-  std::vector<Operation> plain = request.operations;
-  for (Operation& operation : plain) operation.tells_type = false;
-  return execute_atomically(plain, std::move(options));
+  const auto plain = compat::without_types(request, results);
+  if (!plain) return results;
+  return execute_atomically(*plain, std::move(options));
 }
 
 Ticket Client::submit_atomically(std::span<const Operation> operations, CallOptions options) {
@@ -226,7 +215,8 @@ Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
   rpc::Request request;
   request.type = type;
   request.control = std::move(control);
-  return std::move(dispatcher_->ask_each({{endpoint, std::move(request)}}, Clock::now() + deadline_).front());
+  client::Question question{endpoint, std::move(request)};
+  return std::move(dispatcher_->ask_each({&question, 1}, Clock::now() + deadline_).front());
 }
 
 Result<TopologyPtr> Client::topology() { return dispatcher_->await_topology(Clock::now() + deadline_); }
@@ -281,53 +271,47 @@ Result<NodeStatus> Client::status(const std::string& endpoint) {
 }
 
 std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endpoints) {
-  return ask_for_status(*dispatcher_, endpoints, status_request(dispatcher_->has_credentials(), false, false),
-                        deadline_);
+  return ask_all<NodeStatus>(*dispatcher_, endpoints,
+                             status_request(dispatcher_->has_credentials(), false, false), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::string> endpoints) {
-  return ask_for_status(*dispatcher_, endpoints, status_request(true, false, true), deadline_);
+  return ask_all<NodeStatus>(*dispatcher_, endpoints, status_request(true, false, true), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
-  return ask_for_status(*dispatcher_, endpoints,
-                        status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
+  return ask_all<NodeStatus>(*dispatcher_, endpoints,
+                             status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
 }
 
 namespace {
 template <class Body>
 std::vector<Result<std::string>> ask_for_reports(client::Dispatcher& dispatcher,
                                                  std::span<const std::string> endpoints, rpc::Type type,
-                                                 bool whole, client::Time deadline, bool is_probe = false) {
+                                                 bool whole, std::chrono::milliseconds timeout,
+                                                 bool is_probe = false) {
   rpc::Request request;
   request.type = type;
   request.whole = whole;
   request.is_probe = is_probe;
-  std::vector<client::Question> questions;
-  for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<std::string>> reports;
-  for (auto& answer : dispatcher.ask_each(std::move(questions), deadline)) {
-    auto reply = body_of<Body>(std::move(answer));
+  for (auto& reply : ask_all<Body>(dispatcher, endpoints, request, timeout))
     reports.push_back(reply ? Result<std::string>(std::move(reply->report)) : reply.error());
-  }
   return reports;
 }
 }  // namespace
 
 std::vector<Result<std::string>> Client::slow_reports(std::span<const std::string> endpoints,
                                                       bool with_requests) {
-  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, with_requests,
-                                         Clock::now() + deadline_);
+  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, with_requests, deadline_);
 }
 
 std::vector<Result<std::string>> Client::large_replies(std::span<const std::string> endpoints) {
-  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, false,
-                                         Clock::now() + deadline_, true);
+  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, false, deadline_, true);
 }
 
 std::vector<Result<std::string>> Client::top_reports(std::span<const std::string> endpoints, bool samples) {
-  return ask_for_reports<rpc::TopReply>(*dispatcher_, endpoints, rpc::Type::top, samples,
-                                        Clock::now() + deadline_);
+  return ask_for_reports<rpc::TopReply>(*dispatcher_, endpoints, rpc::Type::top, samples, deadline_);
 }
 
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
@@ -355,16 +339,8 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   request.whole = request.reads_extended_format = request.reads_transactions_format = true;
   request.reads_resilience_format = true;
   request.with_founders = with_founders;
-  const auto send = [&, until = Clock::now() + deadline_] {
-    return body_of<rpc::TopologyReply>(
-        std::move(dispatcher_->ask_each({{endpoint, request}}, until).front()));
-  };
-  auto reply = send();
-  // An older release refuses the details that it lacks.
-  for (bool* detail : {&request.reads_resilience_format, &request.reads_transactions_format,
-                       &request.with_founders, &request.reads_extended_format}) {
-    if (!reply && reply.error().code == Errc::bad_request && std::exchange(*detail, false)) reply = send();
-  }
+  const auto reply =
+      std::move(ask_all<rpc::TopologyReply>(*dispatcher_, {&endpoint, 1}, request, deadline_).front());
   if (!reply) return reply.error();
   auto whole = decode_topology(reply->encoded);
   if (!whole) return whole.error();
@@ -392,7 +368,7 @@ std::vector<Result<std::string>> Client::maintain(std::vector<MaintenanceCall> c
     questions.push_back({std::move(call.endpoint), std::move(request)});
   }
   std::vector<Result<std::string>> answers;
-  for (auto& answer : dispatcher_->ask_each(std::move(questions), Clock::now() + deadline_)) {
+  for (auto& answer : dispatcher_->ask_each(questions, Clock::now() + deadline_)) {
     auto reply = body_of<rpc::MaintenanceReply>(std::move(answer));
     answers.push_back(reply ? Result<std::string>(std::move(reply->answer)) : reply.error());
   }

@@ -20,6 +20,7 @@ class Cluster {
   TopologySource& topology() { return topology_; }
   const TopologySource& topology() const { return topology_; }
 
+  bool is_among_nodes() const { return options_.is_among_nodes; }
   /// Null unless the client is a node's own. That node is Transport::kLocalPeer.
   LocalNode* local_node() const { return local_.get(); }
   bool is_local(Peer peer) const { return local_ && peer == Transport::kLocalPeer; }

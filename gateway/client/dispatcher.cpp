@@ -88,8 +88,8 @@ void Dispatcher::pause(Clock::duration longest) {
   while (Clock::now() < until) turn(until);
 }
 
-std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::vector<Question> questions, Time deadline) {
-  return questions_.ask_each(std::move(questions), deadline, [this](Time until) { turn(until); });
+std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::span<Question> questions, Time deadline) {
+  return questions_.ask_each(questions, deadline, [this](Time until) { turn(until); });
 }
 
 void Dispatcher::turn(Time until) {

@@ -63,7 +63,7 @@ class Dispatcher {
   bool has_credentials() const { return cluster_.transport().has_credentials(); }
 
   /// See Questions::ask_each().
-  std::vector<Result<rpc::Reply>> ask_each(std::vector<Question> questions, Time deadline);
+  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, Time deadline);
 
  private:
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,

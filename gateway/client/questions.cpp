@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/compat_requests.hpp"
+
 namespace dkv::client {
 
 namespace {
@@ -10,7 +12,7 @@ namespace {
 constexpr std::chrono::milliseconds kConnectionCheck{100};
 }  // namespace
 
-std::vector<Result<rpc::Reply>> Questions::ask_each(std::vector<Question> questions, Time deadline,
+std::vector<Result<rpc::Reply>> Questions::ask_each(std::span<Question> questions, Time deadline,
                                                     const std::function<void(Time)>& turn) {
   asked_.clear();
   for (Question& question : questions) send(asked_.emplace_back(Asked{std::move(question)}));
@@ -29,7 +31,10 @@ std::vector<Result<rpc::Reply>> Questions::ask_each(std::vector<Question> questi
     }
   }
   std::vector<Result<rpc::Reply>> answers;
-  for (Asked& asked : std::exchange(asked_, {})) answers.push_back(std::move(*asked.answer));
+  for (Asked& asked : std::exchange(asked_, {})) {
+    questions[answers.size()] = std::move(asked.question);
+    answers.push_back(std::move(*asked.answer));
+  }
   return answers;
 }
 
@@ -61,6 +66,9 @@ void Questions::on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply) 
   if (asked == asked_.end() || !asked->awaits(peer)) return;
   if (!reply && reply.error().code != Errc::wrong_version) return;
   const Error* error = reply ? std::get_if<Error>(&reply->body) : &reply.error();
+  if (error != nullptr && compat::lacks_request(*error) &&
+      compat::drop_newest_detail(asked->question.request))
+    return send(*asked);
   asked->answer = error != nullptr ? cluster_.on_error(peer, *error) : std::move(reply);
 }
 

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -25,7 +26,8 @@ class Questions {
   /// given time, and calls the handlers below. Only a refused login is retried, and not for scans. Errors:
   /// what the node answers; unauthenticated; unavailable if it was not asked or did not answer;
   /// unknown_outcome for a control request that was sent and not answered.
-  std::vector<Result<rpc::Reply>> ask_each(std::vector<Question> questions, Time deadline,
+  /// A node of an older release is asked again for fewer details. Each question is left as it was last sent.
+  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, Time deadline,
                                            const std::function<void(Time)>& turn);
   bool is_waiting() const;
 

@@ -58,7 +58,7 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
     if (!pages_.contains(shard.id)) session.take({0, {{shard.id, {Epoch{known->version + 1}, Seq{0}}}}});
   }
   for (auto& [shard, page] : pages_) {
-    if (options_.keys_only || options_.count_only || forms_[page.endpoint] == Form::current) continue;
+    if (!page.lacks_types) continue;
     if (auto fetched = fetch_types(page.reply); !fetched) return fetched.error();
   }
   std::vector<rpc::ScanReply> all;
@@ -86,45 +86,37 @@ std::vector<ShardId> ScanRound::missing_shards() {
   return missing;
 }
 
-/// Asks all at once, and repeats in an older form what a node refuses. Keeps the pages despite an error.
+/// Asks all at once. Keeps the pages despite an error.
 Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t attempt) {
   const TopologyPtr known = dispatcher_.topology();
+  std::vector<Question> questions;
+  for (const ShardId shard : shards) {
+    const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
+    questions.push_back({node.rpc, request_for(shard)});
+  }
+  auto answers = dispatcher_.ask_each(questions, attempt_deadline());
   Result<void> outcome;
-  for (std::vector<ShardId> open = shards; !open.empty();) {
-    std::vector<Question> questions;
-    for (const ShardId shard : open) {
-      const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
-      questions.push_back(
-          {node.rpc, request_for(shard, forms_[node.rpc], !without_sizes_.contains(node.rpc))});
-    }
-    open.clear();
-    auto answers = dispatcher_.ask_each(questions, attempt_deadline());
-    for (std::size_t i = 0; i < answers.size(); ++i) {
-      const std::string& endpoint = questions[i].endpoint;
-      const rpc::Scan& scan = *questions[i].request.scan;
-      Result<rpc::Reply>& answer = answers[i];
-      const bool has_older_form = scan.checks_coverage || !scan.grouping.delimiter.empty();
-      auto* page = answer ? std::get_if<rpc::ScanReply>(&answer->body) : nullptr;
-      if (!answer && answer.error().code == Errc::bad_request && has_older_form) {
-        without_sizes_.insert(endpoint);
-        if (!scan.with_sizes) forms_[endpoint] = scan.checks_coverage ? Form::with_groups : Form::plain;
-        open.push_back(scan.shard);
-      } else if (!answer) {
-        outcome = answer.error();
-        if (!is_worth_another_try(answer.error().code)) return outcome;
-      } else if (page != nullptr && page->moved) {
-        outcome = Error{Errc::unavailable, "too many redirects for the shard; retry later"};
-      } else if (page != nullptr && answer->session) {
-        pages_.emplace(scan.shard, Page{std::move(*page), answer->session, endpoint});
-      } else {
-        return Error{Errc::internal, endpoint + " did not answer with a page and its topology version"};
-      }
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    const std::string& endpoint = questions[i].endpoint;
+    const rpc::Scan& scan = *questions[i].request.scan;
+    Result<rpc::Reply>& answer = answers[i];
+    auto* page = answer ? std::get_if<rpc::ScanReply>(&answer->body) : nullptr;
+    if (!answer) {
+      outcome = answer.error();
+      if (!is_worth_another_try(answer.error().code)) return outcome;
+    } else if (page != nullptr && page->moved) {
+      outcome = Error{Errc::unavailable, "too many redirects for the shard; retry later"};
+    } else if (page != nullptr && answer->session) {
+      pages_.emplace(scan.shard,
+                     Page{std::move(*page), answer->session, endpoint, !scan.keys_only && !scan.with_types});
+    } else {
+      return Error{Errc::internal, endpoint + " did not answer with a page and its topology version"};
     }
   }
   return outcome;
 }
 
-rpc::Request ScanRound::request_for(ShardId shard, Form form, bool knows_sizes) const {
+rpc::Request ScanRound::request_for(ShardId shard) const {
   auto scan = std::make_shared<rpc::Scan>();
   scan->shard = shard;
   scan->from = options_.reverse ? range_.high : range_.low;
@@ -134,10 +126,10 @@ rpc::Request ScanRound::request_for(ShardId shard, Form form, bool knows_sizes) 
   // Keys are spread evenly, so a little more than an equal share is usually enough.
   const std::size_t share = wanted_ / dispatcher_.topology()->shards.size();
   scan->limit = std::min(kMaxScanItems, share + share / 4 + kScanSlack);
-  if (form != Form::plain && !options_.delimiter.empty()) scan->grouping = grouping_of(options_);
-  scan->checks_coverage = form == Form::current;
-  scan->with_types = scan->checks_coverage && !scan->keys_only;
-  scan->with_sizes = knows_sizes && options_.with_sizes && options_.keys_only;
+  if (!options_.delimiter.empty()) scan->grouping = grouping_of(options_);
+  scan->checks_coverage = true;
+  scan->with_types = !scan->keys_only;
+  scan->with_sizes = options_.with_sizes && options_.keys_only;
   rpc::Request request;
   request.type = rpc::Type::scan;
   request.read = options_.read;
@@ -158,7 +150,7 @@ void ScanRound::fetch_topologies() {
     if (!topologies_.contains(version) && versions.insert(version).second)
       questions.push_back({page.endpoint, request});
   }
-  for (const auto& answer : dispatcher_.ask_each(std::move(questions), attempt_deadline())) {
+  for (const auto& answer : dispatcher_.ask_each(questions, attempt_deadline())) {
     const auto* reply = answer ? std::get_if<rpc::TopologyReply>(&answer->body) : nullptr;
     if (reply == nullptr || dispatcher_.on_topology(*reply) != Membership::confirmed) continue;
     if (auto topology = decode_topology(reply->encoded))

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <vector>
 
 #include "gateway/client/dispatcher.hpp"
@@ -25,17 +24,16 @@ class ScanRound {
   Result<std::vector<rpc::ScanReply>> run(Session& session);
 
  private:
-  /// Older releases refuse the newer requests.
-  enum class Form : std::uint8_t { current, with_groups, plain };
   struct Page {
     rpc::ScanReply reply;
     std::shared_ptr<const Session> seen;
     std::string endpoint;
+    bool lacks_types = false;  // they were wanted, but the node was asked in an older form
   };
 
   std::vector<ShardId> missing_shards();
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
-  rpc::Request request_for(ShardId shard, Form form, bool knows_sizes) const;
+  rpc::Request request_for(ShardId shard) const;
   void fetch_topologies();
   Result<void> fetch_types(rpc::ScanReply& page);
   Time attempt_deadline() const;
@@ -47,8 +45,6 @@ class ScanRound {
   const Time until_;
   std::map<ShardId, Page> pages_;
   std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
-  std::map<std::string, Form> forms_;                // by endpoint
-  std::set<std::string> without_sizes_;              // endpoints that have refused Scan::with_sizes
 };
 
 }  // namespace dkv::client

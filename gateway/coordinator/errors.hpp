@@ -25,12 +25,4 @@ inline void blame_node_key(Errc& code, std::string& message) {
   message = "this node cannot log in to another node: " + message;
 }
 
-/// This node sends no malformed request, so a node that says so runs an older release.
-inline void blame_old_release(Errc code, std::string& message) {
-  if (code != Errc::bad_request || message.find("the rpc request is malformed") == std::string::npos) return;
-  message =
-      "the key's node runs a release that lacks this request: upgrade all nodes, then run 'distrikv enable "
-      "transactions'";
-}
-
 }  // namespace dkv

@@ -7,6 +7,8 @@
 
 #include "gateway/client/client.hpp"
 #include "gateway/coordinator/errors.hpp"
+#include "messages/compat.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -16,16 +18,13 @@ namespace {
 // Longer than a failover. It counts from the first failure.
 constexpr std::chrono::seconds kLeaseRetryTime{4};
 constexpr std::chrono::milliseconds kLeaseRetryPause{100};
-constexpr int kLeaseQueriesPerDeadline = 4;
-constexpr std::chrono::milliseconds kLeastLeaseQuery{500};
 constexpr std::size_t kKeysPerListedLease = 5;
 constexpr std::size_t kKeysOfOneLease = 1'000;
 
-/// Otherwise one dead primary would use up the time that a failover needs.
-ClientOptions for_one_lease_query(ClientOptions options) {
-  options.deadline =
-      std::max(options.deadline / kLeaseQueriesPerDeadline, std::min(options.deadline, kLeastLeaseQuery));
-  return options;
+/// A current node refuses a revocation in the same way, until resilience is enabled.
+bool is_too_old_for_leases(Client& client, const std::string& endpoint) {
+  const auto status = client.status_with_disk({&endpoint, 1}).front();
+  return status && !compat::knows_resilience(*status);
 }
 
 std::uint64_t full_coverage(const Topology& topology) {
@@ -49,15 +48,6 @@ void add_shard_part(const lease_admin::Entry& part, const std::string& shard, Li
 }
 
 }  // namespace
-
-LeaseOperator::LeaseOperator(Client& client) : client_(client) {}
-
-LeaseOperator::LeaseOperator(const ClientOptions& options)
-    : own_client_(std::make_unique<Client>(for_one_lease_query(options))),
-      client_(*own_client_),
-      limit_(options.deadline) {}
-
-LeaseOperator::~LeaseOperator() = default;
 
 Result<LeasePage> LeaseOperator::list(const LeaseListing& listing) {
   if (const auto begun = begin(); !begun) return begun.error();
@@ -190,13 +180,14 @@ LeaseOperator::Answers LeaseOperator::ask(const Queries& queries) {
   responsive_.clear();
   for (const auto& [shard, query] : queries) {
     const Result<std::string>& reply = replies[answers.size()];
+    const std::string& primary = topology_->find_node(topology_->find_shard(shard)->primary)->rpc;
     if (reply) {
-      responsive_ = topology_->find_node(topology_->find_shard(shard)->primary)->rpc;
+      responsive_ = primary;
       answers.emplace(shard, lease_admin::decode_answer(*reply));
       continue;
     }
     Error error = reply.error();
-    if (error.code == Errc::bad_request && error.message.find("malformed") != std::string::npos)
+    if (compat::lacks_request(error) && is_too_old_for_leases(client_, primary))
       error.message = "its primary runs a release before 0.3.0, which cannot list or revoke leases";
     error.message = "shard " + topology_->find_shard(shard)->name + ": " + error.message;
     answers.emplace(shard, std::move(error));

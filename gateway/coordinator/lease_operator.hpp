@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <map>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -16,7 +15,6 @@
 namespace dkv {
 
 class Client;
-struct ClientOptions;
 
 inline constexpr std::size_t kDefaultLeasePage = 100;
 
@@ -41,11 +39,9 @@ struct LeasePage {
 
 class LeaseOperator {
  public:
-  /// A call retries for as long as a failover takes.
-  explicit LeaseOperator(Client& client);
-  /// Creates its own client. A call starts no retry after the deadline of `options`.
-  explicit LeaseOperator(const ClientOptions& options);
-  ~LeaseOperator();
+  /// A call starts no retry after `limit`. Without one, it retries for as long as a failover takes.
+  explicit LeaseOperator(Client& client, std::optional<std::chrono::milliseconds> limit = std::nullopt)
+      : client_(client), limit_(limit) {}
 
   /// Errors: forbidden; unavailable; bad_request from an older release; lease_ended for `only`.
   Result<LeasePage> list(const LeaseListing& listing);
@@ -64,7 +60,6 @@ class LeaseOperator {
   Result<void> describe(const LeaseListing& listing, LeasePage& page);
   Result<void> name_owners(LeasePage& page);
 
-  std::unique_ptr<Client> own_client_;
   Client& client_;
   std::optional<std::chrono::milliseconds> limit_;
   TopologyPtr topology_;

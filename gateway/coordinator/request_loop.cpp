@@ -5,6 +5,7 @@
 #include "gateway/client/dispatcher.hpp"
 #include "gateway/client/request_options.hpp"
 #include "gateway/coordinator/errors.hpp"
+#include "messages/compat_requests.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/retry.hpp"
 #include "topology/atomic_batch.hpp"
@@ -207,8 +208,8 @@ void RequestLoop::turn(client::Dispatcher& client) {
        client.poll(pending_.empty() ? Clock::time_point::max() : pending_.begin()->first)) {
     const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
     rpc::Request& request = pending->second.call->request;
-    if (client::needs_retry_without_types(request, completion.results)) {
-      for (Operation& operation : request.operations) operation.tells_type = false;
+    if (auto plain = compat::without_types(request, completion.results)) {
+      request.operations = std::move(*plain);
       start(client, pending);
     } else {
       finish(pending, {0, std::move(completion.results), pending->second.session});
@@ -252,10 +253,7 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
 
 void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
   if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
-    for (OperationResult& result : *results) {
-      blame_node_key(result.code, result.message);
-      blame_old_release(result.code, result.message);
-    }
+    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
   }
   CallPtr call = std::move(pending->second.call);
   pending_.erase(pending);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "messages/compat_requests.hpp"
 
 namespace dkv {
 
@@ -15,7 +16,7 @@ std::vector<Entry> reports_by_node(const ClusterView& view, const std::vector<Re
                                    Decode decode, const char* too_old) {
   const auto report_in = [&](const Result<std::string>& reply) -> decltype(Entry::report) {
     if (reply) return decode(*reply);
-    if (reply.error().code != Errc::bad_request) return reply.error();
+    if (!compat::lacks_request(reply.error())) return reply.error();
     return Error{Errc::bad_request, too_old};
   };
   auto next = replies.begin();

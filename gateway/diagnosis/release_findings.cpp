@@ -4,14 +4,16 @@
 #include <string>
 
 #include "messages/compat.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// The release that knows transactions is the first to report its disk.
-bool supports_transactions(const Answer& answer) { return answer.status && answer.status->disk; }
+bool supports_transactions(const Answer& answer) {
+  return answer.status && compat::knows_transactions(*answer.status);
+}
 
 bool supports_resilience(const Answer& answer) {
   return answer.status && compat::knows_resilience(*answer.status);

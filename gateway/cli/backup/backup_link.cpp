@@ -9,6 +9,7 @@
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -70,7 +71,7 @@ Result<void> BackupLink::refresh(bool must_confirm) {
       return {};
     }
   }
-  if (failure.code == Errc::bad_request)
+  if (compat::lacks_request(failure))
     return Error{Errc::wrong_version, "the nodes run a release without backups; upgrade them"};
   return failure;
 }

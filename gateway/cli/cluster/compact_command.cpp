@@ -17,6 +17,7 @@
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "messages/compact.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -158,7 +159,7 @@ class CompactCommand final : public Command {
     const Error& error = answer.error();
     if (error.code == Errc::forbidden || error.code == Errc::unauthenticated) return error;
     const bool may_pass = error.code == Errc::unavailable || error.code == Errc::overloaded;
-    if (error.code == Errc::bad_request) {
+    if (compat::lacks_request(error)) {
       copy.error = {Errc::wrong_version, "the node runs a release without compaction; upgrade it"};
     } else if (!may_pass || now - copy.answered_at.value_or(now) >= patience_) {
       copy.error = error;

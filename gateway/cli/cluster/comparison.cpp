@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gateway/node/folder/data_folder.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -253,7 +254,7 @@ Result<void> Comparison::recover(const std::vector<Failure>& failures) {
   if (shard == nullptr || shard->primary != findings_.copies.front().id) return {};
   for (const auto& [index, error] : failures) {
     CopyFindings& copy = findings_.copies[index];
-    const bool is_old = error.code == Errc::bad_request || error.code == Errc::wrong_version;
+    const bool is_old = compat::lacks_request(error) || error.code == Errc::wrong_version;
     const bool is_lasting = is_old || error.code == Errc::corrupt || error.code == Errc::io_error;
     const bool is_silent = !view_.answers_at(copy.id);
     if (!is_lasting && !has_waited_enough && !(is_silent && silent_.contains(copy.id))) continue;

@@ -13,6 +13,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 #include "topology/plan.hpp"
 
@@ -82,9 +83,9 @@ class Sender {
     auto answer = client_.control(node_, command);
     if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
     // Only a node that does not know this command rejects it. Another one can name all that are too old.
-    if (command.action == rpc::ControlAction::enable_transactions && answer.error().code == Errc::bad_request)
+    if (command.action == rpc::ControlAction::enable_transactions && compat::lacks_request(answer.error()))
       answer = Error{Errc::unavailable, node_ + " runs a release without transactions. Upgrade every node"};
-    if (command.action == rpc::ControlAction::enable_resilience && answer.error().code == Errc::bad_request)
+    if (command.action == rpc::ControlAction::enable_resilience && compat::lacks_request(answer.error()))
       answer = Error{Errc::unavailable, node_ + " runs a release before 0.3.0. Upgrade every node"};
     if (!compat::step_in_progress(answer.error())) {
       ++failures_[std::exchange(node_, {})];
@@ -130,7 +131,7 @@ class Sender {
         if (known->version > (*topology)->version) std::ignore = observer.topology_of(endpoint);
         return known;
       }
-      if (!known && known.error().code == Errc::bad_request)
+      if (!known && compat::lacks_request(known.error()))
         why.message = "the reachable nodes run an older release; upgrade them first";
     }
     return why;

@@ -16,6 +16,16 @@ namespace {
 
 constexpr CommandGroup kLeaseGroup{"lease", "Create, list or revoke leases, which keep keys alive"};
 
+constexpr int kLeaseQueriesPerDeadline = 4;
+constexpr std::chrono::milliseconds kLeastLeaseQuery{500};
+
+/// Otherwise one dead primary would use up the time that a failover needs.
+ClientOptions for_one_lease_query(ClientOptions options) {
+  options.deadline =
+      std::max(options.deadline / kLeaseQueriesPerDeadline, std::min(options.deadline, kLeastLeaseQuery));
+  return options;
+}
+
 class LeaseCommand : public Command {
  public:
   void declare(Usage& usage) override {
@@ -115,7 +125,8 @@ class RevokeLeaseCommand final : public LeaseCommand {
 
   Result<int> revoke_as_admin(const ClientOptions& settings, std::span<const LeaseId> leases,
                               bool json) const {
-    LeaseOperator admin(settings);
+    Client client(for_one_lease_query(settings));
+    LeaseOperator admin(client, settings.deadline);
     Json revoked = Json::array();
     int exit_code = kOk;
     while (!leases.empty()) {
@@ -167,7 +178,8 @@ class ListLeasesCommand final : public LeaseCommand {
   }
 
   Result<int> send(const ClientOptions& settings, bool json) override {
-    LeaseOperator admin(settings);
+    Client client(for_one_lease_query(settings));
+    LeaseOperator admin(client, settings.deadline);
     LeasePage all;
     all.next = lease_;
     do {
@@ -213,7 +225,8 @@ class ShowLeaseCommand final : public LeaseCommand {
   }
 
   Result<int> send(const ClientOptions& settings, bool json) override {
-    const auto page = LeaseOperator(settings).list({.only = lease_});
+    Client client(for_one_lease_query(settings));
+    const auto page = LeaseOperator(client, settings.deadline).list({.only = lease_});
     if (!page) return page.error();
     json ? print(http::lease_page_json(*page)) : print_lease(page->leases.front());
     return exit_code_of_leases(*page);

@@ -7,6 +7,7 @@
 #include "gateway/cli/global_options.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "messages/compat.hpp"
+#include "messages/compat_requests.hpp"
 
 namespace dkv::cli {
 
@@ -60,7 +61,7 @@ Result<void> send_raise(Client& client, const ClusterView& view, std::uint64_t v
     const auto done = client.control(answer.node->rpc, command);
     if (done) return {};
     failure = done.error();
-    if (failure.code == Errc::bad_request)
+    if (compat::lacks_request(failure))
       failure.message =
           answer.node->name + " refuses to raise the epochs, and may need an upgrade: " + failure.message;
     if (failure.code != Errc::unknown_outcome && failure.code != Errc::overloaded) break;

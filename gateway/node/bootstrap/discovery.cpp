@@ -11,6 +11,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/inner.hpp"
 
@@ -54,7 +55,7 @@ Result<ReportedTopology> topology_at(const NodeSecurity& security, const std::st
                                      std::chrono::milliseconds timeout) {
   Client client(security.client_options({endpoint}, timeout));
   auto reported = client.reported_topology_of(endpoint);
-  if (reported || reported.error().code != Errc::bad_request) return reported;
+  if (reported || !compat::lacks_request(reported.error())) return reported;
   const auto topology = client.topology_of(endpoint);  // an older release
   if (!topology) return topology.error();
   return ReportedTopology{*topology};
@@ -84,7 +85,7 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
                               const std::string& zone) {
   Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
-  if (!known && known.error().code == Errc::bad_request)
+  if (!known && compat::lacks_request(known.error()))
     return Error{Errc::bad_request,
                  endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();

@@ -652,6 +652,22 @@ TEST(Client, SendsAnAtomicBatchAsAWholeToThePrimary) {
   EXPECT_EQ(cluster.b.requests(), 0);
 }
 
+TEST(Client, AnOlderNodeReportsTheDetailsThatItHas) {
+  OneNode cluster;
+  cluster.node.set_script([](const rpc::Request& request) {
+    NodeStatus status;
+    if (request.whole) status.security.emplace();
+    if (request.with_disk) status.disk.emplace();
+    rpc::Reply reply{request.request_id, status};
+    if (request.with_problems) reply.body = Error{Errc::bad_request, "any words"};
+    return std::vector<std::string>{rpc::encode(reply)};
+  });
+  const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
+  ASSERT_TRUE(status) << status.error().message;
+  EXPECT_TRUE(status->disk);
+  EXPECT_EQ(cluster.node.requests(), 2);
+}
+
 TEST(Client, TellsTheTopologyAndTheStatusOfNodes) {
   TwoNodes cluster;
   Client client(seeded(cluster.a));
