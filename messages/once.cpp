@@ -52,7 +52,7 @@ std::optional<Outcome> decode_outcome(std::string_view bytes) {
   if (count > kMaxOperations) in.fail();
   // Of those that have a value an increment is one; the others' are empty.
   for (std::size_t i = 0; i < count && in.ok(); ++i)
-    outcome.results.push_back(read_result(in, OpCode::increment));
+    read_result(in, OpCode::increment, outcome.results.emplace_back());
   if (!in.done()) return std::nullopt;
   return outcome;
 }

@@ -205,7 +205,7 @@ void read_operations(Unpacker& in, Request& request) {
   if (count == 0 || count > kMaxOperations) in.fail();
   if (!in.ok()) return;
   request.operations.reserve(count);
-  for (std::size_t i = 0; i < count && in.ok(); ++i) request.operations.push_back(read_operation(in));
+  for (std::size_t i = 0; i < count && in.ok(); ++i) read_operation(in, request.operations.emplace_back());
   if (fields > 3) request.atomic = in.boolean();
   request.answers_early = request.atomic && fields == 5;
   if (request.answers_early && !in.boolean()) in.fail();
@@ -524,11 +524,9 @@ Result<Reply> decode_reply(std::string_view bytes, const std::vector<OpCode>& as
       break;
     }
     case Type::operations: {
-      std::vector<OperationResult> results;
       if (in.array() != asked.size()) in.fail();
-      if (in.ok()) results.reserve(asked.size());
-      for (std::size_t i = 0; i < asked.size() && in.ok(); ++i) results.push_back(read_result(in, asked[i]));
-      reply.body = std::move(results);
+      auto& results = reply.body.emplace<std::vector<OperationResult>>(in.ok() ? asked.size() : 0);
+      for (std::size_t i = 0; i < results.size(); ++i) read_result(in, asked[i], results[i]);
       break;
     }
     case Type::topology:

@@ -24,8 +24,7 @@ void Batch::mark_unanswered(std::uint32_t place) {
 void Batch::finish(std::uint32_t place, OperationResult&& result) {
   if (finished[place]) return;
   finished[place] = true;
-  const bool is_write = writes(operations[place]);
-  if (!is_write) {
+  if (!result.value.empty() && !writes(operations[place])) {
     // Exchanged, because a string that is assigned an empty one keeps its memory.
     if (result.value.size() > value_room) {
       std::exchange(result, too_large_for_one_reply());
@@ -37,11 +36,12 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
     value_room -= result.value.size();
   }
   OperationResult& kept = results[place];
-  if (is_write && result.code == Errc::ok && kept.code == Errc::ok && result.value.empty()) {
-    // Most writes, whose texts are empty and stay so.
+  if (result.code == Errc::ok && kept.code == Errc::ok && !result.content_type && !result.lease_id) {
+    // Most results, whose other fields are empty and stay so.
     kept.created = result.created;
     kept.version = result.version;
     kept.ttl_ms = result.ttl_ms;
+    if (!result.value.empty()) kept.value = std::move(result.value);
   } else {
     kept = std::move(result);
   }

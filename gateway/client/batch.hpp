@@ -26,7 +26,7 @@ inline bool is_unsafe_to_repeat(const Operation& operation) {
 
 struct Target {
   Peer peer;
-  ShardId shard;
+  ShardId shard;  // zero: any of the node's, which splits the request
   auto operator<=>(const Target&) const = default;
 };
 

@@ -22,6 +22,7 @@ class PendingBatches {
 
   /// Invalid operations are finished at once, and `order` lists the others. Requires !is_full().
   Batch& open(std::span<const Operation> operations, CallOptions how, bool atomic, Storage storage);
+  std::size_t size() const { return table_.size(); }
   bool is_full() const { return table_.is_full(); }
   /// Null once the batch has completed.
   Batch* find(Ticket ticket) { return table_.find(ticket); }

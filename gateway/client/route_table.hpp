@@ -24,7 +24,9 @@ class RouteTable {
   /// Errors: overloaded when the topology names more endpoints than the transport takes.
   static Result<RouteTable> make(TopologyPtr topology, Transport& transport);
 
-  const Route& route_of(std::string_view key) const { return routes_[by_slot_[slot_of(key)]]; }
+  const Route& route_of(std::string_view key) const {
+    return routes_.size() == 1 ? routes_.front() : routes_[by_slot_[slot_of(key)]];
+  }
   const TopologyPtr& topology() const { return topology_; }
   /// Every node of the topology.
   const std::vector<Peer>& nodes() const { return nodes_; }

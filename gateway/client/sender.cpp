@@ -57,13 +57,24 @@ void Sender::dispatch(Batch& batch, const Share& share) {
   gather(batch, {share.ticket, share.first, share.count, first});
 }
 
+/// A request for several shards is answered when the slowest is done. So it carries only one batch, and a
+/// retry goes by shard. Sessions and releases are kept by shard, and a lease makes a write wait for another.
+bool Sender::goes_by_node(const Batch& batch) const {
+  return batches_.size() == 1 && batch.flights.empty() && !batch.once && !batch.session &&
+         batch.read == ReadMode::linearizable && !options_.is_among_nodes &&
+         std::ranges::none_of(batch.operations, needs_transactions);
+}
+
 /// Takes apart what goes to several places; those of one keep their order.
 void Sender::part(Batch& batch, const Share& share) {
+  const bool by_node = goes_by_node(batch);
   targets_.clear();
-  for (const std::uint32_t place : batch.places_of(share))
-    targets_.emplace_back(target_of(batch, place), place);
-  std::stable_sort(targets_.begin(), targets_.end(),
-                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  for (const std::uint32_t place : batch.places_of(share)) {
+    const Target target = target_of(batch, place);
+    targets_.emplace_back(Target{target.peer, by_node ? ShardId{} : target.shard}, place);
+  }
+  const auto by_target = [](const auto& a, const auto& b) { return a.first < b.first; };
+  if (!std::ranges::is_sorted(targets_, by_target)) std::ranges::stable_sort(targets_, by_target);
   for (std::uint32_t i = 0; i < share.count; ++i) batch.order[share.first + i] = targets_[i].second;
   for (std::uint32_t from = 0; from < share.count;) {
     std::uint32_t to = from + 1;
@@ -144,7 +155,7 @@ void Sender::gather(Batch& batch, const Share& share) {
     open.bytes += size;
   }
   open.shares.push_back(part);
-  const bool goes_now = part.count >= kLongBatch || batch.is_paced;
+  const bool goes_now = part.count >= kLongBatch || batch.is_paced || share.target->shard == ShardId{};
   if (goes_now || open.operations >= kGatheredOperations || open.bytes >= kGatheredBytes) send(open);
 }
 

@@ -5,6 +5,8 @@
 // is in flight they gather on, for a millisecond at most (Nagle's algorithm, RFC 896). Otherwise callers who
 // submit one operation at a time would stay split into small requests. Reads and writes gather separately,
 // but leave in the order of submission: the shard's open request of the other kind is sent first.
+//
+// A client's only batch has nothing to gather with. It takes one request for each node, which splits it.
 #pragma once
 
 #include <memory>
@@ -64,6 +66,7 @@ class Sender {
     std::optional<rpc::Wait> wait{};
   };
 
+  bool goes_by_node(const Batch& batch) const;
   void part(Batch& batch, const Share& share);
   Target target_of(const Batch& batch, std::uint32_t place);
   void send_alone(const Batch& batch, const Share& share, bool has_writes);

@@ -140,25 +140,15 @@ void list_moved(auto& io, Is<Moved> auto& m) {
 }  // namespace
 
 // flatten: these run once for each key of a batch, and would make several calls for each field.
-[[gnu::flatten]] Operation read_operation(Unpacker& in) {
-  Operation operation;
+[[gnu::flatten]] void read_operation(Unpacker& in, Operation& operation) {
   const std::size_t fields = in.array();
   operation.code = static_cast<OpCode>(in.uint(UINT8_MAX));
   // Limits of keys and values are checked per operation by those who answer it, so that one bad key
   // does not refuse its neighbours.
   operation.key = in.bytes(kMaxRequestBytes);
-  if (operation.code == OpCode::put) {
-    read_put(in, fields, operation);
-    return operation;
-  }
-  if (operation.code == OpCode::increment) {
-    read_increment(in, fields, operation);
-    return operation;
-  }
-  if (is_on_lease(operation.code)) {
-    read_lease_operation(in, fields, operation);
-    return operation;
-  }
+  if (operation.code == OpCode::put) return read_put(in, fields, operation);
+  if (operation.code == OpCode::increment) return read_increment(in, fields, operation);
+  if (is_on_lease(operation.code)) return read_lease_operation(in, fields, operation);
   const OperationKind& kind = kind_of(operation.code);
   const bool has_extra = fields == required_fields(operation.code, kind) + 1;
   if (kind.name.empty() || (fields != required_fields(operation.code, kind) && !has_extra)) in.fail();
@@ -167,7 +157,6 @@ void list_moved(auto& io, Is<Moved> auto& m) {
   if (kind.writes ? has_extra : operation.code == OpCode::check) operation.condition = read_condition(in);
   operation.is_prefix = has_extra && !kind.writes;
   if (operation.is_prefix && !in.boolean()) in.fail();
-  return operation;
 }
 
 [[gnu::flatten]] void pack_operation(Packer& out, const Operation& operation) {
@@ -216,30 +205,29 @@ std::shared_ptr<const Moved> read_moved(Unpacker& in) {
   return moved;
 }
 
-[[gnu::flatten]] OperationResult read_result(Unpacker& in, OpCode asked) {
+[[gnu::flatten]] void read_result(Unpacker& in, OpCode asked, OperationResult& result) {
   const std::size_t fields = in.array();
-  const auto code = static_cast<Errc>(in.uint(UINT16_MAX));
-  OperationResult result;
-  if (code == Errc::moved) {
+  result.code = static_cast<Errc>(in.uint(UINT16_MAX));
+  if (result.code == Errc::moved) {
     if (fields != 7) in.fail();
-    result.code = code;
     result.moved = read_moved(in);
-    return result;
+    return;
   }
-  if (code != Errc::ok) {
-    const bool has_version = code == Errc::condition_failed;
+  if (result.code != Errc::ok) {
+    const bool has_version = result.code == Errc::condition_failed;
     if (fields != (has_version ? 4 : 2)) in.fail();
-    result = OperationResult::failed(code, std::string(in.bytes(kMaxRequestBytes)));
+    result.message = in.bytes(kMaxRequestBytes);
     if (has_version) result.version = read_position(in);
-    return result;
+    return;
   }
   if (fields != 5 && fields != 6) in.fail();
   result.version = read_position(in);
   result.created = in.boolean();
-  result.value = std::string(in.bytes(kMaxValueBytes));
+  if (const std::string_view value = in.bytes(kMaxValueBytes); !value.empty()) {
+    if (!kind_of(asked).answers_value) in.fail();
+    result.value = std::string(value);
+  }
   if (fields == 6) result.ttl_ms = in.uint();
-  if (!kind_of(asked).answers_value && !result.value.empty()) in.fail();
-  return result;
 }
 
 }  // namespace dkv

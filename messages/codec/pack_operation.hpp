@@ -14,12 +14,12 @@ namespace dkv {
 inline constexpr std::size_t kMaxOperationTokens = 17;
 
 void pack_operation(Packer& out, const Operation& operation);
-/// Views into what is read. Its limits are checked by those who answer it.
-Operation read_operation(Unpacker& in);
+/// Fills a new `operation` with views into what is read. Its limits are checked by those who answer it.
+void read_operation(Unpacker& in, Operation& operation);
 
 void pack_result(Packer& out, const OperationResult& result);
-/// A result does not say what was asked.
-OperationResult read_result(Unpacker& in, OpCode asked);
+/// Fills a new `result`. The bytes do not say what was asked.
+void read_result(Unpacker& in, OpCode asked, OperationResult& result);
 
 void pack_moved(Packer& out, const std::shared_ptr<const Moved>& to);
 /// Behind its code.

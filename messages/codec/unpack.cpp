@@ -12,7 +12,7 @@ constexpr std::size_t kMaxDepth = 16;
 
 class Unpacker::Visitor : public msgpack::null_visitor {
  public:
-  Visitor(std::vector<Token>& tokens, std::size_t max_tokens) : tokens_(tokens), max_tokens_(max_tokens) {}
+  Visitor(std::vector<Token>& tokens, std::size_t max_tokens) : tokens_(tokens), room_(max_tokens) {}
 
   /// Something was in it that is in no format of ours.
   bool has_refused() const { return has_refused_; }
@@ -46,13 +46,14 @@ class Unpacker::Visitor : public msgpack::null_visitor {
     return add(Type::refused, nullptr, elements);
   }
   bool add(Type type, const char* data, std::uint64_t number) {
-    if (tokens_.size() >= max_tokens_) return false;
+    if (room_ == 0) return false;
+    --room_;
     tokens_.emplace_back() = {type, data, number};  // in place: a copy would wait for these stores
     return true;
   }
 
   std::vector<Token>& tokens_;
-  std::size_t max_tokens_;
+  std::size_t room_;  // for further tokens
   std::size_t depth_ = 0;
   bool has_refused_ = false;
 };

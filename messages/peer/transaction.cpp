@@ -45,7 +45,8 @@ std::optional<Part> decode_part(std::string_view bytes) {
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
     in.array(4);
     part.indexes.push_back(static_cast<std::uint32_t>(in.uint(kMaxOperations - 1)));
-    Operation& operation = part.operations.emplace_back(read_operation(in));
+    Operation& operation = part.operations.emplace_back();
+    read_operation(in, operation);
     operation.content_type = in.bytes(kMaxWireNameBytes);
     operation.tells_type = in.boolean();
   }
@@ -72,7 +73,8 @@ std::optional<Vote> decode_vote(std::string_view bytes) {
   const std::size_t count = in.array();
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
     in.array(3);
-    OperationResult& result = vote.results.emplace_back(read_result(in, OpCode::get));
+    OperationResult& result = vote.results.emplace_back();
+    read_result(in, OpCode::get, result);
     if (const std::string_view type = in.bytes(kMaxWireNameBytes); !type.empty())
       result.content_type = std::make_shared<const std::string>(type);
     if (const std::string_view lease = in.bytes(kMaxWireNameBytes); !lease.empty())

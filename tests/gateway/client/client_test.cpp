@@ -86,6 +86,67 @@ TEST(Client, SplitsABatchByShardAndReturnsResultsInItsOrder) {
   EXPECT_EQ(cluster.b.requests(), 1);
 }
 
+/// One node that is the primary of two shards.
+struct TwoShards {
+  FakeNode node;
+  const std::string first = key_of_shard(0, 2);
+  const std::string second = key_of_shard(1, 2);
+  const std::vector<Operation> gets = {{OpCode::get, first, {}}, {OpCode::get, second, {}}};
+  const std::vector<Operation> puts = {{OpCode::put, first, "1"}, {OpCode::put, second, "2"}};
+
+  TwoShards() {
+    Topology topology = topology_of({&node, &node});
+    topology.nodes.pop_back();
+    topology.shards.back().primary = NodeId{1};
+    node.set_topology(topology);
+  }
+};
+
+TEST(Client, SendsItsOnlyBatchInOneRequestForEachNode) {
+  TwoShards cluster;
+  Client client(seeded(cluster.node));
+  const auto results = client.execute(std::vector{cluster.puts[1], cluster.puts[0], cluster.gets[1], cluster.gets[0]});
+  EXPECT_EQ(results[2].value + results[3].value, "21");
+  EXPECT_EQ(cluster.node.requests(), 1);
+}
+
+TEST(Client, SendsIdempotentWritesAndSessionsByShard) {
+  TwoShards cluster;
+  cluster.node.set_script([&](const rpc::Request& request) {
+    EXPECT_EQ(request.operations.size(), 1U);
+    return std::vector<std::string>{cluster.node.answer(request)};
+  });
+  Client client(seeded(cluster.node));
+  CallOptions once;
+  once.exactly_once = true;
+  client.execute(cluster.puts, once);
+  CallOptions in_session;
+  in_session.session = std::make_shared<Session>();
+  EXPECT_EQ(client.execute(cluster.gets, in_session).back().value, "2");
+}
+
+TEST(Client, AStalledShardDelaysNoBatchThatDoesNotNeedIt) {
+  TwoShards cluster;
+  cluster.node.set_script([&](const rpc::Request& request) {
+    if (request.operations.back().key == cluster.second) return std::vector<std::string>{};
+    return std::vector<std::string>{cluster.node.answer(request)};
+  });
+  Client client(seeded(cluster.node));
+  ASSERT_TRUE(client.topology());
+  client.submit(cluster.puts);
+  EXPECT_TRUE(client.put(cluster.first, "3"));
+}
+
+TEST(Client, RetriesByShardSoThatAStalledOneFailsNoOtherRead) {
+  TwoShards cluster;
+  cluster.node.set_script([&](const rpc::Request& request) {
+    if (request.operations.size() > 1) return std::vector<std::string>{};
+    return std::vector<std::string>{cluster.node.answer(request)};
+  });
+  for (const OperationResult& result : Client(seeded(cluster.node)).execute(cluster.gets))
+    EXPECT_EQ(result.code, Errc::not_found);
+}
+
 TEST(Client, SendsConditionsAndIncrementsAsTheyAre) {
   OneNode cluster;
   rpc::Request seen;
