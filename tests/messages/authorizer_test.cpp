@@ -22,6 +22,23 @@ TEST(Authorizer, EveryOperationNeedsAGrantOfItsKind) {
   }
 }
 
+TEST(Authorizer, OnlyTheOperationsOnLeasesEscapeThePrefixes) {
+  const Caller reader = caller_with(UserRole::user, {{"", Access::read}});
+  const Caller writer = caller_with(UserRole::user, {{"app/", Access::write}});
+  for (std::uint8_t number = 1; number != 0; ++number) {
+    const auto code = static_cast<OpCode>(number);
+    const OperationKind& kind = kind_of(code);
+    SCOPED_TRACE(int{number});
+    const bool is_named_for_leases = kind.name.starts_with("lease_");
+    const Operation foreign{code, "other/x", ""};
+    EXPECT_EQ(authorize(writer, foreign).has_value(), is_named_for_leases);
+    EXPECT_EQ(authorize(reader, foreign).has_value(), !kind.writes && !is_named_for_leases);
+    EXPECT_EQ(is_on_lease(code), is_named_for_leases);
+    EXPECT_EQ(std::ranges::count(all_operations(), code), kind.name.empty() || is_named_for_leases ? 0 : 1);
+    EXPECT_TRUE(!kind.takes_lease || (kind.takes_ttl && kind.writes));
+  }
+}
+
 TEST(Authorizer, APrefixNeedsOneGrantThatContainsIt) {
   const Caller reader = caller_with(UserRole::user, {{"app/a", Access::read}, {"app/b", Access::read}});
   const auto allows = [&](std::string_view prefix) {

@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 import unittest
+from unittest import mock
 
 import msgpack
 import zmq
@@ -248,6 +249,12 @@ class FakeNodeTest(unittest.TestCase):
 
 
 class ClientTest(FakeNodeTest):
+    def test_an_operation_numbered_after_the_leases_is_one_on_a_key(self):
+        client = self.client(self.node(lambda operations, request_id: [msgpack.packb([1, 1, request_id, [[0, 1, 1, False, b""]]])]))
+        with mock.patch.dict(distrikv.operations.KINDS, {99: distrikv.operations.Kind("future")}):
+            results = client.execute([distrikv.Operation(99, key) for key in (b"k", protocol.RESERVED_PREFIX + b"k")])
+        self.assertEqual([result.code for result in results], [0, 3])
+
     def test_puts_gets_and_deletes(self):
         client = self.client(self.node())
         self.assertIsNone(client.get("city"))
