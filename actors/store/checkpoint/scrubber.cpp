@@ -45,22 +45,20 @@ void Scrubber::on_request(std::uint64_t token) {
   due_at_ = {};
 }
 
-/// Adds `bytes` to what the node's scrubs have read, and returns when that is paid for.
+/// Adds `bytes` to what the node's scrubs have read, and returns when that is paid for. Requires the turn.
 TimePoint Scrubber::reserve_step(TimePoint now, std::uint64_t bytes) const {
   const std::chrono::duration<double> seconds(static_cast<double>(bytes) /
                                               static_cast<double>(options_.bytes_per_second));
-  const auto cost = std::chrono::duration_cast<Duration>(seconds);
-  TimePoint before = options_.turns->next_step_at.load();
-  while (!options_.turns->next_step_at.compare_exchange_weak(before, std::max(before, now) + cost)) {
-  }
-  return std::max(before, now) + cost;
+  TimePoint& next = options_.turns->next_step_at;
+  next = std::max(next, now) + std::chrono::duration_cast<Duration>(seconds);
+  return next;
 }
 
 void Scrubber::tick(TimePoint now, Effects& out) {
   if (now < due_at_) return;
-  std::unique_lock turn(options_.turns->step, std::defer_lock);
   // Waiting for the lock would delay this shard's checkpoints.
-  if (!request_ && !turn.try_lock()) {
+  const std::unique_lock turn(options_.turns->step, std::try_to_lock);
+  if (!turn) {
     due_at_ = now + kScrubTurnRetry;
     return;
   }

@@ -2,7 +2,6 @@
 // actor. A background pass is slow and resumes after a restart. A requested pass runs at full speed.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -14,12 +13,12 @@
 
 namespace dkv {
 
-/// What the background passes of a node's shards share.
+/// What the scrubs of a node's shards share.
 struct ScrubTurns {
-  /// When the next step may start.
-  std::atomic<TimePoint> next_step_at{};
   /// A step holds a whole value in memory, so only one runs at a time.
   std::mutex step;
+  /// When the next step of a background pass may start. Guarded by `step`.
+  TimePoint next_step_at{};
 };
 
 struct ScrubOptions {

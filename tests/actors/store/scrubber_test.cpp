@@ -108,6 +108,18 @@ TEST_F(Scrubbing, OneShardOfANodeReadsAtATime) {
   EXPECT_EQ(stores_[1].direct_steps, 100);
 }
 
+TEST_F(Scrubbing, RequestedPassesTakeTurnsToo) {
+  restart(2);
+  for (const auto& scrubber : scrubbers_) scrubber->on_request(1);
+  store_.during_step = [&] { scrubbers_.back()->tick(now_, out_); };
+  scrubbers_.front()->tick(now_, out_);
+  EXPECT_EQ(stores_[0].cached_steps, 1);
+  EXPECT_EQ(stores_[1].cached_steps, 0);
+  pass(1s);
+  EXPECT_EQ(stores_[0].cached_steps, 100);
+  EXPECT_EQ(stores_[1].cached_steps, 100);
+}
+
 TEST_F(Scrubbing, APassFromTheFutureDoesNotDelayTheNext) {
   store_.saved.completed_ms = dkv::in_ms(9000h);
   restart();
