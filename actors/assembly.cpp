@@ -44,6 +44,15 @@ NodeOptions volatile_limits(NodeOptions limits) {
   return limits;
 }
 
+/// Page faults take up to half of the time of a replay. So the log's thread takes them for the member.
+std::function<void(bool)> prepare_replay_memory(CopyOptions& copy) {
+  constexpr std::size_t kMaxBytes = std::size_t{8} << 20;
+  copy.replay_memory = std::make_shared<SpareMemory>(kMaxBytes);
+  return [memory = copy.replay_memory, share = copy.share](bool has_more) {
+    memory->resize(has_more ? share->memtable.bytes() / 8 : 0);
+  };
+}
+
 PlacedActor unopened_member(const ShardInfo& shard, NodeId node, const NodeOptions& options,
                             const Error& damage) {
   // No marker: the next start finds the damage again, unless the files have been put right.
@@ -90,6 +99,7 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   // Here, because the search may read from the disk, and the main thread must not.
   limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));
   storage->store->end_batch();
+  const auto on_replay = prepare_replay_memory(limits.copy);
   const Address member{node, Role::member, shard.id};
   const Address log{node, Role::log, shard.id};
   const Address checkpoint{node, Role::checkpoint, shard.id};
@@ -107,7 +117,8 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
                                limits.log_segment_bytes,
                                limits.log_retain_bytes,
                                limits.log_retain_bytes / (limits.retains_idle_log ? 1 : 4),
-                               options.member_rules.readable_end};
+                               options.member_rules.readable_end,
+                               on_replay};
   const CompactorOptions compactor_options{shard.name, limits.copy.measures, limits.is_compacting};
   limits.scrub.unix_time_at_zero = limits.machine.system - limits.machine.steady.time_since_epoch();
   actors.push_back({"main", member, std::make_unique<MemberActor>(member, storage->store, member_options)});

@@ -116,14 +116,14 @@ ReplyTerms Executor::run_operations(const rpc::Request& request, rpc::Reply& rep
   // A paced renewal would use up its holder's trust in the lease.
   const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
   if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))
-    terms.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+    terms.not_before = std::clamp(state_.copy.throttle().answer_at(), now, now + kMaxPacing);
   return terms;
 }
 
 WorkingSet& Executor::begin(TimePoint now) {
   records_.begin(now);
-  state_.copy.highest_numbers().advance(now,
-                                        options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
+  state_.copy.reserved().highest_numbers().advance(
+      now, options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
   return records_;
 }
 
@@ -194,7 +194,7 @@ void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, R
 
 /// These deletes precede a batch, because its results depend on them even if it aborts.
 void Executor::remove_expired(Operations operations, TimePoint now, Effects& out) {
-  if (now < state_.copy.expiries().next_record() || journal_.backpressure()) return;
+  if (now < state_.copy.memtables().expiries().next_record() || journal_.backpressure()) return;
   for (const Operation& operation : operations) {
     if (operation.is_prefix || is_on_lease(operation.code)) continue;
     if (!records_.look_up(operation.key, Store::Check::header)) break;
@@ -270,7 +270,7 @@ Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, Tim
     rpc::Request reads;
     reads.atomic = true;
     reads.operations.assign(part.begin(), part.end());
-    if (!state_.copy.prepare(reads, *wait)) return {};
+    if (!state_.copy.prefetcher().prepare(reads, *wait)) return {};
   }
   begin(now);
   remove_expired(part, now, out);
@@ -299,11 +299,11 @@ Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, Tim
 
 /// A write looks up nothing but the content type that it replaces.
 bool Executor::prepare(std::span<const PlannedWrite> writes, DiskWait& wait) {
-  if (!state_.copy.has_types()) return true;
+  if (!state_.copy.reserved().has_types()) return true;
   std::vector<std::string> keys;
   keys.reserve(writes.size());
   for (const PlannedWrite& write : writes) keys.push_back(type_key(slot_of(write.key).value, write.key));
-  return state_.copy.prepare({}, std::vector<HashedKey>(keys.begin(), keys.end()), wait);
+  return state_.copy.prefetcher().prepare({}, std::vector<HashedKey>(keys.begin(), keys.end()), wait);
 }
 
 void Executor::stage(std::span<const PlannedWrite> writes, std::vector<WrittenVersion>& versions) {
@@ -327,13 +327,14 @@ Response Executor::respond(const rpc::Request& request, Results results, TimePoi
   hide_unrequested(request.operations, results);
   Response response = make_response(request, std::move(results));
   response.ack = AckMode::committed;
-  if (response.has_writes) response.not_before = std::clamp(state_.copy.answer_at(), now, now + kMaxPacing);
+  if (response.has_writes)
+    response.not_before = std::clamp(state_.copy.throttle().answer_at(), now, now + kMaxPacing);
   return response;
 }
 
 /// A key that is in no memtable has no dependency, but its last change may be as new as the last checkpoint.
 std::shared_ptr<const Session> Executor::session_at(Seq depends_on) const {
-  const Position at{state_.epoch, std::max(depends_on, state_.copy.store_applied().seq)};
+  const Position at{state_.epoch, std::max(depends_on, state_.copy.checkpoints().applied().seq)};
   return std::make_shared<const Session>(Session{state_.topology->version, {{state_.self.shard, at}}});
 }
 

@@ -15,7 +15,7 @@ constexpr Duration kHorizonInterval = 1s;
 constexpr Duration kSweepPauseAfterError = 1s;
 }  // namespace
 
-void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out, const ShardCopy::Passer& is_locked) {
+void ExpirySweeper::tick(TimePoint now, bool may_write, Effects& out, const CopyRecords::Passer& is_locked) {
   if (now < wake_at()) return;
   not_before_ = now + kSweepInterval;
   if (!may_write || journal_.backpressure()) return;

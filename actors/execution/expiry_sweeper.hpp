@@ -19,16 +19,17 @@ class ExpirySweeper {
 
   /// Runs one step if it is due. The step is postponed if `may_write` is false or the journal has no room.
   /// A key that `is_locked` is left until ExpiryIndex::rewind().
-  void tick(TimePoint now, bool may_write, Effects& out, const ShardCopy::Passer& is_locked = {});
+  void tick(TimePoint now, bool may_write, Effects& out, const CopyRecords::Passer& is_locked = {});
   TimePoint wake_at() const {
     return disk_.is_pending()
                ? kNever
-               : std::max(std::min(state_.copy.expiries().next_record(), next_horizon()), not_before_);
+               : std::max(std::min(state_.copy.memtables().expiries().next_record(), next_horizon()),
+                          not_before_);
   }
 
  private:
   TimePoint next_horizon() const {
-    return std::max(state_.copy.expiries().next_outcome(), horizon_not_before_);
+    return std::max(state_.copy.memtables().expiries().next_outcome(), horizon_not_before_);
   }
 
   PrimaryState& state_;

@@ -21,18 +21,18 @@ IdempotentWrite::IdempotentWrite(PrimaryState& state, OnceId id, std::span<const
       key_((operations.size() == 1 ? slot_of(operations.front().key) : home_slot(*state.topology, operations))
                .value,
            id),
-      may_exist_(state.copy.highest_numbers().may_have(id)) {}
+      may_exist_(state.copy.reserved().highest_numbers().may_have(id)) {}
 
 bool IdempotentWrite::has_outcome() const {
   if (!may_exist_) return false;
-  const auto found = state_.copy.get_outcome(key_.view());
+  const auto found = state_.copy.records().get_outcome(key_.view());
   return !found || (*found && !state_.copy.clock().is_over((*found)->expires_ms, now_));
 }
 
 std::optional<IdempotentWrite::Results> IdempotentWrite::recall(WorkingSet& records) const {
   if (!may_exist_) return std::nullopt;
   const auto fail_all = [&](const Error& error) { return Results(operations_.size(), failed_result(error)); };
-  const auto found = state_.copy.get_outcome(key_.view());
+  const auto found = state_.copy.records().get_outcome(key_.view());
   if (!found) return fail_all(found.error());
   // An expired outcome needs no delete, because the new one replaces it.
   if (!*found || state_.copy.clock().is_over((*found)->expires_ms, now_)) return std::nullopt;

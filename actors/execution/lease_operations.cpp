@@ -15,8 +15,8 @@ bool is_same_owner(std::uint64_t one, std::uint64_t other) { return one == other
 /// Another user's lease looks like one that has ended. So does a revoked one, but its holder may give it up.
 std::optional<OperationResult> require_lease(const LeaseId& id, const Operation& use, WorkingSet& records) {
   const PrimaryState& state = records.state();
-  if (const auto& error = state.copy.leases().error()) return failed_result(*error);
-  const LeaseIndex::Lease* lease = state.copy.leases().find(id);
+  if (const auto& error = state.copy.reserved().leases().error()) return failed_result(*error);
+  const LeaseIndex::Lease* lease = state.copy.reserved().leases().find(id);
   const bool is_own = lease != nullptr && is_same_owner(lease->value.owner, use.lease_owner());
   if (is_own && (use.code == OpCode::lease_revoke || state.is_live(id))) return std::nullopt;
   records.depend_on(state.head.seq);  // L1
@@ -27,8 +27,8 @@ std::optional<OperationResult> require_lease(const LeaseId& id, const Operation&
 }
 
 std::optional<OperationResult> require_lease_memory(const PrimaryState& state, std::uint64_t ttl_ms) {
-  if (const auto& error = state.copy.leases().error()) return failed_result(*error);
-  const std::size_t used = state.copy.leases().bytes();
+  if (const auto& error = state.copy.reserved().leases().error()) return failed_result(*error);
+  const std::size_t used = state.copy.reserved().leases().bytes();
   const std::size_t limit = state.lease_memory_limit();
   if (used < limit || (ttl_ms <= kMaxShortLeaseMs && used - limit < limit / kShortLeaseReserve))
     return std::nullopt;
@@ -57,8 +57,9 @@ Position unique_lease_version(const WorkingSet& records) {
 OperationResult run_lease_grant(const Operation& grant, WorkingSet& records) {
   const PrimaryState& state = records.state();
   if (auto failure = require_lease_memory(state, grant.ttl.ms)) return std::move(*failure);
-  const Position version = state.lease_rules.unique_ids ? unique_lease_version(records)
-                                                        : Position{{}, Seq{state.copy.leases().leases()}};
+  const Position version = state.lease_rules.unique_ids
+                               ? unique_lease_version(records)
+                               : Position{{}, Seq{state.copy.reserved().leases().leases()}};
   const LeaseId id{slot_of(grant.key), version, grant.ttl.ms};
   OperationResult result = extend_lease(id, grant.lease_owner(), records);
   result.value = to_string(id);
@@ -76,7 +77,7 @@ OperationResult run_on_lease(const Operation& operation, WorkingSet& records) {
     if (!renews || state.lease_rules.never_revives) return std::move(*failure);
   }
   if (renews) {  // a lease without an owner belongs to the first user who renews it
-    const LeaseIndex::Lease* lease = state.copy.leases().find(id);
+    const LeaseIndex::Lease* lease = state.copy.reserved().leases().find(id);
     const bool has_owner = lease != nullptr && lease->value.owner != 0;
     return extend_lease(id, has_owner ? lease->value.owner : operation.lease_owner(), records);
   }
@@ -84,7 +85,8 @@ OperationResult run_on_lease(const Operation& operation, WorkingSet& records) {
   if (operation.code == OpCode::lease_revoke) {
     result.version = records.remove_reserved(operation.key);
   } else {
-    result.ttl_ms = state.copy.clock().ttl_ms(state.copy.leases().find(id)->expires_ms, records.now());
+    result.ttl_ms =
+        state.copy.clock().ttl_ms(state.copy.reserved().leases().find(id)->expires_ms, records.now());
   }
   return result;
 }
@@ -97,12 +99,12 @@ std::optional<OperationResult> refuse_attachment(const Operation& operation, boo
       return OperationResult::failed(Errc::unavailable, "the lease is on another shard; retry");
     if (auto failure = require_lease(operation.lease(), operation, records)) return failure;
   }
-  if (state.copy.leases().marker_of(operation.key) != nullptr) return std::nullopt;
+  if (state.copy.reserved().leases().marker_of(operation.key) != nullptr) return std::nullopt;
   return require_lease_memory(state, operation.ttl.ms);
 }
 
 std::string lease_memory_problem(const PrimaryState& state) {
-  const LeaseIndex& index = state.copy.leases();
+  const LeaseIndex& index = state.copy.reserved().leases();
   const std::size_t limit = state.lease_memory_limit();
   if (index.bytes() == 0 || index.bytes() < limit - limit / 10) return {};
   return std::to_string(index.leases()) + " leases and " + std::to_string(index.markers()) +

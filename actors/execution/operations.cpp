@@ -28,7 +28,7 @@ bool is_met(const Condition& condition, const std::optional<Position>& current) 
   return false;
 }
 
-OperationResult condition_failed(const ShardCopy::Presence& current, WorkingSet& records) {
+OperationResult condition_failed(const CopyRecords::Presence& current, WorkingSet& records) {
   records.depend_on(current.changed);
   const Position version = current.version.value_or(Position{});
   auto result = OperationResult::failed(
@@ -38,14 +38,14 @@ OperationResult condition_failed(const ShardCopy::Presence& current, WorkingSet&
   return result;
 }
 
-OperationResult key_missing(const ShardCopy::Presence& current, WorkingSet& records) {
+OperationResult key_missing(const CopyRecords::Presence& current, WorkingSet& records) {
   records.depend_on(current.changed);
   return no_such_key();
 }
 
 /// The result of the operation if its condition fails or cannot be checked.
-std::optional<OperationResult> test_condition(const Operation& operation, const ShardCopy::Presence& current,
-                                              WorkingSet& records) {
+std::optional<OperationResult> test_condition(const Operation& operation,
+                                              const CopyRecords::Presence& current, WorkingSet& records) {
   const Condition& condition = operation.condition;
   if (!is_met(condition, current.version)) return condition_failed(current, records);
   if (condition.kind != Condition::Kind::value) return std::nullopt;
@@ -82,7 +82,7 @@ OperationResult run_check(const Operation& operation, WorkingSet& records) {
 }
 
 /// A write that ignores the old record does not need its value.
-Result<ShardCopy::Presence> look_up_replaced(const Operation& operation, WorkingSet& records) {
+Result<CopyRecords::Presence> look_up_replaced(const Operation& operation, WorkingSet& records) {
   return records.look_up(operation.key,
                          ignores_old_record(operation) ? Store::Check::header : Store::Check::record);
 }

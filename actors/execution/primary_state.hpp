@@ -27,14 +27,14 @@ struct PrimaryState {
   SafetyRule owner_check{};    // M6
   SafetyRule enough_copies{};  // R25
   KeyLeaseRules lease_rules{};
-  std::size_t max_lease_bytes = SIZE_MAX;    // of copy.leases()
+  std::size_t max_lease_bytes = SIZE_MAX;    // of copy.reserved().leases()
   std::set<LeaseId> unlogged_revocations{};  // only without KeyLeaseRules::revocation_logged
 
   std::size_t lease_memory_limit() const { return copy.share().waiting.cap(max_lease_bytes); }
 
   /// Whether the lease may be renewed, and get keys. Only the shard of its slot can tell.
   bool is_live(const LeaseId& id) const {
-    const LeaseIndex::Lease* lease = copy.leases().find(id);
+    const LeaseIndex::Lease* lease = copy.reserved().leases().find(id);
     return lease != nullptr && !lease->value.is_revoked && !unlogged_revocations.contains(id);
   }
 

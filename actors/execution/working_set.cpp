@@ -17,8 +17,8 @@ bool is_content_type_put(const Event& event) {
 OperationResult WorkingSet::get(const Operation& operation, std::size_t& room) {
   const auto pending = batch_.find(operation.key);
   bool is_expired = false;
-  OperationResult result =
-      pending ? get_pending(operation, *pending, room) : state_.copy.read(operation, room, now_, &is_expired);
+  OperationResult result = pending ? get_pending(operation, *pending, room)
+                                   : state_.copy.records().read(operation, room, now_, &is_expired);
   if (is_expired) {
     if (const auto confirmed = confirm_expired(operation.key); !confirmed) {
       result = failed_result(confirmed.error());
@@ -48,19 +48,19 @@ OperationResult WorkingSet::get_pending(const Operation& operation, std::size_t 
   return result;
 }
 
-Result<ShardCopy::Presence> WorkingSet::look_up(std::string_view key, Store::Check check) {
+Result<CopyRecords::Presence> WorkingSet::look_up(std::string_view key, Store::Check check) {
   if (const auto index = batch_.find(key)) {
     const Event& event = batch_.events()[*index];
     const Position version = version_at(*index);
-    if (event.type == EventType::remove) return ShardCopy::Presence{std::nullopt, version.seq};
-    return ShardCopy::Presence{version, version.seq, event.expires_ms};
+    if (event.type == EventType::remove) return CopyRecords::Presence{std::nullopt, version.seq};
+    return CopyRecords::Presence{version, version.seq, event.expires_ms};
   }
-  auto found = state_.copy.look_up(key, check);
+  auto found = state_.copy.records().look_up(key, check);
   if (!found || !found->version) return found;
   found->changed = std::min(found->changed, state_.event_of(*found->version));
   if (!state_.copy.clock().is_over(found->expires_ms, now_)) return found;
   if (const auto confirmed = confirm_expired(key); !confirmed) return confirmed.error();
-  return ShardCopy::Presence{std::nullopt, expire(key).seq};
+  return CopyRecords::Presence{std::nullopt, expire(key).seq};
 }
 
 template <class Stored>
@@ -74,7 +74,7 @@ Result<std::optional<Stored>> WorkingSet::unless_expired(std::string_view key,
 
 Result<std::optional<StoredRecord>> WorkingSet::find(std::string_view key, std::size_t max_bytes) {
   if (const auto index = batch_.find(key)) return pending_record(*index, max_bytes);
-  return unless_expired(key, state_.copy.get(key, max_bytes));
+  return unless_expired(key, state_.copy.records().get(key, max_bytes));
 }
 
 Result<std::optional<TypedRecord>> WorkingSet::find_typed(std::string_view key) {
@@ -83,7 +83,7 @@ Result<std::optional<TypedRecord>> WorkingSet::find_typed(std::string_view key) 
     if (!record) return std::optional<TypedRecord>{};
     return std::optional(TypedRecord{std::move(*record), pending_type(*index)});
   }
-  return unless_expired(key, state_.copy.get_typed(key));
+  return unless_expired(key, state_.copy.records().get_typed(key));
 }
 
 std::optional<StoredRecord> WorkingSet::pending_record(std::size_t index, std::size_t max_bytes) const {
@@ -106,12 +106,12 @@ LeaseId WorkingSet::pending_lease(std::size_t index) const {
 LeaseId WorkingSet::lease_of(std::string_view key, Position version) const {
   if (!may_have_markers()) return {};
   const auto index = batch_.find(key);
-  return index ? pending_lease(*index) : state_.copy.leases().lease_of(key, version);
+  return index ? pending_lease(*index) : state_.copy.reserved().leases().lease_of(key, version);
 }
 
 /// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing.
 Result<void> WorkingSet::confirm_expired(std::string_view key) {
-  const auto checked = state_.copy.look_up(key, Store::Check::record);
+  const auto checked = state_.copy.records().look_up(key, Store::Check::record);
   return checked ? Result<void>() : checked.error();
 }
 
@@ -123,12 +123,12 @@ std::optional<Error> WorkingSet::refusal(bool adds_data, std::size_t value_bytes
                                         "; writes are refused until a replica is back in sync"};
   }
   if (auto error = journal_.backpressure()) return error;
-  return adds_data ? state_.copy.no_room_to_add(value_bytes) : std::nullopt;
+  return adds_data ? state_.copy.room().refusal(value_bytes) : std::nullopt;
 }
 
 Position WorkingSet::put(const RecordWrite& record) {
   if (!record.content_type.empty()) {
-    state_.copy.expect_types();
+    state_.copy.reserved().expect_types();
     const std::string_view key = keep(type_key(slot_of(record.key).value, record.key));
     add({EventType::put, key, copy(record.content_type), record.expires_ms});
   }
@@ -140,7 +140,7 @@ Position WorkingSet::put(const RecordWrite& record) {
   } else if (may_have_markers() && state_.lease_rules.writes_detach) {
     remove_marker(record.key);
   }
-  if (record.content_type.empty() && state_.copy.has_types()) remove_content_type(record.key);
+  if (record.content_type.empty() && state_.copy.reserved().has_types()) remove_content_type(record.key);
   depend_on(version.seq);
   return version;
 }
@@ -148,7 +148,7 @@ Position WorkingSet::put(const RecordWrite& record) {
 Position WorkingSet::remove(std::string_view key, bool is_expiry) {
   const Position version = is_expiry ? expire(key) : add({EventType::remove, key, {}});
   if (may_have_markers()) remove_marker(key);
-  if (state_.copy.has_types()) remove_content_type(key);
+  if (state_.copy.reserved().has_types()) remove_content_type(key);
   depend_on(version.seq);
   return version;
 }
@@ -166,7 +166,7 @@ Position WorkingSet::remove_reserved(std::string_view key) {
 }
 
 void WorkingSet::remove_marker(std::string_view key) {
-  const bool is_stored = state_.copy.leases().marker_of(key) != nullptr;
+  const bool is_stored = state_.copy.reserved().leases().marker_of(key) != nullptr;
   if (!is_stored && !has_pending_markers_) return;
   std::string marker = marker_key(slot_of(key).value, key);
   if (!is_stored && !batch_.find(marker)) return;

@@ -53,7 +53,7 @@ class WorkingSet {
   /// The result of a get. `room` is the space left for values in the reply, and is reduced.
   OperationResult get(const Operation& operation, std::size_t& room);
   /// Whether the key has a record, without reading its value.
-  Result<ShardCopy::Presence> look_up(std::string_view key, Store::Check check);
+  Result<CopyRecords::Presence> look_up(std::string_view key, Store::Check check);
   /// The key's record. A value longer than `max_bytes` is left out.
   Result<std::optional<StoredRecord>> find(std::string_view key, std::size_t max_bytes);
   /// The whole record, with its content type.
@@ -118,7 +118,9 @@ class WorkingSet {
   Result<void> confirm_expired(std::string_view key);
   Position expire(std::string_view key) { return add(state_.expiry_of(key)); }
   void remove_content_type(std::string_view key);
-  bool may_have_markers() const { return has_pending_markers_ || state_.copy.leases().markers() != 0; }
+  bool may_have_markers() const {
+    return has_pending_markers_ || state_.copy.reserved().leases().markers() != 0;
+  }
   LeaseId pending_lease(std::size_t index) const;
   void clear();
 

@@ -63,10 +63,10 @@ TimePoint KeyLeases::wake_at() const {
 
 /// L4. A shard gains slots only with a new epoch (M5).
 void KeyLeases::follow_all() {
-  if (state_.copy.leases().error()) return;
+  if (state_.copy.reserved().leases().error()) return;
   const bool is_first = std::exchange(followed_epoch_, state_.epoch) == Epoch{};
   if (!(is_first ? state_.lease_rules.failover_follows : state_.lease_rules.migration_follows)) return;
-  for (const LeaseId& lease : state_.copy.leases().marked_leases()) follow(lease);
+  for (const LeaseId& lease : state_.copy.reserved().leases().marked_leases()) follow(lease);
 }
 
 void KeyLeases::follow(const LeaseId& lease) {
@@ -112,7 +112,7 @@ void KeyLeases::learn(const peer::KeyLeaseState& news) {
 /// Those in owned slots.
 std::vector<std::string> KeyLeases::keys_of(const LeaseId& lease, std::size_t most) const {
   std::vector<std::string> keys;
-  state_.copy.leases().visit_markers(lease, [&](const LeaseIndex::Attachment& marker) {
+  state_.copy.reserved().leases().visit_markers(lease, [&](const LeaseIndex::Attachment& marker) {
     if (owns(slot_of(marker.key))) keys.push_back(marker.key);
     return keys.size() < most;
   });
@@ -141,12 +141,12 @@ std::size_t KeyLeases::delete_keys(At at, Effects& out) {
 /// Whether delete_key() can run without the disk.
 bool KeyLeases::prepare(std::span<const std::string> keys) {
   std::vector<std::string> types;
-  if (state_.copy.has_types()) {
+  if (state_.copy.reserved().has_types()) {
     for (const std::string& key : keys) types.push_back(type_key(slot_of(key).value, key));
   }
   std::vector<HashedKey> heads(keys.begin(), keys.end());
   for (const std::string& type : types) heads.emplace_back(type);
-  if (!state_.copy.prepare({}, heads, disk_)) return false;
+  if (!state_.copy.prefetcher().prepare({}, heads, disk_)) return false;
   disk_ = {};
   return true;
 }
@@ -154,7 +154,7 @@ bool KeyLeases::prepare(std::span<const std::string> keys) {
 /// False if the key must wait. Like an expiry, it waits for an intent, and drops memory locks.
 bool KeyLeases::delete_key(std::string_view key, WorkingSet& records) {
   if (!serves(slot_of(key)) || locks_.defer_expiry(key)) return false;
-  const auto found = state_.copy.look_up(key, Store::Check::header);
+  const auto found = state_.copy.records().look_up(key, Store::Check::header);
   if (!found) return false;
   const KeyLeaseRules& rules = state_.lease_rules;
   if (found->version &&
@@ -177,7 +177,7 @@ void KeyLeases::on_news(const peer::KeyLeaseNews& news, TimePoint now) {
 
 /// Adds nothing if this primary cannot tell.
 void KeyLeases::add_state(const LeaseId& lease, States& states) const {
-  const LeaseIndex& index = state_.copy.leases();
+  const LeaseIndex& index = state_.copy.reserved().leases();
   if (index.error() || !serves(lease.slot)) return;
   const LeaseIndex::Lease* found = index.find(lease);
   states.push_back({lease, found == nullptr ? 0 : state_.copy.clock().ttl_ms(found->expires_ms, now_)});

@@ -16,10 +16,10 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
   const KeyLeaseRules& rules = state_.lease_rules;
   ticked_at_ = now;
   may_expire_ = false;
-  if (state_.copy.leases().leases() == 0) {
+  if (state_.copy.reserved().leases().leases() == 0) {
     accepted_at_ = kNever;
     arrivals_.clear();
-    if (!state_.copy.leases().error() && topology_ != state_.topology) topology_ = state_.topology;
+    if (!state_.copy.reserved().leases().error() && topology_ != state_.topology) topology_ = state_.topology;
     return;
   }
   if (accepted_at_ == kNever) accepted_at_ = now;
@@ -33,7 +33,7 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
   if (now - std::exchange(accepted_at_, now) > kLongLeaseOutage && rules.outage_grace)
     expires_from_ = now + kLeaseGracePeriod;
   may_expire_ = now >= expires_from_;
-  if (may_expire_ && std::exchange(has_deferred_, false)) state_.copy.expiries().rewind();
+  if (may_expire_ && std::exchange(has_deferred_, false)) state_.copy.memtables().expiries().rewind();
 }
 
 /// Slots may arrive for a long time, and each time in a new epoch. That disturbs no other lease's holder.
@@ -55,7 +55,7 @@ bool LeaseGrace::has_just_arrived(SlotId slot) const {
 }
 
 TimePoint LeaseGrace::wake_at() const {
-  return state_.copy.leases().leases() == 0 ? kNever : ticked_at_ + kLeaseGraceTick;
+  return state_.copy.reserved().leases().leases() == 0 ? kNever : ticked_at_ + kLeaseGraceTick;
 }
 
 bool LeaseGrace::defers_expiry(std::string_view key) {
@@ -63,7 +63,7 @@ bool LeaseGrace::defers_expiry(std::string_view key) {
   if (!lease) return false;
   const bool has_restarted =
       !state_.lease_rules.ttl_continues && ticked_at_ < began_at_ + std::chrono::milliseconds(lease->ttl_ms);
-  const LeaseIndex::Lease* record = state_.copy.leases().find(*lease);
+  const LeaseIndex::Lease* record = state_.copy.reserved().leases().find(*lease);
   if (record != nullptr && record->value.is_revoked) return false;  // more time is of no use to its holder
   if (!may_expire_ || has_restarted) return has_deferred_ = true;
   if (has_just_arrived(lease->slot)) return has_deferred_arrival_ = true;

@@ -28,14 +28,14 @@ Response LeaseQueries::answer(const rpc::Request& request, Effects& out) {
 }
 
 Result<LeaseQueries::Entries> LeaseQueries::run(const lease_admin::Query& query, Effects& out) {
-  if (const auto& error = state_.copy.leases().error()) return *error;
+  if (const auto& error = state_.copy.reserved().leases().error()) return *error;
   if (query.step == lease_admin::Step::list) return list(query);
   if (query.step == lease_admin::Step::describe) return describe(query);
   return revoke(query, out);
 }
 
 lease_admin::Entry LeaseQueries::entry_of(const LeaseId& id) const {
-  const LeaseIndex::Lease* lease = owns(id.slot) ? state_.copy.leases().find(id) : nullptr;
+  const LeaseIndex::Lease* lease = owns(id.slot) ? state_.copy.reserved().leases().find(id) : nullptr;
   if (lease == nullptr) return {id};
   return {id, state_.copy.clock().ttl_ms(lease->expires_ms, records_.now()), lease->value.owner,
           lease->value.is_revoked};
@@ -44,7 +44,7 @@ lease_admin::Entry LeaseQueries::entry_of(const LeaseId& id) const {
 LeaseQueries::Entries LeaseQueries::list(const lease_admin::Query& query) const {
   const std::size_t limit = std::min<std::size_t>(query.limit, lease_admin::kMaxLeases);
   Entries entries;
-  state_.copy.leases().visit_leases(query.after, [&](const LeaseId& id) {
+  state_.copy.reserved().leases().visit_leases(query.after, [&](const LeaseId& id) {
     if (entries.size() == limit) return false;
     if (owns(id.slot)) entries.push_back(entry_of(id));
     return true;
@@ -66,7 +66,7 @@ LeaseQueries::Entries LeaseQueries::describe(const lease_admin::Query& query) co
     std::size_t visits_left = kMaxCountedLeaseKeys / query.leases.size();
     lease_admin::Entry& entry = entries.emplace_back(entry_of(id));
     if (const auto key = awaited.find(id); key != awaited.end()) entry.waits_for = key->second;
-    state_.copy.leases().visit_markers(id, [&](const LeaseIndex::Attachment& marker) {
+    state_.copy.reserved().leases().visit_markers(id, [&](const LeaseIndex::Attachment& marker) {
       entry.has_more_keys = visits_left-- == 0;
       if (entry.has_more_keys) return false;
       if (!owns(slot_of(marker.key))) return true;

@@ -35,6 +35,8 @@ struct LogOptions {
   /// A shard that has long been idle retains as much as its store holds, but at least this.
   std::uint64_t least_idle_retain_bytes = UINT64_MAX;
   SafetyRule readable_end{};  // D11
+  /// The log actor calls it on its thread after each chunk that it has read for a replay.
+  std::function<void(bool has_more)> on_replay{};
 };
 
 /// What verify() found.

@@ -51,6 +51,7 @@ void LogActor::recover(Effects& out) {
   const auto more = log_.replay(kRecoveryChunkBytes, [&](std::string_view bytes, const FrameView&) {
     chunk.frames.push_back(std::make_shared<const std::string>(bytes));
   });
+  if (const auto& on_replay = log_.options().on_replay) on_replay(more && *more);
   if (!more) return fail(more.error(), out);
   chunk.bytes_done = *more ? log_.progress().bytes_done : chunk.bytes_total;
   if (*more || !chunk.frames.empty()) out.send(member_, std::move(chunk));

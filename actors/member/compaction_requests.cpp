@@ -36,7 +36,8 @@ Result<std::string> CompactionRequests::answer(std::string_view query, ShardCopy
 void CompactionRequests::tick(ShardCopy& copy, TimePoint now, Effects& out) {
   if (!flush_ || is_asking_) return;
   const Seq upto = std::min(flush_->upto, copy.last().seq);
-  if (copy.store_applied().seq < upto && now < flush_->deadline) return copy.request_checkpoint(upto);
+  if (copy.checkpoints().applied().seq < upto && now < flush_->deadline)
+    return copy.checkpoints().request(upto);
   flush_.reset();
   is_asking_ = true;
   for (Run& run : runs_) run.is_asked = true;

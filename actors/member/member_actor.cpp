@@ -79,7 +79,7 @@ void MemberActor::on_turn_end(TimePoint now, Effects& out) {
   role()->on_turn_end(now, out);
   if (is_leading()) propose_migration_step(now, out);
   if (replica_ && replica_->is_level()) surveyor_.mark_complete();
-  if (is_stepping_down() && !primary_->copy().is_writing()) become_replica(now, out);
+  if (is_stepping_down() && !primary_->copy().checkpoints().is_writing()) become_replica(now, out);
 }
 
 // ---- roles
@@ -452,7 +452,7 @@ bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint no
   status.key_leases = {options_.copy.measures->leases.value(), options_.copy.measures->attached_keys.value(),
                        options_.copy.measures->leases_expired.value()};
   if (message.with_usage && role() != nullptr)
-    status.usage = copy().usage(view_.topology->slots, status.shard);
+    status.usage = copy().records().usage(view_.topology->slots, status.shard);
   if (store_ != nullptr && store_->space() != nullptr) {
     const ShardMeasures& measures = *options_.copy.measures;
     status.usage.live_bytes = measures.live_bytes.value();

@@ -16,15 +16,15 @@ constexpr std::uint64_t kLowRoomInReserves = 4;
 
 /// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
 bool has_little_room(const ShardCopy& copy) {
-  const std::uint64_t room = copy.disk().room();
-  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.disk().reserve();
+  const std::uint64_t room = copy.room().disk().room();
+  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.room().disk().reserve();
 }
 }  // namespace
 
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
   if (replica != nullptr && waits_for_disk(*replica, now)) busy_until_ = now + kBusyMemory;
-  full_from_ = copy.disk_is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
+  full_from_ = copy.room().is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
   const std::uint64_t moves = backoff_.moves(now);
   condition_ = {.is_busy = replica != nullptr &&
                            (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),

@@ -154,9 +154,9 @@ std::optional<peer::SlotsReply> MigrationSource::read_chunk(const peer::SlotsReq
     packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
     return true;
   };
-  state_.copy.expose_outcomes();
-  const auto scanned = state_.copy.scan(
-      request.from_key, ShardCopy::Direction::up, add_record, count_key,
+  state_.copy.memtables().expose_outcomes();
+  const auto scanned = state_.copy.records().scan(
+      request.from_key, CopyRecords::Direction::up, add_record, count_key,
       [&](std::string_view key) { return is_moving(key, request.taker); }, &disk);
   if (disk.is_pending()) return std::nullopt;
   errors_.note(state_, "migration from this shard is stalled, because its records cannot be read", scanned,
@@ -187,7 +187,7 @@ void MigrationSource::post_chunk(const Fetch& fetch, peer::SlotsReply chunk) {
 std::uint64_t MigrationSource::estimate_records(ShardId destination) const {
   const auto& owners = state_.topology->slots;
   const auto owned = static_cast<std::uint64_t>(std::count(owners.begin(), owners.end(), state_.self.shard));
-  return owned == 0 ? 0 : state_.copy.records() * count_slots_for(destination) / owned;
+  return owned == 0 ? 0 : state_.copy.store().records() * count_slots_for(destination) / owned;
 }
 
 // ---- changes

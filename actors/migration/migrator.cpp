@@ -30,7 +30,7 @@ void Migrator::on_topology(const Topology& before) {
   if (state_.shard->gained != before.find_shard(state_.self.shard)->gained) {
     destination_.end();
     cleaner_.invalidate_note();
-    state_.copy.expiries().rewind();  // M14: the new records may expire here now
+    state_.copy.memtables().expiries().rewind();  // M14: the new records may expire here now
   } else if (destination_.is_active() && destination_.placement() != placement) {
     if (is_copy_still_valid(before)) {
       destination_.continue_under(placement);

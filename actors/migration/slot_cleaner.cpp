@@ -36,12 +36,12 @@ void SlotCleaner::tick(ShardId source, TimePoint now, Effects& out) {
   next_step_at_ = now + (step ? kStepInterval : kPauseAfterReadError);
   errors_.note(state_, "migration is stalled, because leftover records cannot be read", step, out);
   if (!step) return;
-  if (!step->foreign_keys.empty() && state_.copy.moved_by() < state_.topology->version) {
+  if (!step->foreign_keys.empty() && state_.copy.reserved().moved_by() < state_.topology->version) {
     invalidate_note();
     write_note(false, out);
   }
   for (const std::string& key : step->foreign_keys) {
-    const auto found = state_.copy.look_up(key, Store::Check::header);
+    const auto found = state_.copy.records().look_up(key, Store::Check::header);
     if (!found || found->version) journal_.append(state_.foreign_removal(key), out);
   }
   next_key_ = std::move(step->next_key);
@@ -66,31 +66,31 @@ Result<SlotCleaner::Step> SlotCleaner::find_foreign(ShardId source) {
     if (!stays(key)) step.foreign_keys.emplace_back(key);
     return true;
   };
-  state_.copy.expose_outcomes();
-  const auto scanned = state_.copy.scan(
-      next_key_, ShardCopy::Direction::up, [](const RecordView&) { return true; }, examine,
+  state_.copy.memtables().expose_outcomes();
+  const auto scanned = state_.copy.records().scan(
+      next_key_, CopyRecords::Direction::up, [](const RecordView&) { return true; }, examine,
       [](std::string_view) { return false; }, &disk_);
   if (!scanned) return scanned.error();
   if (!disk_.is_pending())
-    state_.copy.prepare({}, std::vector<HashedKey>(step.foreign_keys.begin(), step.foreign_keys.end()),
-                        disk_);
+    state_.copy.prefetcher().prepare(
+        {}, std::vector<HashedKey>(step.foreign_keys.begin(), step.foreign_keys.end()), disk_);
   return step;
 }
 
 void SlotCleaner::write_note(bool has_only_own, Effects& out) {
   if (noted_ == has_only_own) return;
   noted_ = has_only_own;
-  const bool keeps_version = has_only_own && state_.copy.knows_moves();
+  const bool keeps_version = has_only_own && state_.copy.reserved().knows_moves();
   const SlotsNote note{has_only_own ? hash_of_own_slots() : "",
-                       keeps_version ? state_.copy.moved_by() : state_.topology->version};
+                       keeps_version ? state_.copy.reserved().moved_by() : state_.topology->version};
   const std::string text = note.text();
-  const auto stored = state_.copy.get(kSlotsKey);
+  const auto stored = state_.copy.records().get(kSlotsKey);
   if (text != (stored && *stored ? (*stored)->value : ""))
     journal_.append({EventType::put, kSlotsKey, text}, out);
 }
 
 bool SlotCleaner::is_noted_clean() const {
-  const auto stored = state_.copy.get(kSlotsKey);
+  const auto stored = state_.copy.records().get(kSlotsKey);
   return stored && *stored && SlotsNote::of((*stored)->value).only == hash_of_own_slots();
 }
 

@@ -30,11 +30,12 @@ CommitQueue::CommitQueue(PrimaryState& state, const PrimaryOptions& options, Rep
 // ---- appending
 
 std::optional<Error> CommitQueue::backpressure() const {
-  const bool is_memory_full = state_.copy.full();
-  if (!log_problem_.empty() || (is_memory_full && state_.copy.disk_is_full()))
+  const bool is_memory_full = state_.copy.throttle().is_full();
+  if (!log_problem_.empty() || (is_memory_full && state_.copy.room().is_full()))
     return Error{Errc::disk_full, "the disk is full; writes are refused until space is freed"};
-  if (is_memory_full && state_.copy.is_full_for_good())
-    return Error{Errc::corrupt, "writes are refused, because the store is damaged: " + state_.copy.problem()};
+  if (is_memory_full && state_.copy.throttle().is_full_for_good())
+    return Error{Errc::corrupt, "writes are refused, because the store is damaged: " +
+                                    state_.copy.checkpoints().failures().last.message};
   const std::size_t most_in_flight = state_.copy.share().uncommitted.cap(options_.max_in_flight_bytes);
   if (is_memory_full || in_flight_bytes_ + open_frame_.size() > most_in_flight)
     return Error{Errc::overloaded, "too many writes are waiting for a disk or a replica; retry shortly"};

@@ -29,8 +29,8 @@ TimePoint repeat_time(TimePoint arrival, const rpc::Wait& wait) {
 /// Only the shard of the lease can tell. Elsewhere the put learns it when its turn comes.
 bool has_ended_lease(const PrimaryState& state, const Operation& put) {
   if (!put.attaches() || !state.lease_rules.put_checks_lease) return false;
-  return state.topology->slots[put.lease().slot.value] == state.self.shard && !state.copy.leases().error() &&
-         !state.is_live(put.lease());
+  return state.topology->slots[put.lease().slot.value] == state.self.shard &&
+         !state.copy.reserved().leases().error() && !state.is_live(put.lease());
 }
 }  // namespace
 
@@ -67,7 +67,7 @@ KeyWaits::Decision KeyWaits::decide(ShardCall& call, bool is_locked, TimePoint n
   const TimePoint ends_at =
       call.waits_since + std::chrono::milliseconds(wait.wait_ms - std::min(wait.waited_ms, wait.wait_ms));
   const bool is_over = now >= ends_at;
-  const auto found = state_.copy.look_up(operation.key, Store::Check::header);
+  const auto found = state_.copy.records().look_up(operation.key, Store::Check::header);
   if (!found) return {.repeats = wait.withdraws};  // the executor reports the damage
   const bool exists = found->version && !state_.copy.clock().is_over(found->expires_ms, now);
 

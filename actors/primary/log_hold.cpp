@@ -17,7 +17,7 @@ void LogHold::tick(TimePoint now) {
   if (now < due_at_ || !rule_ || state_.shard->store == StoreKind::memory) return;
   due_at_ = now + kLogHoldInterval;
   std::erase_if(known_, [&](const auto& entry) { return !contains(state_.shard->replicas, entry.first); });
-  const Seq stored = state_.copy.store_applied().seq;
+  const Seq stored = state_.copy.checkpoints().applied().seq;
   for (const NodeId node : state_.shard->replicas) {
     // The store has only committed events, so the previous primary and its in-sync replicas have them too.
     Replica& replica = known_.try_emplace(node, Replica{stored}).first->second;
@@ -36,14 +36,14 @@ void LogHold::tick(TimePoint now) {
 
 /// Deletes and checkpoints need the rest of the reserve.
 bool LogHold::is_out_of_space(TimePoint now) const {
-  if (!state_.copy.disk_is_low()) return false;
-  return !commits_.log_problem().empty() || now < state_.copy.disk().ledger().stuck_until ||
+  if (!state_.copy.room().is_low()) return false;
+  return !commits_.log_problem().empty() || now < state_.copy.room().disk().ledger().stuck_until ||
          state_.copy.store().disk_level().usable == 0;
 }
 
 Seq LogHold::needed_after() const {
   Seq least{UINT64_MAX};
-  if (!state_.copy.disk_is_low()) return least;  // --log-retain applies
+  if (!state_.copy.room().is_low()) return least;  // --log-retain applies
   for (const auto& [node, replica] : known_) {
     if (!replica.is_given_up) least = std::min(least, std::max(replica.synced, replicas_.durable_on(node)));
   }

@@ -70,7 +70,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
       replies_(self.node, least_traced(options.slow_request)),
       changes_(self, options.max_recent_bytes, from.head),
       commits_(state_, options_, replies_, changes_, from.durable,
-               std::max(from.commit, state_.copy.store_reached().seq)),
+               std::max(from.commit, state_.copy.checkpoints().reached().seq)),
       replicas_(state_, std::move(counted), options.ack_of_process),
       heartbeats_(state_, commits_),
       pulls_(state_, commits_),
@@ -97,7 +97,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
 
 void PrimaryActor::begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out) {
   // A log without room for the next event must know what it may delete.
-  trim_log(state_.copy.disk_is_tight(), out);
+  trim_log(state_.copy.room().is_tight(), out);
   if (epoch <= state_.head.epoch) {
     return fail("the data folder has reached epoch " + std::to_string(state_.head.epoch.value) +
                     ", but the keepers assigned epoch " + std::to_string(epoch.value) +
@@ -175,7 +175,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   state_.copy.measures().waiting_requests.set(admission_.count(WaitReason::change));
   state_.copy.measures().max_lease_bytes.set(state_.lease_memory_limit());
   if (is_serving() && state_.shard->store == StoreKind::memory)
-    state_.copy.note_replica_room(replicas_.least_room_in_sync());
+    state_.copy.room().note_replica_room(replicas_.least_room_in_sync());
   if (is_serving()) write_in_background(now, out);
   if (is_leading()) {
     const Seq limit =
@@ -194,28 +194,29 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
       !replies_.empty())  // R25: these may have committed without the dropped replica
     replies_.fail_queued_writes(describe_shortage(*state_.topology, *state_.shard), out);
   if (now < lease_until_) {  // R7
-    replies_.send(now, state_.copy.is_frozen(), out);
+    replies_.send(now, state_.copy.checkpoints().is_frozen(), out);
   } else {
     replies_.await_lease(now);
   }
   if (phase_ == Phase::deposed) {
     state_.copy.store().end_batch();
   } else {
-    const bool was_frozen = state_.copy.is_frozen();
-    state_.copy.disk().set_uncommitted(commits_.in_flight_bytes());
-    state_.copy.note_low_replicas(replicas_.low_replicas());
+    const bool was_frozen = state_.copy.checkpoints().is_frozen();
+    state_.copy.room().disk().set_uncommitted(commits_.in_flight_bytes());
+    state_.copy.room().note_low_replicas(replicas_.low_replicas());
     state_.copy.end_turn(commits_.commit(), now, out);
     log_hold_.tick(now);
     // A checkpoint must end where a frame ends.
-    if (is_leading() && !was_frozen && state_.copy.is_frozen()) commits_.flush(now, out);
-    if (is_serving() && state_.copy.settle_if_idle(now, out)) trim_log(state_.copy.disk_is_low(), out, true);
-    if (is_leading() && state_.copy.take_trim_due(now)) trim_log(true, out);
+    if (is_leading() && !was_frozen && state_.copy.checkpoints().is_frozen()) commits_.flush(now, out);
+    if (is_serving() && state_.copy.settle_if_idle(now, out))
+      trim_log(state_.copy.room().is_low(), out, true);
+    if (is_leading() && state_.copy.room().take_trim_due(now)) trim_log(true, out);
   }
 }
 
 void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const bool has_lease = now < lease_until_;
-  lease_grace_.tick(state_.copy.leases().leases() != 0 && accepts_renewals(now), now);
+  lease_grace_.tick(state_.copy.reserved().leases().leases() != 0 && accepts_renewals(now), now);
   const auto is_locked = [this](std::string_view key) {
     return transactions_.locks().defer_expiry(key) || lease_grace_.defers_expiry(key);
   };
@@ -262,7 +263,7 @@ TimePoint PrimaryActor::wake_at() const {
 // ---- requests
 
 void PrimaryActor::prefetch(std::span<const rpc::Request* const> requests) {
-  if (is_serving()) state_.copy.prefetch(requests);
+  if (is_serving()) state_.copy.prefetcher().prefetch(requests);
 }
 
 void PrimaryActor::handle(ClientRequest& message, const Address&, TimePoint now, Effects& out) {
@@ -281,7 +282,7 @@ void PrimaryActor::release_outcomes(CallPtr call, Effects& out) {
 }
 
 bool PrimaryActor::prepare(ShardCall& call) {
-  return !is_serving() || state_.copy.prepare(call->request, call.disk);
+  return !is_serving() || state_.copy.prefetcher().prepare(call->request, call.disk);
 }
 
 std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects& out) {
@@ -463,7 +464,7 @@ void PrimaryActor::handle(LogRead& message, const Address&, TimePoint now, Effec
 
 void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Effects& out) {
   // Once the store has those events, the log gives them up, and its readers start from a snapshot.
-  if (message.error.code == Errc::corrupt) state_.copy.request_checkpoint(state_.head.seq);
+  if (message.error.code == Errc::corrupt) state_.copy.checkpoints().request(state_.head.seq);
   if (migration_source_.on_log_read_failed(message, out)) return;
   if (!changes_.take(message, commits_.visible(), out) && !pulls_.on_log_read_failed(message, out)) return;
   if (problem_ != message.error.message)
@@ -473,7 +474,7 @@ void PrimaryActor::handle(LogReadFailed& message, const Address&, TimePoint, Eff
 }
 
 void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effects&) {
-  state_.copy.handle(message);
+  state_.copy.prefetcher().disk().on_loaded(message);
   admission_.on_pages_loaded(message);
   transactions_.on_pages_loaded();
 }
@@ -481,24 +482,26 @@ void PrimaryActor::handle(PagesLoaded& message, const Address&, TimePoint, Effec
 void PrimaryActor::handle(CheckpointWritten& message, const Address&, TimePoint, Effects& out) {
   state_.copy.handle(message, out);
   backups_.on_checkpoint(message.applied.seq);
-  trim_log(state_.copy.disk_is_low(), out);
+  trim_log(state_.copy.room().is_low(), out);
 }
 
 void PrimaryActor::handle(CheckpointFailed& message, const Address&, TimePoint now, Effects& out) {
   state_.copy.handle(message, now);
-  if (state_.copy.store_has_failed()) return fail(state_.copy.problem(), out);
-  if (state_.copy.disk_is_full()) trim_log(true, out);
+  if (state_.copy.checkpoints().failures().is_fatal())
+    return fail(state_.copy.checkpoints().failures().last.message, out);
+  if (state_.copy.room().is_full()) trim_log(true, out);
 }
 
 /// Neither recovery nor a counted replica needs events that are checkpointed and synced everywhere.
 void PrimaryActor::trim_log(bool disk_is_full, Effects& out, bool is_idle) {
-  const Seq upto = std::min({state_.copy.store_applied().seq, synced_everywhere(), log_hold_.needed_after()});
+  const Seq upto =
+      std::min({state_.copy.checkpoints().applied().seq, synced_everywhere(), log_hold_.needed_after()});
   // D4: a damaged primary sends no snapshot, so a replica can catch up only from the log.
   const bool keeps_all = state_.copy.health().is_damaged() && !state_.shard->replicas.empty();
   const Seq followed =
       keeps_all ? Seq{} : std::min(migration_source_.log_needed_after(), backups_.log_needed_after());
   out.send(state_.log_address(),
-           TrimLog{upto, disk_is_full, followed, is_idle, state_.copy.disk().log_tail_bytes()});
+           TrimLog{upto, disk_is_full, followed, is_idle, state_.copy.room().disk().log_tail_bytes()});
 }
 
 // ---- peers
@@ -509,7 +512,7 @@ void PrimaryActor::handle(peer::ReplicaAck& message, const Address& from, TimePo
 
 void PrimaryActor::handle(peer::ReplicaRoom& message, const Address& from, TimePoint now, Effects&) {
   replicas_.on_room_report(from.node, message.bytes, now);
-  state_.copy.disk().ledger().note_report(from.node, message.headroom, now);
+  state_.copy.room().disk().ledger().note_report(from.node, message.headroom, now);
 }
 
 void PrimaryActor::handle(peer::PullRequest& message, const Address& from, TimePoint, Effects& out) {
@@ -550,7 +553,7 @@ void PrimaryActor::handle(peer::SlotsReply& message, const Address&, TimePoint n
 }
 
 NodeId PrimaryActor::node_without_room(std::uint64_t bytes) const {
-  if (!commits_.log_problem().empty() || state_.copy.room_for_moves() <= bytes) return state_.self.node;
+  if (!commits_.log_problem().empty() || state_.copy.room().for_moves() <= bytes) return state_.self.node;
   return replicas_.replica_without_room(bytes + commits_.in_flight_bytes());
 }
 
@@ -596,7 +599,8 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   status.leased = now < lease_until_;
   if (status.leased && lease_until_ != kNever) status.lease_ms = in_ms(lease_until_ - now);
   status.state = name_of(phase_);
-  for (const std::string* problem : {&problem_, &commits_.log_problem(), &state_.copy.problem(), &remark_}) {
+  for (const std::string* problem :
+       {&problem_, &commits_.log_problem(), &state_.copy.checkpoints().failures().last.message, &remark_}) {
     if (status.problem.empty()) status.problem = *problem;
   }
   if (is_serving()) {
@@ -610,7 +614,7 @@ MemberStatus PrimaryActor::status(TimePoint now) const {
   status.head = state_.head.seq;
   status.durable = commits_.durable().seq;
   status.commit = commits_.commit();
-  status.applied = state_.copy.store_applied().seq;
+  status.applied = state_.copy.checkpoints().applied().seq;
   const MigrationDestination::Progress migrated = migrator_.progress();
   status.copied_records = migrated.records;
   status.copied_bytes = migrated.bytes;
@@ -636,7 +640,7 @@ void PrimaryActor::report_availability(MemberStatus& status) const {
                      "this lasts, check that a majority of the keepers is running");
   }
   auto refusal = commits_.backpressure();
-  if (!refusal) refusal = state_.copy.no_room_to_add();
+  if (!refusal) refusal = state_.copy.room().refusal();
   // A full shard stays ready: clients must reach it to read, and to delete.
   status.ready = !refusal || refusal->code != Errc::corrupt;
   if (refusal && (refusal->code == Errc::disk_full || refusal->code == Errc::corrupt)) {

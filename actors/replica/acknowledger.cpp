@@ -41,13 +41,13 @@ void Acknowledger::tick(Epoch aligned, TimePoint now, Effects& out) {
 
 /// Lets the primary refuse writes, and pause a migration, before they fill this disk.
 void Acknowledger::report_room(TimePoint now, Effects& out) {
-  std::uint64_t room = state_.copy.room_for_moves();
-  if (room >= (state_.is_volatile() ? kAmpleMemoryBytes : kAmpleDiskBytes) && !state_.copy.disk_is_tight())
+  std::uint64_t room = state_.copy.room().for_moves();
+  if (room >= (state_.is_volatile() ? kAmpleMemoryBytes : kAmpleDiskBytes) && !state_.copy.room().is_tight())
     return;
   room -= std::min<std::uint64_t>(room, log_.unapplied_bytes());
   peer::ReplicaRoom report{state_.self.shard, coarse_room(room - room % kRoomStepBytes)};
   if (!state_.is_volatile()) {
-    const peer::Headroom left = state_.copy.disk().headroom();
+    const peer::Headroom left = state_.copy.room().disk().headroom();
     report.headroom = {coarse_room(left.now), coarse_room(left.later)};
   }
   if (report == std::exchange(reported_room_, report) && now < repeats_room_at_) return;

@@ -41,7 +41,7 @@ void Backlog::take(const peer::PullReply& reply, ShardCopy& copy, TimePoint now)
       if (event.type != EventType::epoch_start) keys.emplace_back(event.key);
     }
     DiskWait unawaited;
-    is_cached = copy.prepare({}, keys, is_cached ? disk_ : unawaited) && is_cached;
+    is_cached = copy.prefetcher().prepare({}, keys, is_cached ? disk_ : unawaited) && is_cached;
     if (!is_cached) continue;
     disk_ = {};
     for (const Event& event : frame->events) count(event, copy);
@@ -57,7 +57,7 @@ void Backlog::count(const Event& event, ShardCopy& copy) {
   if (event.type == EventType::epoch_start) return;
   const auto key_bytes = std::ssize(event.key);
   std::int64_t growth = event.type == EventType::put ? key_bytes + std::ssize(event.value) : 0;
-  if (const auto held = copy.get(event.key, 0); held && *held)
+  if (const auto held = copy.records().get(event.key, 0); held && *held)
     growth -= key_bytes + static_cast<std::int64_t>((*held)->size);
   const std::size_t hash = std::hash<std::string_view>{}(event.key);
   if (const auto earlier = growth_by_key_.extract(hash)) growth_bytes_ -= earlier.mapped();

@@ -31,7 +31,7 @@ void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
   const Overloaded dispatch{
       [&](ClientRequest& asked) { reader_.queue().submit(ShardCall(std::move(asked.call)), now, out); },
       [&](PagesLoaded& loaded) {
-        state_.copy.handle(loaded);
+        state_.copy.prefetcher().disk().on_loaded(loaded);
         reader_.queue().on_pages_loaded(loaded);
       },
       [&](StatusQuery& query) {
@@ -54,7 +54,7 @@ TimePoint ReplicaActor::wake_at() const {
 }
 
 void ReplicaActor::prefetch(std::span<const rpc::Request* const> requests) {
-  if (answers_reads()) state_.copy.prefetch(requests);
+  if (answers_reads()) state_.copy.prefetcher().prefetch(requests);
 }
 
 // ---- start
@@ -71,9 +71,9 @@ void ReplicaActor::handle(TopologyChanged message, TimePoint now, Effects& out) 
   const Address log = state_.log_address();
   if (state_.snapshot.store_is_partial() && !state_.snapshot.progress().begun) {
     // The crash may have come between emptying the store and resetting the log.
-    out.send(log, ResetLog{state_.copy.store_applied()});
+    out.send(log, ResetLog{state_.copy.checkpoints().applied()});
   } else {
-    out.send(log, OpenLog{state_.copy.store_applied(), state_.copy.store_reached()});
+    out.send(log, OpenLog{state_.copy.checkpoints().applied(), state_.copy.checkpoints().reached()});
   }
 }
 
@@ -105,7 +105,7 @@ void ReplicaActor::handle(LogRecovered message, TimePoint now, Effects& out) {
 
 /// The log may hold more than fits in memory, for example if it was written with a larger budget.
 void ReplicaActor::continue_recovery(Effects& out) {
-  if (!state_.copy.awaits_memory()) recovery_.ask_for_more(state_.log_address(), out);
+  if (!state_.copy.throttle().awaits_memory()) recovery_.ask_for_more(state_.log_address(), out);
 }
 
 void ReplicaActor::handle(LogOpened message, TimePoint, Effects& out) {
@@ -115,7 +115,7 @@ void ReplicaActor::handle(LogOpened message, TimePoint, Effects& out) {
   log_.end_at(message.head);
   if (std::exchange(state_.phase, ReplicaPhase::following) == ReplicaPhase::cutting) return puller_.want();
   highest_epoch_ = std::max(highest_epoch_, log_.head().epoch);
-  log_.raise_commit(state_.copy.store_reached().seq);
+  log_.raise_commit(state_.copy.checkpoints().reached().seq);
   log_.apply_committed();
   if (state_.primary.node == state_.self.node) return;  // until the register says whom to follow
   // Subscribe first, then ask: what is published in between is stashed, not lost.
@@ -363,15 +363,15 @@ bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows =
       state_.is_following() || state_.phase == ReplicaPhase::cutting || state_.phase == ReplicaPhase::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
-  if (follows && state_.copy.disk_is_low() && !reached_head_ && !state_.is_in_sync()) return false;
-  return follows && !state_.snapshot.active() && !space_.is_log_paused() && !state_.copy.is_full_for_good() &&
-         log_.is_moving(now);
+  if (follows && state_.copy.room().is_low() && !reached_head_ && !state_.is_in_sync()) return false;
+  return follows && !state_.snapshot.active() && !space_.is_log_paused() &&
+         !state_.copy.throttle().is_full_for_good() && log_.is_moving(now);
 }
 
 void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   space_.tick(state_.is_following() && is_aligned(), now, out);
   log_.end_turn(now);
-  state_.copy.disk().set_unapplied(log_.unapplied_bytes());
+  state_.copy.room().disk().set_unapplied(log_.unapplied_bytes());
   if (abandoned_.is_active()) {
     abandoned_.end_turn(now, out);
     resume_after_set_aside(now);
@@ -390,9 +390,9 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
                        completes_copy || space_.is_log_paused() || space_.is_snapshot_paused());
   if (state_.phase == ReplicaPhase::opening) continue_recovery(out);
   if (state_.is_following() && !state_.snapshot.active() && state_.copy.settle_if_idle(now, out))
-    out.send(state_.log_address(), state_.copy.log_trim(true));
-  if (state_.is_following() && state_.copy.take_trim_due(now))
-    out.send(state_.log_address(), state_.copy.log_trim());
+    out.send(state_.log_address(), state_.copy.room().log_trim(true));
+  if (state_.is_following() && state_.copy.room().take_trim_due(now))
+    out.send(state_.log_address(), state_.copy.room().log_trim());
 }
 
 // ---- a copy from the primary
@@ -423,7 +423,7 @@ void ReplicaActor::handle(peer::SnapshotReply message, TimePoint now, Effects& o
     if (space_.pauses_for(message, now)) return;
   }
   if (message.outcome == peer::SnapshotOutcome::ok) copied_from_ = state_.primary.node;
-  if (state_.snapshot.take(std::move(message), state_.copy.store_will_have(), now, out)) forget(out);
+  if (state_.snapshot.take(std::move(message), state_.copy.checkpoints().will_have(), now, out)) forget(out);
 }
 
 /// The store is being emptied: what is in memory and in the log has no place any more.
@@ -458,9 +458,9 @@ void ReplicaActor::handle(RecordsImported message, TimePoint now, Effects& out) 
 }
 
 void ReplicaActor::say_copied(Effects& out) {
-  state_.copy.read_note();
-  state_.log(LogLevel::info, "the snapshot is complete, up to " + to_string(state_.copy.store_applied()),
-             out);
+  state_.copy.reload();
+  state_.log(LogLevel::info,
+             "the snapshot is complete, up to " + to_string(state_.copy.checkpoints().applied()), out);
 }
 
 // ---- what can fail
@@ -478,14 +478,15 @@ void ReplicaActor::handle(CheckpointWritten message, TimePoint, Effects& out) {
   state_.copy.handle(message, out);
   if (state_.phase == ReplicaPhase::resetting) return;
   if (state_.snapshot.checkpointed(message.applied)) say_copied(out);
-  out.send(state_.log_address(), state_.copy.log_trim());
+  out.send(state_.log_address(), state_.copy.room().log_trim());
 }
 
 void ReplicaActor::handle(CheckpointFailed message, TimePoint now, Effects& out) {
   state_.copy.handle(message, now);
-  if (state_.copy.store_has_failed()) return stop(state_.copy.problem(), out);
-  if (!state_.copy.disk_is_full()) return;
-  out.send(state_.log_address(), state_.copy.log_trim());
+  if (state_.copy.checkpoints().failures().is_fatal())
+    return stop(state_.copy.checkpoints().failures().last.message, out);
+  if (!state_.copy.room().is_full()) return;
+  out.send(state_.log_address(), state_.copy.room().log_trim());
 }
 
 // ---- status
@@ -505,7 +506,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
   status.ready = caught_up(now);
   status.problem = !state_.problem.empty()   ? state_.problem
                    : !log_.problem().empty() ? log_.problem()
-                                             : state_.copy.problem();
+                                             : state_.copy.checkpoints().failures().last.message;
   switch (state_.phase) {
     case ReplicaPhase::waiting:
       compat::set_state(status, compat::State::starting);
@@ -549,7 +550,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
   status.head = log_.head().seq;
   status.durable = log_.durable().seq;
   status.commit = log_.commit();
-  status.applied = state_.copy.store_applied().seq;
+  status.applied = state_.copy.checkpoints().applied().seq;
   status.lag_events = lag();
   status.gaps_repaired = gaps_repaired_;
   return status;

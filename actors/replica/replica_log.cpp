@@ -9,12 +9,21 @@ namespace {
 constexpr std::size_t kMaxUnappliedBytes = std::size_t{64} << 20;
 // A log that takes longer to sync a frame counts as stalled.
 constexpr Duration kLogPatience = 2s;
+// A recovered frame stays decoded until a later one commits it. That takes memory for each event.
+constexpr std::size_t kMaxDecodedBytes = std::size_t{1} << 20;
+
+/// Of a frame that was checked when it was received or read.
+FrameView decode_checked(std::string_view bytes) {
+  auto frame = decode_frame(bytes);
+  DKV_ASSERT(frame.has_value());
+  return std::move(*frame);
+}
 }  // namespace
 
 /// The share only holds back frames while some wait for this disk. Otherwise a pull may be the only way to
 /// learn that the unapplied ones are committed.
 bool ReplicaLog::has_room() const {
-  return !state_.copy.full() && unapplied_bytes_ < kMaxUnappliedBytes &&
+  return !state_.copy.throttle().is_full() && unapplied_bytes_ < kMaxUnappliedBytes &&
          (unapplied_bytes_ < state_.copy.share().uncommitted.bytes() || durable_ == head_);
 }
 
@@ -44,8 +53,8 @@ void ReplicaLog::append_pulled(std::string_view frames, Epoch newest, Effects& o
 void ReplicaLog::apply_committed() {
   const Seq upto = state_.options.rules.committed_only ? std::min(commit_, durable_.seq) : durable_.seq;
   while (!unapplied_.empty() && unapplied_.front().last.seq <= upto) {
-    const auto frame = decode_frame(*unapplied_.front().bytes);
-    DKV_ASSERT(frame.has_value());  // it was checked when it was taken
+    std::optional<FrameView>& frame = unapplied_.front().decoded;
+    if (!frame) frame = decode_checked(*unapplied_.front().bytes);
     state_.copy.apply(*frame);
     state_.open_ranges.observe(*frame);
     unapplied_bytes_ -= unapplied_.front().bytes->size();
@@ -55,14 +64,14 @@ void ReplicaLog::apply_committed() {
 
 void ReplicaLog::on_recovered(std::vector<FrameBytes> frames) {
   for (FrameBytes& bytes : frames) {
-    const auto frame = decode_frame(*bytes);
-    DKV_ASSERT(frame.has_value());  // the log has checked it
-    raise_commit(frame->commit);
-    durable_ = frame->last();
+    FrameView frame = decode_checked(*bytes);
+    raise_commit(frame.commit);
+    durable_ = frame.last();
     unapplied_bytes_ += bytes->size();
     unapplied_.push_back({durable_, std::move(bytes)});
+    if (unapplied_bytes_ <= kMaxDecodedBytes) unapplied_.back().decoded = std::move(frame);
+    apply_committed();
   }
-  apply_committed();
 }
 
 void ReplicaLog::end_at(Position head) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -63,6 +64,7 @@ class ReplicaLog {
   struct Unapplied {
     Position last;
     FrameBytes bytes;
+    std::optional<FrameView> decoded{};  // of some recovered frames
   };
 
   ReplicaState& state_;

@@ -34,7 +34,7 @@ void ReplicaReader::end_turn(TimePoint now, Effects& out) {
 }
 
 bool ReplicaReader::prepare(ShardCall& call) {
-  return !state_.answers_reads() || state_.copy.prepare(call->request, call.disk);
+  return !state_.answers_reads() || state_.copy.prefetcher().prepare(call->request, call.disk);
 }
 
 std::optional<WaitFor> ReplicaReader::run(ShardCall& call, TimePoint now, Effects& out) {
@@ -73,8 +73,8 @@ bool ReplicaReader::must_wait(const rpc::Request& request) const {
 /// node's.
 bool ReplicaReader::knows_slots() const {
   if (!state_.options.rules.owner_check) return true;
-  return state_.copy.knows_moves() && state_.copy.last().epoch >= state_.shard().gained &&
-         state_.copy.moved_by() <= state_.topology->version;
+  return state_.copy.reserved().knows_moves() && state_.copy.last().epoch >= state_.shard().gained &&
+         state_.copy.reserved().moved_by() <= state_.topology->version;
 }
 
 rpc::Reply ReplicaReader::send_to_primary(const rpc::Request& request) const {
@@ -113,7 +113,7 @@ rpc::Reply ReplicaReader::answer(const rpc::Request& request, DiskWait& disk, Ti
   for (const Operation& operation : request.operations) {
     const bool is_here =
         !state_.options.rules.owner_check || state_.topology->owns(state_.self.shard, operation.key);
-    results.push_back(is_here ? state_.copy.read(operation, room, now)
+    results.push_back(is_here ? state_.copy.records().read(operation, room, now)
                               : moved_result(*state_.topology, operation.key));
     if (results.back().code == Errc::corrupt) results.back() = moved_result(*state_.topology, operation.key);
   }

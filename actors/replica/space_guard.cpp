@@ -33,16 +33,16 @@ bool SpaceGuard::fits_free_pages(std::size_t bytes) const {
 
 /// Without room, the log holds one batch at a time.
 bool SpaceGuard::events_fit(std::size_t bytes) const {
-  if (state_.copy.room_for_moves() > log_.unapplied_bytes() + bytes || state_.is_in_sync()) return true;
+  if (state_.copy.room().for_moves() > log_.unapplied_bytes() + bytes || state_.is_in_sync()) return true;
   if (!is_checkpointed()) return false;
   return bytes == 0 || fits_free_pages(bytes) ||
-         (log_.head().seq < uses_reserve_upto_ && state_.copy.disk().fits_reserve(2 * bytes));
+         (log_.head().seq < uses_reserve_upto_ && state_.copy.room().disk().fits_reserve(2 * bytes));
 }
 
 /// Asks the store each time: chunks arrive faster than the copy checks its room.
 bool SpaceGuard::chunk_fits(std::size_t bytes) const {
   return state_.copy.store().room() >= kSpareRoomBytes + 2 * bytes || fits_free_pages(bytes) ||
-         (snapshot_uses_reserve_ && state_.copy.disk().fits_reserve(2 * bytes));
+         (snapshot_uses_reserve_ && state_.copy.room().disk().fits_reserve(2 * bytes));
 }
 
 bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
@@ -85,7 +85,8 @@ void SpaceGuard::tick_snapshot(TimePoint now, Effects& out) {
   if (!chunk_pause_) return;
   if (chunk_fits(chunk_pause_->bytes)) return resume_snapshot();
   remainder_due_at_ = kNever;
-  if (!remainder_ || !state_.copy.disk().fits_reserve(remainder_->bytes() + chunk_pause_->bytes)) return;
+  if (!remainder_ || !state_.copy.room().disk().fits_reserve(remainder_->bytes() + chunk_pause_->bytes))
+    return;
   if (remainder_->is_complete()) {
     resume_snapshot();
     snapshot_uses_reserve_ = true;
@@ -119,13 +120,13 @@ bool SpaceGuard::read_ahead(const peer::PullReply& reply, TimePoint now) {
   backlog_->take(reply, state_.copy, now);
   const auto growth = backlog_->growth();
   if (growth && log_pause_ && !state_.is_volatile() &&
-      state_.copy.disk().fits_reserve(std::max<std::uint64_t>(*growth, log_pause_->bytes) +
-                                      log_pause_->bytes)) {
+      state_.copy.room().disk().fits_reserve(std::max<std::uint64_t>(*growth, log_pause_->bytes) +
+                                             log_pause_->bytes)) {
     uses_reserve_upto_ = backlog_->last();
     return false;
   }
   // Those events were committed without this replica, so no commit depends on what it gives up.
-  return backlog_->shrinks_copy() && (is_checkpointed() || state_.copy.disk_is_full());
+  return backlog_->shrinks_copy() && (is_checkpointed() || state_.copy.room().is_full());
 }
 
 std::string SpaceGuard::problem(TimePoint now) const {

@@ -44,7 +44,7 @@ class SpaceGuard {
     TimePoint since;
   };
 
-  bool is_checkpointed() const { return log_.head() <= state_.copy.store_applied(); }
+  bool is_checkpointed() const { return log_.head() <= state_.copy.checkpoints().applied(); }
   bool fits_free_pages(std::size_t bytes) const;
   bool chunk_fits(std::size_t bytes) const;
   void tick_snapshot(TimePoint now, Effects& out);

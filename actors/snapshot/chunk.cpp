@@ -26,7 +26,7 @@ Result<RecordChunk> read_record_chunk(ShardCopy& copy, std::string_view from_key
     packer.add(record);
     return true;
   };
-  const auto scanned = copy.scan(from_key, add, &wait);
+  const auto scanned = copy.records().scan(from_key, add, &wait);
   if (!scanned) return scanned.error();
   chunk.records = packer.finish();
   return chunk;

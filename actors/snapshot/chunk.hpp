@@ -16,7 +16,7 @@ struct RecordChunk {
 
 /// The newest records from `from_key` on, reserved ones included: at least one, and about `max_bytes` or
 /// kSnapshotChunkBytes at most. Records up to version `stubs_upto` lose their values, which still count
-/// towards the limit. Errors: those of ShardCopy::scan(). If it leaves `wait` pending, the chunk is void.
+/// towards the limit. Errors: those of CopyRecords::scan(). If it leaves `wait` pending, the chunk is void.
 Result<RecordChunk> read_record_chunk(ShardCopy& copy, std::string_view from_key, std::uint64_t max_bytes,
                                       DiskWait& wait, Position stubs_upto = {});
 

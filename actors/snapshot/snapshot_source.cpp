@@ -32,7 +32,7 @@ void SnapshotSource::read_chunk(ShardCopy& copy, Position head, Epoch epoch, Eff
     refuse(next.from, next.request, out);
     return requests_.pop_front();
   }
-  copy.expose_outcomes();
+  copy.memtables().expose_outcomes();
   auto scanned = read_record_chunk(copy, from_key, next.request.max_bytes, next.disk);
   if (next.disk.is_pending()) return;
   const Request oldest = std::move(requests_.front());

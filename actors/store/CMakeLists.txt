@@ -1,7 +1,8 @@
 dkv_library(dkv_store
-  SOURCES shard_copy.cpp expiry_scan.cpp prefetcher.cpp
+  SOURCES shard_copy.cpp checkpoints.cpp copy_records.cpp copy_room.cpp memtables.cpp record_cache.cpp write_throttle.cpp
+          expiry_scan.cpp prefetcher.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
-          reader_actor.cpp read_set.cpp shard_copy_memory.cpp shard_copy_disk.cpp disk_budget.cpp checkpoint_turn.cpp
+          reader_actor.cpp read_set.cpp disk_budget.cpp checkpoint_turn.cpp
           reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp
           checkpoint/checkpoint_actor.cpp checkpoint/compactor.cpp checkpoint/scrubber.cpp
           lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/map.cpp lmdb/pages.cpp lmdb/prefetch.cpp lmdb/store_format.cpp

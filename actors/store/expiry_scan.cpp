@@ -15,9 +15,9 @@ constexpr std::uint16_t kBehindAllSlots = UINT16_MAX;
 
 Result<bool> ExpiryScan::take_expired(std::size_t most, const Taker& take) {
   left_ = most;
-  const Memtables tables = copy_.memtables();
-  take_due(index_.active_, *tables.active, take);
-  if (tables.frozen != nullptr) take_due(index_.frozen_, *tables.frozen, take);
+  const Memtables& tables = copy_.memtables();
+  take_due(index_.active_, tables.active(), take);
+  if (tables.frozen()) take_due(index_.frozen_, *tables.frozen(), take);
   if (left_ == 0 || index_.stored_next_ms_ > now_ms_) return left_ > 0;
   return take_stored(take);
 }
@@ -63,15 +63,15 @@ Result<bool> ExpiryScan::take_stored(const Taker& take) {
     return result;
   };
   index_.stored_next_ms_ = UINT64_MAX;
-  if (const auto scanned = copy_.scan_expiries(before, collect, wait_); !scanned)
+  if (const auto scanned = copy_.records().scan_expiries(before, collect, wait_); !scanned)
     return repeat_later(scanned.error());
   std::vector<HashedKey> keys;
   keys.reserve(expired.size());
   for (const Expiry& entry : expired) keys.emplace_back(entry.key);
-  if (wait_.is_pending() || !copy_.prepare(keys, {}, wait_)) return repeat_later(false);
+  if (wait_.is_pending() || !copy_.prefetcher().prepare(keys, {}, wait_)) return repeat_later(false);
   for (const Expiry& entry : expired) {
     // Nothing is removed by an index, or by a record, that is damaged. The other records still expire.
-    const auto head = copy_.look_up(entry.key, Store::Check::record);
+    const auto head = copy_.records().look_up(entry.key, Store::Check::record);
     if (!head && head.error().code != Errc::corrupt) return repeat_later(head.error());
     if (!head) continue;
     if (!head->version || head->expires_ms != entry.at_ms)
@@ -85,7 +85,7 @@ Result<bool> ExpiryScan::take_stored(const Taker& take) {
 bool ExpiryScan::pass_outcome(std::size_t& passed) {
   index_.note_stored_outcome(index_.cursor_.at_ms);
   // Content types may lie among the outcomes of the same time, and leases follow those of slot 0.
-  if (copy_.has_types() || index_.cursor_.key < kLeasePrefix) return ++passed < kMaxPassedEntries;
+  if (copy_.reserved().has_types() || index_.cursor_.key < kLeasePrefix) return ++passed < kMaxPassedEntries;
   index_.cursor_.key = reserved_key(kBehindAllSlots);
   return false;
 }
@@ -100,7 +100,7 @@ bool ExpiryScan::stores_expired_outcome() {
     first = {at_ms, std::string(found ? std::string_view() : key)};
     return !found && ++passed < kMaxPassedEntries;
   };
-  if (!copy_.scan_expiries(Expiry(first), look, wait_) || wait_.is_pending()) return false;
+  if (!copy_.records().scan_expiries(Expiry(first), look, wait_) || wait_.is_pending()) return false;
   if (!found && passed < kMaxPassedEntries) first = {UINT64_MAX, {}};
   return found && first.at_ms <= now_ms_;
 }

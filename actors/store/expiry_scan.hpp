@@ -17,10 +17,10 @@ class ExpiryScan {
 
   /// `wait` must not be pending. A call that lacks pages leaves it pending; repeat the step once it is over.
   ExpiryScan(ShardCopy& copy, TimePoint now, DiskWait& wait)
-      : copy_(copy), index_(copy.expiries()), now_ms_(copy.wall_ms(now)), wait_(wait) {}
+      : copy_(copy), index_(copy.memtables().expiries()), now_ms_(copy.wall_ms(now)), wait_(wait) {}
 
   /// Offers each expired record to `take`, except outcomes. Examines up to `most` keys, and returns whether
-  /// none are left. Errors as ShardCopy::get().
+  /// none are left. Errors as CopyRecords::get().
   Result<bool> take_expired(std::size_t most, const Taker& take);
   /// Whether the store has an outcome that a horizon would drop now. It sees only those that take_expired()
   /// has passed, or that a checkpoint has added.

@@ -17,7 +17,7 @@ class IdleTimer {
     unfrozen_bytes_ += bytes;
     is_written_ = true;
   }
-  void note_read() { ++reads_; }
+  void note_reads(std::uint64_t count) { reads_ += count; }
 
   /// At the end of each turn. True if a period has ended without writes, and with hardly any reads.
   bool tick(TimePoint now) {

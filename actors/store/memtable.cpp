@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t kFirstSlots = 256;
 // Sorting this many keys takes about a millisecond.
 constexpr std::size_t kRunKeys = 8192;
+// Most entries of a run have left the processor's cache by the time that it is sorted.
+constexpr std::size_t kSortLookahead = 16;
 // Another in every process, so that nobody can choose keys that meet in one slot.
 const std::uint64_t kSeed = std::random_device()() | std::uint64_t{std::random_device()()} << 32;
 
@@ -49,7 +51,7 @@ SpareMemory::Block SpareMemory::new_block() {
 
 SpareMemory::Block SpareMemory::take_block() {
   const std::lock_guard lock(mutex_);
-  if (blocks_.empty()) return nullptr;
+  if (blocks_.empty()) return fallback_ ? fallback_->take_block() : nullptr;
   Block block = std::move(blocks_.back());
   blocks_.pop_back();
   return block;
@@ -73,6 +75,20 @@ void SpareMemory::keep(Slots slots) {
   std::fill(slots.begin(), slots.end(), Slot{});
   const std::lock_guard lock(mutex_);
   if (!is_closed_) slots_ = std::move(slots);
+}
+
+void SpareMemory::resize(std::size_t bytes) {
+  constexpr std::size_t kSmallPageBytes = 4096;
+  const std::size_t wanted = std::min(most_blocks_, bytes / kBlockBytes);
+  std::unique_lock lock(mutex_);
+  if (blocks_.size() > wanted) blocks_.resize(wanted);
+  for (std::size_t missing = wanted - blocks_.size(); missing > 0; --missing) {
+    lock.unlock();
+    Block block = new_block();
+    for (std::size_t at = 0; at < kBlockBytes; at += kSmallPageBytes) block[at] = 0;
+    lock.lock();
+    blocks_.push_back(std::move(block));
+  }
 }
 
 void SpareMemory::close() {
@@ -125,15 +141,12 @@ std::size_t Memtable::slot_of(const HashedKey& key) const {
   return at;
 }
 
-void Memtable::prefetch_slot(const HashedKey& key) const { __builtin_prefetch(&slots_[key.hash >> shift_]); }
-
-bool Memtable::prefetch_entry(const HashedKey& key) const {
+const Memtable::Entry* Memtable::prefetch_entry(const HashedKey& key) const {
   std::size_t at = key.hash >> shift_;
   while (slots_[at].entry != nullptr && slots_[at].hash != key.hash) at = (at + 1) & (slots_.size() - 1);
   const Entry* entry = entry_of(slots_[at]);
-  if (entry == nullptr) return false;
-  prefetch(entry);
-  return true;
+  if (entry != nullptr) prefetch(entry);
+  return entry;
 }
 
 /// With its key, and where its value begins.
@@ -236,7 +249,10 @@ void Memtable::sort(Run& run) {
     const Entry* entry;
   };
   std::size_t common = kMaxKeyBytes;
-  for (const Entry* entry : run) common = common_prefix(run.front()->key, entry->key, common);
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    if (i + kSortLookahead < run.size()) prefetch(run[i + kSortLookahead]);
+    common = common_prefix(run.front()->key, run[i]->key, common);
+  }
   std::vector<Abbreviated> order;
   order.reserve(run.size());
   for (const Entry* entry : run) order.push_back({abbreviation(entry->key, common), entry});

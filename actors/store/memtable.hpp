@@ -61,8 +61,9 @@ class SpareMemory {
   };
   using Slots = std::vector<Slot>;
 
-  /// Keeps at most so much, and one table of slots.
-  explicit SpareMemory(std::size_t most_bytes) : most_blocks_(most_bytes / kBlockBytes) {}
+  /// Keeps at most so much, and one table of slots. When it has no block, it takes one from `fallback`.
+  explicit SpareMemory(std::size_t most_bytes, std::shared_ptr<SpareMemory> fallback = nullptr)
+      : most_blocks_(most_bytes / kBlockBytes), fallback_(std::move(fallback)) {}
 
   /// From the system.
   static Block new_block();
@@ -72,11 +73,15 @@ class SpareMemory {
   /// Whatever is beyond the limit is freed.
   void keep(std::vector<Block> blocks);
   void keep(Slots slots);
+  /// Adds or frees blocks until it has `bytes`, within its limit. The page faults of new blocks are taken on
+  /// this thread.
+  void resize(std::size_t bytes);
   /// Keeps nothing from now on. The next memtable that ends frees what is here, on its thread.
   void close();
 
  private:
   const std::size_t most_blocks_;
+  const std::shared_ptr<SpareMemory> fallback_;
   std::mutex mutex_;
   bool is_closed_ = false;
   std::vector<Block> blocks_;
@@ -110,6 +115,11 @@ class Memtable {
   ~Memtable();
   Memtable(Memtable&&) = default;
 
+  struct Entry {
+    Record record;
+    std::string_view key;
+    std::size_t capacity = 0;  // of the value's place
+  };
   /// What set() has done: the key as it lies here, for as long as the memtable; and when the record before
   /// it, in here, expired.
   struct Set {
@@ -134,9 +144,9 @@ class Memtable {
   const Record* find(std::string_view key) const { return find(HashedKey(key)); }
   /// Has the processor fetch what find() will look at first, and then what it will look at next. Many
   /// look-ups whose memory is fetched together cost little more than one.
-  void prefetch_slot(const HashedKey& key) const;
-  /// False: the key is not in here.
-  bool prefetch_entry(const HashedKey& key) const;
+  void prefetch_slot(const HashedKey& key) const { __builtin_prefetch(&slots_[key.hash >> shift_]); }
+  /// Returns the first entry with the key's hash. Null: the key is not in here.
+  const Entry* prefetch_entry(const HashedKey& key) const;
   /// Both steps, for keys that are about to be set. A single key would gain nothing.
   void prefetch_writes(std::span<const HashedKey> keys) const {
     if (keys.size() < 2) return;
@@ -151,13 +161,10 @@ class Memtable {
   const OutcomeExpiry& outcomes() const { return outcomes_; }
   /// About what this takes in memory.
   std::size_t bytes() const { return arena_.bytes() + size_ * kBytesBesideArena; }
+  /// Of its hash table, which may be a larger predecessor's.
+  std::size_t slot_bytes() const { return slots_.size() * sizeof(Slot); }
 
  private:
-  struct Entry {
-    Record record;
-    std::string_view key;
-    std::size_t capacity = 0;  // of the value's place
-  };
   using Slot = SpareMemory::Slot;
   using Run = std::vector<const Entry*>;
 
@@ -227,22 +234,6 @@ class Memtable {
   bool last_run_sorted_ = true;
   bool is_sealed_ = false;
   OutcomeExpiry outcomes_;
-};
-
-/// The memtables above a store, the newest first. A lookup returns a removed record too, or else nullptr.
-struct Memtables {
-  const Memtable* active = nullptr;
-  const Memtable* frozen = nullptr;  ///< may be null
-  const Memtable* cached = nullptr;  ///< may be null; has only what the store has
-
-  const Record* find_unwritten(const HashedKey& key) const {
-    const Record* record = active->find(key);
-    return record != nullptr || frozen == nullptr ? record : frozen->find(key);
-  }
-  const Record* find(const HashedKey& key) const {
-    const Record* record = find_unwritten(key);
-    return record != nullptr || cached == nullptr ? record : cached->find(key);
-  }
 };
 
 }  // namespace dkv

@@ -16,8 +16,8 @@ bool is_small_request(const rpc::Request& request) {
 }
 }  // namespace
 
-bool Prefetcher::prepare(const rpc::Request& request, const Memtables& tables,
-                         const ReservedSummary& reserved, DiskWait& wait) {
+bool Prefetcher::prepare(const rpc::Request& request, DiskWait& wait) {
+  memtables_.bypass_cache(wait.has_waited());
   if (!ready_.empty() && is_small_request(request)) {
     const auto found = std::find(ready_.rbegin(), ready_.rend(), request.operations.front().key.data());
     if (found != ready_.rend()) {
@@ -26,62 +26,46 @@ bool Prefetcher::prepare(const rpc::Request& request, const Memtables& tables,
     }
   }
   read_set_.clear();
-  read_set_.add(request, reserved.has_types(), reserved.highest_numbers());
-  if (!prepare(read_set_.records, read_set_.heads, tables, wait)) return false;
-  tables.active->prefetch_writes(read_set_.blind_puts);
+  read_set_.add(request, reserved_.has_types(), reserved_.highest_numbers());
+  if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
+  memtables_.active().prefetch_writes(read_set_.blind_puts);
   return true;
 }
 
-bool Prefetcher::prepare(Keys records, Keys heads, const Memtables& tables, DiskWait& wait) {
+bool Prefetcher::prepare(Keys records, Keys heads, DiskWait& wait) {
   if (records.empty() && heads.empty()) return true;
   Uncached missing;
-  return !fetch(records, heads, tables, disk_.may_wait(&wait) ? &missing : nullptr) ||
+  return !fetch(records, heads, disk_.may_wait(&wait) ? &missing : nullptr) ||
          !await(std::move(missing), wait);
 }
 
-void Prefetcher::prefetch(std::span<const rpc::Request* const> requests, const Memtables& tables,
-                          const ReservedSummary& reserved) {
+void Prefetcher::prefetch(std::span<const rpc::Request* const> requests) {
   ready_.clear();
   // While reads miss the page cache, most groups would be searched in vain.
   if (!is_store_large_ || disk_.is_loading()) return;
   read_set_.clear();
   for (const rpc::Request* request : requests) {
     if (!is_small_request(*request)) continue;
-    read_set_.add(*request, reserved.has_types(), reserved.highest_numbers());
+    read_set_.add(*request, reserved_.has_types(), reserved_.highest_numbers());
     ready_.push_back(request->operations.front().key.data());
   }
   std::ranges::reverse(ready_);
   Uncached missing;
-  fetch(read_set_.records, read_set_.heads, tables, &missing);
-  tables.active->prefetch_writes(read_set_.blind_puts);
+  fetch(read_set_.records, read_set_.heads, &missing);
+  memtables_.active().prefetch_writes(read_set_.blind_puts);
   if (!missing.empty() || missing.has_unchecked_values) ready_.clear();
 }
 
 /// Returns whether any key must be looked up in the store.
-bool Prefetcher::fetch(Keys records, Keys heads, const Memtables& tables, Uncached* missing) {
-  stored_.clear();
-  add_stored(records, tables);
-  const std::size_t whole_records = stored_.size();
-  add_stored(heads, tables);
+bool Prefetcher::fetch(Keys records, Keys heads, Uncached* missing) {
+  const std::size_t whole_records = memtables_.prefetch(records, heads, stored_);
   if (stored_.empty()) return false;
   if (missing != nullptr) {
-    store_->prefetch(stored_, whole_records, missing);
+    store_.prefetch(stored_, whole_records, missing);
   } else if (stored_.size() >= kFewestPrefetched && is_store_large_) {
-    store_->prefetch(stored_);
+    store_.prefetch(stored_);
   }
   return true;
-}
-
-void Prefetcher::add_stored(Keys keys, const Memtables& tables) {
-  if (keys.empty()) return;
-  sought_.clear();
-  for (const HashedKey& key : keys) sought_.push_back(&key);
-  for (const Memtable* table : {tables.active, tables.frozen, tables.cached}) {
-    if (table == nullptr) continue;
-    for (const HashedKey* key : sought_) table->prefetch_slot(*key);
-    std::erase_if(sought_, [&](const HashedKey* key) { return table->prefetch_entry(*key); });
-  }
-  for (const HashedKey* key : sought_) stored_.push_back(key->key);
 }
 
 bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {
@@ -89,7 +73,7 @@ bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {
     disk_.read_ahead(std::move(missing));
     return false;
   }
-  measures_->disk_waits.add();
+  measures_.disk_waits.add();
   disk_.request(std::move(missing), wait);
   return true;
 }

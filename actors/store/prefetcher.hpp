@@ -12,6 +12,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "actors/store/disk_reads.hpp"
+#include "actors/store/memtables.hpp"
 #include "actors/store/read_set.hpp"
 #include "actors/store/reserved/reserved_summary.hpp"
 #include "actors/store/store.hpp"
@@ -22,20 +23,23 @@ class Prefetcher {
  public:
   using Keys = std::span<const HashedKey>;
 
-  /// `store` and `measures` must outlive it.
-  Prefetcher(Store& store, DiskReads disk, ShardMeasures& measures)
-      : store_(&store), measures_(&measures), disk_(std::move(disk)) {}
+  /// The references must outlive it.
+  Prefetcher(Store& store, Memtables& memtables, const ReservedSummary& reserved, DiskReads disk,
+             ShardMeasures& measures)
+      : store_(store),
+        memtables_(memtables),
+        reserved_(reserved),
+        measures_(measures),
+        disk_(std::move(disk)) {}
 
   /// Whether the request's keys can be looked up now without the disk. If not, `wait` is pending: ask again
   /// once it is over.
-  bool prepare(const rpc::Request& request, const Memtables& tables, const ReservedSummary& reserved,
-               DiskWait& wait);
+  bool prepare(const rpc::Request& request, DiskWait& wait);
   /// The same for whole `records`, and for Store::Check::header of `heads`.
-  bool prepare(Keys records, Keys heads, const Memtables& tables, DiskWait& wait);
+  bool prepare(Keys records, Keys heads, DiskWait& wait);
   /// Fetches the keys of the small requests together, and never waits for the disk. If no page is missing,
   /// their next prepare() in this turn does nothing, provided that they keep their order.
-  void prefetch(std::span<const rpc::Request* const> requests, const Memtables& tables,
-                const ReservedSummary& reserved);
+  void prefetch(std::span<const rpc::Request* const> requests);
   /// Requests the pages that a read lacked, and makes `wait` pending if there are any. Returns whether so.
   bool await(Uncached&& missing, DiskWait& wait);
 
@@ -46,11 +50,12 @@ class Prefetcher {
   DiskReads& disk() { return disk_; }
 
  private:
-  bool fetch(Keys records, Keys heads, const Memtables& tables, Uncached* missing);
-  void add_stored(Keys keys, const Memtables& tables);
+  bool fetch(Keys records, Keys heads, Uncached* missing);
 
-  Store* store_;
-  ShardMeasures* measures_;
+  Store& store_;
+  Memtables& memtables_;
+  const ReservedSummary& reserved_;
+  ShardMeasures& measures_;
   DiskReads disk_;
   bool is_store_large_ = false;
   // The requests that prefetch() found cached, the next one last. A request is moved before it runs, so it is
@@ -58,7 +63,6 @@ class Prefetcher {
   std::vector<const char*> ready_;
   // Kept between calls for their memory.
   ReadSet read_set_;
-  std::vector<const HashedKey*> sought_;
   std::vector<std::string_view> stored_;  // keys that no memtable has
 };
 

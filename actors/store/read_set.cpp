@@ -10,8 +10,9 @@ void ReadSet::clear() {
   records.clear();
   heads.clear();
   blind_puts.clear();
-  outcome_keys_.clear();
-  type_keys_.clear();
+  // Clearing an empty deque is not free.
+  if (!outcome_keys_.empty()) outcome_keys_.clear();
+  if (!type_keys_.empty()) type_keys_.clear();
 }
 
 [[gnu::flatten]] void ReadSet::add(const rpc::Request& request, bool has_types,

@@ -1,53 +1,55 @@
-// Records as a ShardCopy's store has them, but faster to find: the last checkpoint's memtable, and the small
-// records that were read from the store since. Each checkpoint replaces it whole, so it is never stale.
+// Records as a ShardCopy's store has them, but faster to find: the memtables of the last checkpoints, and the
+// small records that were read from the store.
+//
+// It is never stale, because every checkpoint's records and deletes are added, a newer table hides the older
+// ones, and only the oldest table is ever evicted.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
-#include <utility>
+#include <span>
+#include <string_view>
+#include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/store/copy_options.hpp"
 #include "actors/store/store.hpp"
+#include "messages/reserved/outcomes.hpp"
 
 namespace dkv {
 
 class RecordCache {
  public:
-  /// Freeing a memtable takes a while, so it is left to the actor at `checkpoint`.
-  explicit RecordCache(Address checkpoint) : checkpoint_(checkpoint) {}
+  /// Freeing a memtable takes a while, so it is left to the actor at `checkpoint`. `limits` must outlive it.
+  RecordCache(Address checkpoint, const MemtableLimits& limits) : checkpoint_(checkpoint), limits_(limits) {}
 
-  /// Null if nothing is cached.
-  const Memtable* table() const { return table_.get(); }
-  std::size_t bytes() const { return table_ ? table_->bytes() : 0; }
+  /// The newest first.
+  std::span<const std::shared_ptr<Memtable>> tables() const { return tables_; }
+  std::size_t bytes() const;
+  /// A record or a delete. Null if only the store can tell.
+  const Record* find(const HashedKey& key) const;
+  /// A checkpoint drops expired outcomes without a delete for each, so this record may be gone.
+  bool may_be_dropped(std::string_view key, const Record& record) const {
+    return record.expires_ms != 0 && record.expires_ms <= horizon_ms_ && is_outcome_key(key);
+  }
 
   /// Caches a record that the store has just returned, unless bytes() has reached `max_bytes`.
   void add(const HashedKey& key, const StoredRecord& record, std::size_t max_bytes,
-           const std::shared_ptr<SpareMemory>& spare) {
-    if (is_bypassed_ || record.size > kMaxCachedValueBytes || record.value.size() != record.size) return;
-    if (!table_) {
-      table_ = std::make_shared<Memtable>(spare);
-      table_->seal();
-    }
-    if (bytes() < max_bytes) table_->set(key, {record.version, false, record.value, record.expires_ms});
-  }
-  /// While set, add() does nothing. A record that has just come from the disk is rarely read again soon, and
-  /// the page cache has it now.
-  void set_bypassed(bool is_bypassed) { is_bypassed_ = is_bypassed; }
-
-  /// `written` is the memtable that a checkpoint has just written.
-  void replace(std::shared_ptr<Memtable> written, Effects& out) {
-    if (auto old = std::exchange(table_, std::move(written)))
-      out.send(checkpoint_, DiscardMemtable{std::move(old)});
-  }
-  void clear(Effects& out) { replace(nullptr, out); }
+           const std::shared_ptr<SpareMemory>& spare);
+  /// Adds the memtable that a checkpoint has just written, and evicts older tables that no longer fit.
+  void add_written(std::shared_ptr<Memtable> written, Effects& out);
+  /// Evicts the oldest tables until at most `max_bytes` are left.
+  void trim(std::size_t max_bytes, Effects& out);
+  void clear(Effects& out) { trim(0, out); }
 
  private:
-  /// A larger value takes longer to copy than to find in the store.
-  static constexpr std::size_t kMaxCachedValueBytes = 4096;
+  void evict_oldest(Effects& out);
 
   Address checkpoint_;
-  std::shared_ptr<Memtable> table_;
-  bool is_bypassed_ = false;
+  const MemtableLimits& limits_;
+  std::vector<std::shared_ptr<Memtable>> tables_;
+  std::uint64_t horizon_ms_ = 0;  // the highest of any checkpoint
 };
 
 }  // namespace dkv

@@ -39,7 +39,7 @@ class Page {
     if (!page_.items.empty() && is_full) return stop_before(record.key);
     bytes_ += bytes;
     if (group.empty()) {
-      const LeaseId lease = copy_.leases().lease_of(record.key, record.version);
+      const LeaseId lease = copy_.reserved().leases().lease_of(record.key, record.version);
       page_.items.push_back({std::string(record.key), record.version,
                              has_value ? std::string(record.value) : std::string(),
                              lease ? lease.ttl_ms : copy_.clock().ttl_ms(record.expires_ms, now_)});
@@ -122,34 +122,34 @@ bool prepare_types(ShardCopy& copy, const rpc::ScanReply& page, DiskWait& wait) 
   for (const rpc::ScanItem& item : page.items) {
     if (!item.is_group()) keys.push_back(type_key(slot_of(item.key).value, item.key));
   }
-  return copy.prepare(std::vector<HashedKey>(keys.begin(), keys.end()), {}, wait);
+  return copy.prefetcher().prepare(std::vector<HashedKey>(keys.begin(), keys.end()), {}, wait);
 }
 
 }  // namespace
 
 Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoint now,
-                                 std::vector<std::string>* expired, const ShardCopy::Passer& is_here,
+                                 std::vector<std::string>* expired, const CopyRecords::Passer& is_here,
                                  DiskWait* wait) {
   Page page(scan, copy, now, expired);
-  const auto direction = scan.down ? ShardCopy::Direction::down : ShardCopy::Direction::up;
+  const auto direction = scan.down ? CopyRecords::Direction::down : CopyRecords::Direction::up;
   const auto is_wanted = [&](std::string_view key) {
     return !page.is_of_last_group(key) && (!is_here || is_here(key));
   };
   std::string from = scan.from;
   do {
-    const auto scanned = copy.scan(
+    const auto scanned = copy.records().scan(
         from, direction, [&](const RecordView& record) { return page.visit(record); },
         [&](std::string_view key) { return page.pass(key); },
-        scan.grouping.delimiter.empty() ? is_here : ShardCopy::Passer(is_wanted), wait);
+        scan.grouping.delimiter.empty() ? is_here : CopyRecords::Passer(is_wanted), wait);
     if (!scanned) return scanned.error();
     if (wait != nullptr && wait->is_pending()) return rpc::ScanReply{};
   } while (page.goes_on(from));
   rpc::ScanReply reply = page.finish();
-  if (!scan.with_types || !copy.has_types()) return reply;
+  if (!scan.with_types || !copy.reserved().has_types()) return reply;
   if (wait != nullptr && !prepare_types(copy, reply, *wait)) return rpc::ScanReply{};
   for (rpc::ScanItem& item : reply.items) {
     if (item.is_group()) continue;
-    const auto type = copy.type_of(item.key, item.version);
+    const auto type = copy.records().type_of(item.key, item.version);
     if (!type) return type.error();
     if (*type) item.content_type = **type;
   }

@@ -318,7 +318,7 @@ void TransactionDriver::answer(At at, std::vector<OperationResult> results, Seq 
   response.has_writes = has_logged;
   if (response.reply.session) {
     Session& session = at->second.attempt.session;
-    const Position seen{state.epoch, std::max(depends_on, state.copy.store_applied().seq)};
+    const Position seen{state.epoch, std::max(depends_on, state.copy.checkpoints().applied().seq)};
     session.take({state.topology->version, {{state.self.shard, seen}}});
     response.reply.session = std::make_shared<const Session>(std::move(session));
   }

@@ -66,7 +66,7 @@ void Intents::on_commit(const Address& from, const TransactionStep& message, Tim
       (record->is_receipt || record->version == message.version || !rules.exact_intent)) {
     // It was decoded or encoded when it was adopted.
     intent = *decode_intent(
-        context_.state.copy.transactions()->at(intent_key(message.slot, message.attempt)).value);
+        context_.state.copy.reserved().transactions()->at(intent_key(message.slot, message.attempt)).value);
   }
   if (!intent.is_receipt()) {
     if (context_.executor.begin(now).backpressure() || (record->cold && record->cold->disk.is_pending()))
@@ -95,10 +95,10 @@ bool Intents::load_pages(Intent& intent, const Record& record, DiskWait& disk) {
   for (const PlannedWrite& write : intent.writes) {
     if (write.expires_ms != 0) keys.emplace_back(write.key);
   }
-  if (!copy.prepare(keys, {}, disk)) return false;
+  if (!copy.prefetcher().prepare(keys, {}, disk)) return false;
   for (PlannedWrite& write : intent.writes) {
     if (write.expires_ms == 0) continue;
-    const auto old = copy.look_up(write.key, Store::Check::record);
+    const auto old = copy.records().look_up(write.key, Store::Check::record);
     if (old && old->expires_ms != 0) write.expires_ms = old->expires_ms;
   }
   return true;
@@ -127,7 +127,7 @@ void Intents::apply(const TransactionStep& commit, Intent& intent, Record& recor
 }
 
 void Intents::unlock(Record& record) {
-  if (record.lock && record.lock->defers_expiry()) context_.state.copy.expiries().rewind();
+  if (record.lock && record.lock->defers_expiry()) context_.state.copy.memtables().expiries().rewind();
   record.lock.reset();
 }
 

@@ -1,5 +1,5 @@
 // The intents and receipts in a primary's slots, with their locks. It logs, applies and removes them, and
-// asks their home about old ones. The records themselves are in ShardCopy::transactions().
+// asks their home about old ones. The records themselves are in ReservedSummary::transactions().
 #pragma once
 
 #include <map>

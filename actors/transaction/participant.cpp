@@ -90,7 +90,7 @@ void Participant::vote(Parts::iterator at, Plan plan, Seq depends_on, TimePoint 
   }
   work.depends_on = context_.rules.vote_waits ? depends_on : Seq{};
   message.topology_version = state.topology->version;
-  message.seen = {state.epoch, std::max(depends_on, state.copy.store_applied().seq)};
+  message.seen = {state.epoch, std::max(depends_on, state.copy.checkpoints().applied().seq)};
   message.payload = peer::encode(body);
   post_vote(work, now);
   if (!work.lock && !work.has_intents) return void(parts_.erase(at));  // a repeat can be planned again

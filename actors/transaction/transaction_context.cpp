@@ -56,7 +56,7 @@ Footprint TransactionContext::keys_to_hold(Footprint keys, std::span<const Plann
   }
   if (rules.locks_prefixes) return keys;
   for (const std::string& prefix : std::exchange(keys.prefixes, {})) {
-    static_cast<void>(state.copy.scan(prefix, [&](const RecordView& record) {
+    static_cast<void>(state.copy.records().scan(prefix, [&](const RecordView& record) {
       if (record.key.starts_with(prefix)) keys.shared.emplace_back(record.key);
       return record.key.starts_with(prefix);
     }));

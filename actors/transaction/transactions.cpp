@@ -21,7 +21,7 @@ Result<void> Transactions::recover(TimePoint now, Effects& out) {
   decisions_.forget_lost_slots(out);
   intents_.forget_lost_slots();
   const Topology& topology = *context_.state.topology;
-  const Result<TransactionRecords>& records = context_.state.copy.transactions();
+  const Result<TransactionRecords>& records = context_.state.copy.reserved().transactions();
   if (!records) {
     const bool may_exist = topology.transactions && (topology.shards.size() > 1 || topology.placement != 0);
     return may_exist ? records.error() : Result<void>();
@@ -50,10 +50,10 @@ std::optional<WaitFor> Transactions::wait_for_first_attempt(OnceId id) const {
 }
 
 void Transactions::begin(ShardCall&& call, TimePoint now, Effects& out) {
-  if (!is_handing_over_ && context_.state.copy.transactions())
+  if (!is_handing_over_ && context_.state.copy.reserved().transactions())
     return driver_.begin(std::move(call), now, out);
-  const Error error =
-      is_handing_over_ ? Error{Errc::unavailable, kHandingOver} : context_.state.copy.transactions().error();
+  const Error error = is_handing_over_ ? Error{Errc::unavailable, kHandingOver}
+                                       : context_.state.copy.reserved().transactions().error();
   send_answer(context_.state.self.node, std::move(call), error, out);
 }
 
@@ -62,7 +62,7 @@ bool Transactions::must_wait(const rpc::Request& request, std::string_view key, 
   if (!(writes ? context_.rules.writes_wait : context_.rules.reads_wait)) return false;
   if (writes || request.atomic || request.read != ReadMode::replica) return true;
   ShardCopy& copy = context_.state.copy;
-  const auto found = copy.look_up(key, Store::Check::header);
+  const auto found = copy.records().look_up(key, Store::Check::header);
   return found && copy.clock().is_over(found->expires_ms, now);
 }
 
@@ -134,13 +134,14 @@ OperationResult Transactions::refusal_for(const KeyLock& stuck) const {
 /// A page ends before the first key that a transaction writes. If that leaves it empty, it waits.
 std::optional<Response> Transactions::scan(ShardCall& call, TimePoint now, Effects& out) {
   const rpc::Scan& range = *call->request.scan;
-  const auto locked = context_.locks.written_key(
-      range.down ? range.to : range.from, range.down ? range.from : range.to, range.down,
-      [&](std::string_view key) {
-        const bool is_cold = call->request.read == ReadMode::replica &&
-                             !context_.state.copy.prepare({}, std::vector{HashedKey(key)}, call.disk);
-        return is_cold || must_wait(call->request, key, false, now);
-      });
+  const auto locked =
+      context_.locks.written_key(range.down ? range.to : range.from, range.down ? range.from : range.to,
+                                 range.down, [&](std::string_view key) {
+                                   const bool is_cold = call->request.read == ReadMode::replica &&
+                                                        !context_.state.copy.prefetcher().prepare(
+                                                            {}, std::vector{HashedKey(key)}, call.disk);
+                                   return is_cold || must_wait(call->request, key, false, now);
+                                 });
   if (call.disk.is_pending()) return Response{};
   if (!locked) return context_.executor.execute(call->request, now, out, &call.disk);
   const auto shorter = std::make_shared<rpc::Scan>(range);
@@ -176,7 +177,7 @@ void Transactions::on_step(NodeId node, TransactionStep&& message, TimePoint now
   using Kind = TransactionStep::Kind;
   const Address from{node, Role::member, message.from};
   context_.observe_clock(message.clock);
-  if (message.kind == Kind::prepare && (is_handing_over_ || !context_.state.copy.transactions()))
+  if (message.kind == Kind::prepare && (is_handing_over_ || !context_.state.copy.reserved().transactions()))
     return participant_.refuse(from, message.attempt, message.home, out);
   if (is_paused()) return;
   switch (message.kind) {

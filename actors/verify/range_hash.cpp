@@ -20,8 +20,8 @@ class RangeHasher {
 
   /// The store cannot scan past a damaged record. So the range ends with it, and the next one fails.
   Result<Answer> run(ShardCopy& copy, DiskWait* wait) {
-    const auto scanned = copy.scan(
-        query_.from, ShardCopy::Direction::up, [this](const RecordView& record) { return visit(record); },
+    const auto scanned = copy.records().scan(
+        query_.from, CopyRecords::Direction::up, [this](const RecordView& record) { return visit(record); },
         [this](std::string_view key) { return pass(key); },
         [this](std::string_view key) { return wants(key); }, wait);
     if (!scanned) {

@@ -130,7 +130,7 @@ class Pacing {
   void watch() {
     const auto* member = dynamic_cast<MemberActor*>(world_.actor(kPrimary));
     if (member != nullptr && member->primary() != nullptr)
-      most_bytes = std::max(most_bytes, member->primary()->copy().unwritten_bytes());
+      most_bytes = std::max(most_bytes, member->primary()->copy().memtables().unwritten_bytes());
     world_.at(world_.now() + 1ms, [this] { watch(); });
   }
 

@@ -46,10 +46,13 @@ class ReservedSummary {
   std::uint64_t moved_by() const { return moved_by_; }
   /// Why the store's note could not be read the last time.
   const std::optional<Error>& note_error() const { return note_error_; }
+  /// False if the note could not be read. Then moved_by() may be too low.
+  bool knows_moves() const { return !note_error_; }
   /// False only if no record has a content type.
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
   void expect_types() { *has_types_ = true; }
+  /// Every copy keeps them, so that a new primary reads nothing to find its locks.
   /// An error: they could not be read from the store.
   const Result<TransactionRecords>& transactions() const { return transactions_; }
   void set_transactions(Result<TransactionRecords> records) { transactions_ = std::move(records); }

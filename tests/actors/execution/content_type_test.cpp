@@ -68,6 +68,7 @@ class ContentTypes : public Shard {
   std::size_t type_records() {
     std::size_t found = 0;
     EXPECT_TRUE(shard_.copy()
+                    .records()
                     .scan({},
                           [&](const RecordView& record) {
                             found += is_type_key(record.key) ? 1 : 0;
@@ -213,10 +214,10 @@ TEST_F(ContentTypes, ANamedWriteIsDoneOnceWithItsType) {
 
 TEST_F(ContentTypes, AWriteOfAnOlderPrimaryMakesThemVoid) {
   const Position version = told({typed("k", "v", kHtml)}).front().version;
-  ASSERT_NE(*shard_.copy().type_of("k", version), nullptr);
+  ASSERT_NE(*shard_.copy().records().type_of("k", version), nullptr);
   const Position next{version.epoch, Seq{version.seq.value + 1}};
   shard_.copy().apply({EventType::put, "k", "by one that knows of no types"}, next);
-  EXPECT_EQ(*shard_.copy().type_of("k", next), nullptr);
+  EXPECT_EQ(*shard_.copy().records().type_of("k", next), nullptr);
 }
 
 TEST_F(ContentTypes, OneThatCannotBeReadIsAnError) {
@@ -237,7 +238,7 @@ TEST_F(ContentTypes, WhereNoValueHasOneNobodyLooksForThem) {
   told({read("k"), {OpCode::get, "k", {}}});
   told({{OpCode::remove, "k", {}}});
   EXPECT_EQ(store_->look_ups, before);
-  EXPECT_FALSE(shard_.copy().has_types());
+  EXPECT_FALSE(shard_.copy().reserved().has_types());
 }
 
 TEST(ContentTypesOfACopy, AreKnownFromItsStoreOn) {
@@ -247,15 +248,15 @@ TEST(ContentTypesOfACopy, AreKnownFromItsStoreOn) {
   outcomes.set(outcome_key(0, {1, 1}), {{Epoch{1}, Seq{1}}, false, "an outcome"});
   outcomes.set(outcome_key(16'383, {UINT64_MAX, 1}), {{Epoch{1}, Seq{1}}, false, "an outcome"});
   ASSERT_TRUE(store->write(outcomes, {Epoch{1}, Seq{1}}).has_value());
-  EXPECT_FALSE(ShardCopy(kPrimary, store, {}).has_types());
+  EXPECT_FALSE(ShardCopy(kPrimary, store, {}).reserved().has_types());
 
   Memtable typed;
   typed.set(type_key(slot_of("k").value, "k"), {{Epoch{1}, Seq{2}}, false, kHtml});
   typed.set("k", {{Epoch{1}, Seq{3}}, false, "v"});
   ASSERT_TRUE(store->write(typed, {Epoch{1}, Seq{3}}).has_value());
   ShardCopy copy(kPrimary, store, {});
-  EXPECT_TRUE(copy.has_types());
-  const auto type = *copy.type_of("k", {Epoch{1}, Seq{3}});
+  EXPECT_TRUE(copy.reserved().has_types());
+  const auto type = *copy.records().type_of("k", {Epoch{1}, Seq{3}});
   ASSERT_NE(type, nullptr);
   EXPECT_EQ(*type, kHtml);
 }

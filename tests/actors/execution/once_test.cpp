@@ -164,7 +164,7 @@ TEST_F(Once, AShardWithoutWritesDropsExpiredOutcomesFromItsStore) {
     world_.pass(1s);
     if (passed < kKept || passed > 3 * kKept) {
       ASSERT_FALSE(world_.has_said<AppendFrame>());
-      ASSERT_EQ(shard_.copy().records(), passed < kKept ? 2U : 1U);
+      ASSERT_EQ(shard_.copy().store().records(), passed < kKept ? 2U : 1U);
     }
     if (world_.has_said<AppendFrame>()) world_.tell(Durable{appended().last});
     if (world_.has_said<WriteCheckpoint>()) write_checkpoint(world_.said<WriteCheckpoint>());

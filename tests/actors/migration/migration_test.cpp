@@ -259,7 +259,7 @@ class Taker : public MovingSlots {
     world_.tell(StatusQuery{1});
     return world_.said<StatusReport>().status.problem;
   }
-  bool has_copied() { return shard_.copy().get("moves")->has_value(); }
+  bool has_copied() { return shard_.copy().records().get("moves")->has_value(); }
   void expect_removal_once_owned() {
     world_.pass(1s);
     EXPECT_TRUE(has_copied());
@@ -296,7 +296,7 @@ TEST_F(Taker, AsksForRecordsThenForWhatHasHappenedAndThenForTheRest) {
 
 // Those that know no placement yet would show what comes.
 TEST_F(Taker, TellsItsCopiesByWhichTopologyRecordsCome) {  // M6
-  EXPECT_EQ(shard_.copy().moved_by(), topology_->version);
+  EXPECT_EQ(shard_.copy().reserved().moved_by(), topology_->version);
 }
 
 TEST_F(Taker, CanOwnTheSlotsOnceAllOfThemIsCommitted) {  // M4
@@ -372,8 +372,9 @@ TEST_F(Taker, ALateReplyDoesNotExtendATtl) {  // M15
   const auto asked = question();
   world_.pass(8s);
   answer(asked, {{EventType::put, "moves", "1", 31'000, {Epoch{5}, Seq{502}}}}, {Epoch{5}, Seq{502}});
-  EXPECT_EQ(shard_.copy().clock().ttl_ms(shard_.copy().get("moves")->value().expires_ms, world_.now()),
-            22'000U);
+  EXPECT_EQ(
+      shard_.copy().clock().ttl_ms(shard_.copy().records().get("moves")->value().expires_ms, world_.now()),
+      22'000U);
 }
 
 TEST_F(Taker, ASlowLinkDoesNotStopAMove) {  // M15

@@ -118,7 +118,7 @@ TEST_F(GroupCommit, ABackupMarkEndsAFrame) {
 
 TEST_F(GroupCommit, ACheckpointEndsAFrame) {
   hold_a_write();
-  shard_.copy().request_checkpoint(in_flight_.seq);
+  shard_.copy().checkpoints().request(in_flight_.seq);
   world_.end_turn();
   EXPECT_EQ(events_sent(), 1U);
 }

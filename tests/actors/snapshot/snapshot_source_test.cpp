@@ -166,10 +166,10 @@ TEST(ShardCopy, ScansMemtablesOverTheStore) {
     seen += std::string(record.key) + "=" + std::string(record.value) + " ";
     return record.key != "d";
   };
-  ASSERT_TRUE(copy.scan("", visit).has_value());
+  ASSERT_TRUE(copy.records().scan("", visit).has_value());
   EXPECT_EQ(seen, "a=stored b=frozen bb=active c=active d=active ");
   seen.clear();
-  ASSERT_TRUE(copy.scan("da", visit).has_value());
+  ASSERT_TRUE(copy.records().scan("da", visit).has_value());
   EXPECT_EQ(seen, "z=active ");
 
   std::string passed;
@@ -178,10 +178,10 @@ TEST(ShardCopy, ScansMemtablesOverTheStore) {
     return true;
   };
   seen.clear();
-  ASSERT_TRUE(copy.scan("", ShardCopy::Direction::down, visit, pass).has_value());
+  ASSERT_TRUE(copy.records().scan("", CopyRecords::Direction::down, visit, pass).has_value());
   EXPECT_EQ(seen, "z=active d=active ");
   seen.clear();
-  ASSERT_TRUE(copy.scan("d", ShardCopy::Direction::down, visit, pass).has_value());
+  ASSERT_TRUE(copy.records().scan("d", CopyRecords::Direction::down, visit, pass).has_value());
   EXPECT_EQ(seen, "c=active bb=active b=frozen a=stored ");
   EXPECT_EQ(passed, "fecc");
 }

@@ -172,6 +172,18 @@ TEST(Memtable, KnowsNothingOfTheOneWhoseMemoryItHas) {
   EXPECT_EQ(kept->find("key-3001"), nullptr);
 }
 
+TEST(SpareMemory, FallsBackOnPreparedBlocks) {
+  const auto prepared = std::make_shared<SpareMemory>(2 * SpareMemory::kBlockBytes);
+  SpareMemory spare(SpareMemory::kBlockBytes, prepared);
+  prepared->resize(SIZE_MAX);
+  EXPECT_NE(spare.take_block(), nullptr);
+  EXPECT_NE(spare.take_block(), nullptr);
+  EXPECT_EQ(spare.take_block(), nullptr);
+  prepared->resize(SIZE_MAX);
+  prepared->resize(0);
+  EXPECT_EQ(spare.take_block(), nullptr);
+}
+
 TEST(SpareMemory, KeepsNoMoreThanItsLimit) {
   SpareMemory spare(2 * SpareMemory::kBlockBytes);
   std::vector<SpareMemory::Block> blocks;

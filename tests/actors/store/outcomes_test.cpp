@@ -47,7 +47,7 @@ class StoredOutcomes : public testing::TestWithParam<bool> {
   }
 
   void release(const Release& release) { apply({EventType::remove, release_key(release), {}}); }
-  bool has_outcome(const std::string& key) { return copy_->get_outcome(key)->has_value(); }
+  bool has_outcome(const std::string& key) { return copy_->records().get_outcome(key)->has_value(); }
 
   void checkpoint() {
     Effects out;
@@ -125,7 +125,7 @@ TEST_P(StoredOutcomes, ALaterEventReplacesAHeldOutcome) {
   put(outcome_key(1, {7, 1}), 900);
   apply({EventType::remove, outcome_key(1, {7, 2}), {}});
   expected_.erase(outcome_key(1, {7, 2}));
-  EXPECT_EQ((*copy_->get_outcome(outcome_key(1, {7, 1})))->expires_ms, 900U);
+  EXPECT_EQ((*copy_->records().get_outcome(outcome_key(1, {7, 1})))->expires_ms, 900U);
   EXPECT_FALSE(has_outcome(outcome_key(1, {7, 2})));
   checkpoint();
   expect_stored();
@@ -134,13 +134,13 @@ TEST_P(StoredOutcomes, ALaterEventReplacesAHeldOutcome) {
 TEST_P(StoredOutcomes, ClientsThatStopReleasingTakeBoundedMemory) {
   release({7, 1, 1});
   for (std::uint64_t number = 1; number <= 40'000; ++number) put(outcome_key(1, {7, number}), 900);
-  EXPECT_LT(copy_->held_outcomes().bytes(), 5U << 20);
+  EXPECT_LT(copy_->memtables().held_outcomes().bytes(), 5U << 20);
   checkpoint();
   expect_stored();
-  EXPECT_EQ(copy_->unwritten_bytes(), 0U);
+  EXPECT_EQ(copy_->memtables().unwritten_bytes(), 0U);
   for (std::uint64_t client = 8; client <= 10'000; ++client) release({client, 1, 1});
   put(outcome_key(1, {10'000, 1}), 900);
-  EXPECT_EQ(copy_->held_outcomes().bytes(), 0U) << "the last client found no room";
+  EXPECT_EQ(copy_->memtables().held_outcomes().bytes(), 0U) << "the last client found no room";
 }
 
 TEST_P(StoredOutcomes, AHorizonDropsExactlyTheOutcomesUpToIt) {
@@ -191,22 +191,22 @@ TEST_P(StoredOutcomes, TheSweepTakesEveryOtherRecordOfTheSameTime) {
     checkpoint();
     restart();
     EXPECT_EQ(sweep(now), others);
-    EXPECT_LE(copy_->expiries().next_outcome(), now);
+    EXPECT_LE(copy_->memtables().expiries().next_outcome(), now);
     EXPECT_TRUE(ExpiryScan(*copy_, now, wait_).stores_expired_outcome());
     horizon(at_ms);
     checkpoint();
     EXPECT_FALSE(ExpiryScan(*copy_, now, wait_).stores_expired_outcome());
-    EXPECT_EQ(copy_->expiries().next_outcome(), kNever);
+    EXPECT_EQ(copy_->memtables().expiries().next_outcome(), kNever);
   }
 }
 
 TEST_P(StoredOutcomes, AreLookedUpAfterARestart) {  // R19
   put(outcome_key(1, {7, 5}), 10);
-  EXPECT_TRUE(copy_->highest_numbers().may_have({7, 5}));
-  EXPECT_FALSE(copy_->highest_numbers().may_have({7, 6}));
+  EXPECT_TRUE(copy_->reserved().highest_numbers().may_have({7, 5}));
+  EXPECT_FALSE(copy_->reserved().highest_numbers().may_have({7, 6}));
   checkpoint();
   restart();
-  EXPECT_TRUE(copy_->highest_numbers().may_have({7, 5}));
+  EXPECT_TRUE(copy_->reserved().highest_numbers().may_have({7, 5}));
 }
 
 TEST_P(StoredOutcomes, AHorizonDoesNotDisturbACompaction) {

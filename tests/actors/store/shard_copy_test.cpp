@@ -28,9 +28,9 @@ std::size_t gathered(std::uint64_t pages_of_store) {
   options.most_growth = 4;
   ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, options);
   std::size_t bytes = 0;
-  for (std::uint64_t seq = 1; !copy.is_frozen(); ++seq) {
+  for (std::uint64_t seq = 1; !copy.checkpoints().is_frozen(); ++seq) {
     copy.apply({EventType::put, std::to_string(seq), "value"}, {Epoch{1}, Seq{seq}});
-    bytes = copy.unwritten_bytes();
+    bytes = copy.memtables().unwritten_bytes();
     Effects out;
     copy.end_turn(Seq{}, {}, out);
   }
@@ -53,19 +53,19 @@ TEST(ShardCopy, RefusesALargeValueWhileOtherCopiesHaveUsedUpTheOverdraft) {
   options.share->overdraft->set_limit(large.size() / 2);
   ShardCopy busy({NodeId{1}, Role::member, ShardId{1}}, std::make_shared<MemoryStore>(), options);
   const ShardCopy other({NodeId{1}, Role::member, ShardId{2}}, std::make_shared<MemoryStore>(), options);
-  EXPECT_FALSE(other.no_room_to_add(large.size()));
+  EXPECT_FALSE(other.room().refusal(large.size()));
 
   const Position position{Epoch{1}, Seq{1}};
   busy.apply({EventType::put, "key", large}, position);
-  EXPECT_EQ(busy.answer_at(), kNever) << "the writer waits for the checkpoint";
-  EXPECT_EQ(other.no_room_to_add(large.size()).value_or(Error{}).code, Errc::overloaded);
-  EXPECT_FALSE(other.no_room_to_add(kFreezeBytes));
+  EXPECT_EQ(busy.throttle().answer_at(), kNever) << "the writer waits for the checkpoint";
+  EXPECT_EQ(other.room().refusal(large.size()).value_or(Error{}).code, Errc::overloaded);
+  EXPECT_FALSE(other.room().refusal(kFreezeBytes));
 
   Effects out;
   busy.end_turn(position.seq, {}, out);
   busy.handle(CheckpointWritten{position}, out);
   busy.end_turn(position.seq, {}, out);
-  EXPECT_FALSE(other.no_room_to_add(large.size()));
+  EXPECT_FALSE(other.room().refusal(large.size()));
 }
 
 TEST(ShardCopy, VolatileStoresShareAQuotaAndGiveItBack) {
@@ -79,11 +79,11 @@ TEST(ShardCopy, VolatileStoresShareAQuotaAndGiveItBack) {
     MemoryStore other(quota);
     ASSERT_TRUE(other.begin_import({}));
     ASSERT_TRUE(other.import({{"key", {}, value}}, "", {}));
-    EXPECT_EQ(copy.no_room_to_add(value.size()).value_or(Error{}).code, Errc::disk_full);
-    EXPECT_FALSE(copy.no_room_to_add(value.size() / 2));
+    EXPECT_EQ(copy.room().refusal(value.size()).value_or(Error{}).code, Errc::disk_full);
+    EXPECT_FALSE(copy.room().refusal(value.size() / 2));
     Effects out;
     copy.end_turn(Seq{}, {}, out);
-    EXPECT_EQ(copy.room_for_moves(), 0U);
+    EXPECT_EQ(copy.room().for_moves(), 0U);
   }
   EXPECT_EQ(quota->used(), 0U);
 }
@@ -100,7 +100,7 @@ TEST(ShardCopy, AFullVolatileShardReportsStoredOutcomesUntilTheyExpire) {
     outcomes.set_outcome(outcome_key(1, {7, number}), {{}, false, result, 10});
   outcomes.seal();
   ASSERT_TRUE(store->write(outcomes, {}));
-  const Error refusal = copy.no_room_to_add(1).value_or(Error{});
+  const Error refusal = copy.room().refusal(1).value_or(Error{});
   EXPECT_EQ(refusal.code, Errc::disk_full);
   EXPECT_EQ(refusal.message,
             "the volatile shard is full, and stored results of idempotent writes take 1000 KiB of it. "
@@ -111,8 +111,8 @@ TEST(ShardCopy, AFullVolatileShardReportsStoredOutcomesUntilTheyExpire) {
   horizon.outcomes().add_horizon(10);
   horizon.seal();
   ASSERT_TRUE(store->write(horizon, {}));
-  EXPECT_FALSE(copy.no_room_to_add(1));
-  EXPECT_EQ(copy.no_room_to_add(2 << 20).value_or(Error{}).message,
+  EXPECT_FALSE(copy.room().refusal(1));
+  EXPECT_EQ(copy.room().refusal(2 << 20).value_or(Error{}).message,
             "the volatile shard is full: delete keys, or raise --memory on all its nodes");
 }
 
@@ -136,14 +136,14 @@ TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
   };
   apply(EventType::put, 0, 10);
   apply(EventType::remove, 7, 12);
-  EXPECT_EQ(copy.usage(slots, kShard), (ShardUsage{.keys = 7, .bytes = 70}));
+  EXPECT_EQ(copy.records().usage(slots, kShard), (ShardUsage{.keys = 7, .bytes = 70}));
 
   ASSERT_TRUE(store->write(stored, {}));
   apply(EventType::put, 0, kStored);  // overwrites
-  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), kStored, kStored * 0.1);
+  EXPECT_NEAR(static_cast<double>(copy.records().usage(slots, kShard).keys), kStored, kStored * 0.1);
   apply(EventType::put, kStored, 2 * kStored);
   // The estimate looks up 128 keys, which differ in each process. This allows for seven standard deviations.
-  EXPECT_NEAR(static_cast<double>(copy.usage(slots, kShard).keys), 2 * kStored, kStored * 0.62);
+  EXPECT_NEAR(static_cast<double>(copy.records().usage(slots, kShard).keys), 2 * kStored, kStored * 0.62);
 }
 
 struct ForewarnedStore : LargeStore {
@@ -158,7 +158,7 @@ void prepare(ShardCopy& copy, std::span<const Operation> operations) {
   rpc::Request request;
   request.operations.assign(operations.begin(), operations.end());
   DiskWait wait;
-  EXPECT_TRUE(copy.prepare(request, wait));
+  EXPECT_TRUE(copy.prefetcher().prepare(request, wait));
 }
 
 TEST(ShardCopy, PrefetchesFromTheStoreOnlyWhatWillBeReadThere) {
@@ -182,7 +182,7 @@ TEST(ShardCopy, PrefetchesFromAStoreThatHasJustBeenCopied) {
   const auto store = std::make_shared<ForewarnedStore>();
   ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, store, {});
   store->pages = std::uint64_t{1} << 30;
-  copy.read_note();
+  copy.reload();
   prepare(copy, std::vector<Operation>(4, {OpCode::get, "a", {}}));
   EXPECT_EQ(store->told, "aaaa");
 }
@@ -213,10 +213,12 @@ class SmallRequests : public testing::Test {
     request.operations.push_back({code, key, {}});
     return request;
   }
-  void prefetch() { copy_.prefetch(std::array<const rpc::Request*, 4>{&a_, &put_, &large_, &b_}); }
+  void prefetch() {
+    copy_.prefetcher().prefetch(std::array<const rpc::Request*, 4>{&a_, &put_, &large_, &b_});
+  }
   bool is_ready(const rpc::Request& request) {
     DiskWait wait;
-    return copy_.prepare(request, wait);
+    return copy_.prefetcher().prepare(request, wait);
   }
   void SetUp() override { large_.operations.assign(4, {OpCode::get, "large", {}}); }
 
@@ -243,7 +245,7 @@ TEST_F(SmallRequests, AreSearchedTogetherAndOnlyOnceInTheirTurn) {
 
 TEST_F(SmallRequests, AreRecognizedAfterAMoveButOnlyOnce) {
   rpc::Request remove = request_of(OpCode::remove, "removed");
-  copy_.prefetch(std::array<const rpc::Request*, 3>{&a_, &remove, &b_});
+  copy_.prefetcher().prefetch(std::array<const rpc::Request*, 3>{&a_, &remove, &b_});
   const rpc::Request moved = std::move(remove);
   EXPECT_TRUE(is_ready(moved) && is_ready(b_));
   EXPECT_EQ(store_->told, "abremoved;");
@@ -288,7 +290,7 @@ struct Kept {
   }
   void end_turn(bool now_please = false) {
     Effects out;
-    copy.end_turn(Seq{seq}, {}, out, now_please);
+    copy.end_turn(Seq{seq}, now, out, now_please);
     for (auto& [to, message] : out.sends) {
       if (auto* write = std::get_if<WriteCheckpoint>(&message)) under_way = *write;
     }
@@ -300,8 +302,13 @@ struct Kept {
     copy.handle(CheckpointWritten{under_way->applied}, out);
     under_way.reset();
   }
+  void checkpoint(EventType type, const std::string& key, const std::string& value) {
+    apply(type, key, value);
+    end_turn(true);
+    write_checkpoint();
+  }
   std::optional<std::string> get(const std::string& key) {
-    const auto found = copy.get(key);
+    const auto found = copy.records().get(key);
     if (!found || !*found) return std::nullopt;
     return (*found)->value;
   }
@@ -310,6 +317,7 @@ struct Kept {
   std::shared_ptr<CountedStore> store = std::make_shared<CountedStore>();
   ShardCopy copy{{NodeId{1}, Role::member, ShardId{1}}, store, options};
   std::uint64_t seq = 0;
+  TimePoint now{};
   std::optional<WriteCheckpoint> under_way{};
 };
 
@@ -395,34 +403,118 @@ TEST(ShardCopy, FollowsAShareThatShrinks) {
   Kept kept{.options = {}};
   kept.apply(EventType::put, "key", std::string(3 * kFreezeBytes, 'v'));
   kept.end_turn();
-  EXPECT_FALSE(kept.under_way || kept.copy.full());
+  EXPECT_FALSE(kept.under_way || kept.copy.throttle().is_full());
   kept.options.share->memtable.set(kFreezeBytes);
   kept.options.share->unwritten.set(2 * kFreezeBytes);
   kept.end_turn();
-  EXPECT_TRUE(kept.under_way && kept.copy.full() && kept.copy.awaits_memory());
+  EXPECT_TRUE(kept.under_way && kept.copy.throttle().is_full() && kept.copy.throttle().awaits_memory());
   kept.write_checkpoint();
-  EXPECT_FALSE(kept.copy.full() || kept.copy.awaits_memory());
+  EXPECT_FALSE(kept.copy.throttle().is_full() || kept.copy.throttle().awaits_memory());
+}
+
+TEST(ShardCopy, DoesNotPaceWritesByTheSpeedOfATinyCheckpoint) {
+  Kept kept{.options = {}};
+  kept.apply(EventType::put, "key", "value");
+  kept.end_turn(true);
+  kept.write_checkpoint();
+  kept.now += 10ms;
+  kept.end_turn();
+  const std::string large(std::size_t{8} << 20, 'v');
+  kept.apply(EventType::put, "frozen", large);
+  kept.end_turn(true);
+  kept.apply(EventType::put, "paced", large);
+  EXPECT_LT(kept.copy.throttle().answer_at(), kept.now + 10ms);
 }
 
 TEST(ShardCopy, ReadsARecordFromTheStoreOnce) {
   Kept kept;
-  for (const char* key : {"a", "b"}) {  // the second checkpoint leaves the first one's record to the store
-    kept.apply(EventType::put, key, "value");
-    kept.end_turn(true);
-    kept.write_checkpoint();
-  }
-  EXPECT_EQ(kept.get("a"), "value");
+  Memtable stored;
+  stored.set("a", {{}, false, "value"});
+  stored.seal();
+  ASSERT_TRUE(kept.store->write(stored, {}));
   const std::size_t reads = kept.store->reads;
   EXPECT_EQ(kept.get("a"), "value");
-  EXPECT_EQ(kept.store->reads, reads);
+  EXPECT_EQ(kept.get("a"), "value");
+  EXPECT_EQ(kept.store->reads, reads + 1);
 }
 
-TEST(ShardCopy, GivesTheNewestRecordWhateverWasReadBefore) {
+TEST(ShardCopy, KeepsCachedRecordsAcrossCheckpointsWhileTheyFit) {
+  Kept kept;
+  const std::string large(kFreezeBytes / 2, 'v');
+  for (const char* key : {"a", "b"}) kept.checkpoint(EventType::put, key, large);
+  for (int i = 0; i < 100; ++i) kept.checkpoint(EventType::put, "trickle", std::to_string(i));
+  const std::size_t reads = kept.store->reads;
+  EXPECT_EQ(kept.get("a"), large);
+  EXPECT_EQ(kept.get("b"), large);
+  EXPECT_EQ(kept.get("trickle"), "99");
+  EXPECT_EQ(kept.store->reads, reads);
+
+  for (const char* key : {"c", "d", "e"}) kept.checkpoint(EventType::put, key, large);
+  EXPECT_LE(kept.copy.memtables().cache().bytes(), kept.options.max_bytes);
+  EXPECT_EQ(kept.get("e"), large);
+  EXPECT_EQ(kept.store->reads, reads);
+  EXPECT_EQ(kept.get("a"), large);
+  EXPECT_EQ(kept.store->reads, reads + 1) << "the oldest records were evicted";
+}
+
+TEST(ShardCopy, ServesNoCachedRecordThatALaterCheckpointReplacedOrDeleted) {
+  // A small checkpoint is merged into the cache's newest table, and a large one becomes a table.
+  for (const std::size_t padding : {std::size_t{0}, kFreezeBytes / 4}) {
+    Kept kept;
+    kept.apply(EventType::put, "replaced", "old");
+    kept.checkpoint(EventType::put, "deleted", "old");
+    kept.apply(EventType::put, "replaced", "new");
+    kept.apply(EventType::remove, "deleted", {});
+    for (int round = 0; round < 8; ++round) {
+      kept.checkpoint(EventType::put, "padding", std::string(padding, 'p'));
+      EXPECT_EQ(kept.get("replaced"), "new") << padding << " " << round;
+      EXPECT_EQ(kept.get("deleted"), std::nullopt) << padding << " " << round;
+    }
+  }
+}
+
+TEST(ShardCopy, ServesNoCachedOutcomeThatAHorizonDropped) {
+  Kept kept;
+  const std::string key = outcome_key(1, {7, 1});
+  kept.copy.apply({EventType::put, key, "result", 10}, {Epoch{1}, Seq{++kept.seq}});
+  kept.checkpoint(EventType::put, "other", "value");
+  EXPECT_EQ(kept.get(key), "result");
+  kept.checkpoint(EventType::remove, horizon_key(10), {});
+  const Operation get{OpCode::get, key, {}};
+  prepare(kept.copy, std::span(&get, 1));
+  EXPECT_EQ(kept.get(key), std::nullopt);
+}
+
+TEST(ShardCopy, ServesNoCachedRecordAfterASnapshotReplacedTheStore) {
+  Kept kept;
+  kept.checkpoint(EventType::put, "key", "old");
+  const std::string key = "key";
+  const Operation get{OpCode::get, key, {}};
+  prepare(kept.copy, std::span(&get, 1));
+  Effects out;
+  kept.copy.drop(out);
+  ASSERT_TRUE(kept.store->begin_import({}));
+  kept.copy.restart({});
+  EXPECT_EQ(kept.get(key), std::nullopt);
+}
+
+TEST(ShardCopy, DoesNotAnswerAnotherKeyAtAPrefetchedKeysAddress) {
+  Kept kept;
+  kept.apply(EventType::put, "a", "value");
+  std::string key = "a";
+  const Operation get{OpCode::get, key, {}};
+  prepare(kept.copy, std::span(&get, 1));
+  key[0] = 'b';
+  EXPECT_EQ(kept.get(key), std::nullopt);
+}
+
+TEST(ShardCopy, GivesTheNewestRecordWhateverWasReadOrPrefetchedBefore) {
   Kept kept;
   std::map<std::string, std::string> model;
   std::mt19937 random(1);  // NOLINT(cert-msc51-cpp): the same each time
+  std::string key;
   for (int step = 0; step < 100'000; ++step) {
-    const std::string key = std::to_string(random() % 300);
+    if (random() % 2 == 0) key = std::to_string(random() % 300);
     const auto chance = random() % 100;
     if (chance < 20) {
       const std::string value(random() % 100, static_cast<char>('a' + step % 26));
@@ -432,9 +524,12 @@ TEST(ShardCopy, GivesTheNewestRecordWhateverWasReadBefore) {
       kept.apply(EventType::remove, key, {});
       model.erase(key);
     } else if (chance < 27) {
-      kept.end_turn();
-    } else if (chance < 28) {
+      kept.end_turn(random() % 2 == 0);
+    } else if (chance < 29) {
       kept.write_checkpoint();
+    } else if (chance < 50) {
+      const Operation get{OpCode::get, key, {}};
+      prepare(kept.copy, std::span(&get, 1));
     } else {
       const auto known = model.find(key);
       ASSERT_EQ(kept.get(key), known == model.end() ? std::nullopt : std::optional(known->second)) << step;
@@ -456,27 +551,24 @@ TEST(ShardCopy, LeavesWritersTheirRoomHoweverMuchIsReadDuringACheckpoint) {
     kept.end_turn();
   }
   for (int key = 0; key < 1'000; ++key) kept.get(std::to_string(key));
-  while (!kept.copy.full()) add();
-  const std::size_t unwritten = kept.copy.unwritten_bytes();
-  Effects out;
-  kept.copy.handle(CheckpointWritten{kept.under_way->applied}, out);
-  ASSERT_EQ(out.sends.size(), 1U);
-  const std::size_t read = std::get<DiscardMemtable>(out.sends.front().second).memtable->bytes();
+  while (!kept.copy.throttle().is_full()) add();
+  const std::size_t unwritten = kept.copy.memtables().unwritten_bytes();
+  const std::size_t read = kept.copy.memtables().cache().bytes();
   EXPECT_GT(read, kFreezeBytes / 2);
   EXPECT_LT(unwritten + read, kept.options.max_bytes + kFreezeBytes + 1'000);
 }
 
 TEST(ShardCopy, ReturnsTheContentTypeAsAFieldUntilTheValueIsOverwritten) {
   ShardCopy copy({NodeId{1}, Role::member, ShardId{1}}, std::make_shared<MemoryStore>(), {});
-  EXPECT_FALSE(*copy.get_typed("k"));
+  EXPECT_FALSE(*copy.records().get_typed("k"));
   copy.apply({EventType::put, type_key(slot_of("k").value, "k"), "text/html"}, {Epoch{1}, Seq{1}});
   copy.apply({EventType::put, "k", "typed"}, {Epoch{1}, Seq{2}});
-  const TypedRecord typed = **copy.get_typed("k");
+  const TypedRecord typed = **copy.records().get_typed("k");
   EXPECT_EQ(typed.value, "typed");
   ASSERT_NE(typed.content_type, nullptr);
   EXPECT_EQ(*typed.content_type, "text/html");
   copy.apply({EventType::put, "k", "plain"}, {Epoch{1}, Seq{3}});
-  EXPECT_EQ((*copy.get_typed("k"))->content_type, nullptr);
+  EXPECT_EQ((*copy.records().get_typed("k"))->content_type, nullptr);
 }
 
 }  // namespace

@@ -37,9 +37,9 @@ class KeyLease : public ThreeShards {
   bool exists(std::string_view key) { return read(key).code == Errc::ok; }
   /// Without a request, which might have to wait.
   bool is_stored(std::string_view key) {
-    return primary(shard_of(key)).copy().look_up(key, Store::Check::header)->version.has_value();
+    return primary(shard_of(key)).copy().records().look_up(key, Store::Check::header)->version.has_value();
   }
-  const LeaseIndex& index(std::size_t shard) { return primary(shard).copy().leases(); }
+  const LeaseIndex& index(std::size_t shard) { return primary(shard).copy().reserved().leases(); }
 
   std::uint64_t send(std::size_t shard, const lease_admin::Query& query) {
     rpc::Request request;
@@ -430,7 +430,7 @@ class StoredKeyLease : public KeyLease {
       }
     }
     fail_over(shard);
-    ASSERT_NE(primary(shard).copy().store_applied(), Position{});
+    ASSERT_NE(primary(shard).copy().checkpoints().applied(), Position{});
   }
 };
 

@@ -165,7 +165,7 @@ class ThreeShards : public ::testing::Test {
     pass(500ms);
     for (const std::size_t shard : {kA, kB, kC}) {
       EXPECT_EQ(status(shard).pending, 0U) << shard;
-      EXPECT_EQ(primary(shard).copy().transactions()->size(), 0U) << shard;
+      EXPECT_EQ(primary(shard).copy().reserved().transactions()->size(), 0U) << shard;
     }
   }
 

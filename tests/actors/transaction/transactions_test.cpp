@@ -440,14 +440,14 @@ TEST_F(Transaction, AKeyUnderAnIntentExpiresOnlyOnceItIsUnlocked) {
   EXPECT_FALSE(is_answered(ask(kB, stale)));
   pass(2s);  // that read gives up, and so does the attempt
   pass(200ms);
-  EXPECT_FALSE(primary(kB).copy().get("b")->has_value());
+  EXPECT_FALSE(primary(kB).copy().records().get("b")->has_value());
   ask(kB, plain(writing("b", "1", 50)));
   ask(kA, batch({adding("a"), adding("b")}));
   pass(300ms);
-  EXPECT_TRUE(primary(kB).copy().get("b")->has_value());
+  EXPECT_TRUE(primary(kB).copy().records().get("b")->has_value());
   resume();
   pass(200ms);
-  EXPECT_FALSE(primary(kB).copy().get("b")->has_value());
+  EXPECT_FALSE(primary(kB).copy().records().get("b")->has_value());
 }
 
 TEST_F(Transaction, TheExpiryOfAKeyThatWasReadRestartsTheAttempt) {  // T5
@@ -549,11 +549,11 @@ TEST(TransactionRecords, AreFoundInTheStoreAndFollowTheLog) {
   ASSERT_TRUE(
       store->import({{"user", version, "v"}, {outcome, version, "v"}, {key, version, value}}, "", version));
   ShardCopy copy({}, store, {});
-  ASSERT_EQ(copy.transactions()->size(), 1U);
-  EXPECT_EQ(copy.transactions()->at(key).version, version);
-  EXPECT_EQ(*decode_intent(copy.transactions()->at(key).value), intent);
+  ASSERT_EQ(copy.reserved().transactions()->size(), 1U);
+  EXPECT_EQ(copy.reserved().transactions()->at(key).version, version);
+  EXPECT_EQ(*decode_intent(copy.reserved().transactions()->at(key).value), intent);
   copy.apply({EventType::remove, key, {}}, {Epoch{2}, Seq{6}});
-  EXPECT_TRUE(copy.transactions()->empty());
+  EXPECT_TRUE(copy.reserved().transactions()->empty());
 }
 
 TEST(TransactionRecords, AndPayloadsRefuseTruncatedBytes) {

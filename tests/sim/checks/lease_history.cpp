@@ -93,7 +93,7 @@ void LeaseHistory::judge(const std::map<ShardId, Position>& ends) {
 void LeaseHistory::check_nothing_stays(ShardId shard) {
   const std::string name = "in the end shard " + std::to_string(shard.value);
   ShardCopy& copy = cluster_.member(cluster_.leader(shard), shard)->primary()->copy();
-  const auto scanned = copy.scan("", [&](const RecordView& record) {
+  const auto scanned = copy.records().scan("", [&](const RecordView& record) {
     const std::string key(record.key);
     if (const auto lease = lease_in(key)) cluster_.violated(name + " has the lease " + to_string(*lease));
     if (is_marker_key(key)) cluster_.violated(name + " has the marker " + std::string(record.value));

@@ -98,14 +98,15 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
   }
   follower.last = last;
   Records found;
-  const auto scanned = copy.scan("", [&](const RecordView& record) {
+  const auto scanned = copy.records().scan("", [&](const RecordView& record) {
     found.emplace(record.key, Record{record.version, std::string(record.value)});
     return true;
   });
   if (!scanned) return name + " cannot be read: " + scanned.error().message;
   for (const auto& [key, record] : follower.records) {
     if (!is_outcome_key(key)) continue;
-    if (const auto* held = copy.held_outcomes().find(key)) found[key] = {held->version, held->value};
+    if (const auto* held = copy.memtables().held_outcomes().find(key))
+      found[key] = {held->version, held->value};
     if (is_released(key)) found.try_emplace(key, record);
   }
   // Each copy drops expired outcomes at its own checkpoints.

@@ -200,7 +200,7 @@ void TransactionClient::check_nothing_stays(ShardId shard) {
   const std::string name = "in the end shard " + std::to_string(shard.value);
   if (const std::uint64_t pending = status_of(primary, cluster_.world().now_at(node)).transactions.pending)
     cluster_.violated(name + " has " + std::to_string(pending) + " transactions, locks or waiters");
-  const auto scanned = primary.copy().scan(kTransactionPrefix, [&](const RecordView& record) {
+  const auto scanned = primary.copy().records().scan(kTransactionPrefix, [&](const RecordView& record) {
     if (record.key.starts_with(kTransactionPrefix))
       cluster_.violated(name + " has an intent, receipt or decision of " + to_string(record.version));
     return false;

@@ -770,7 +770,8 @@ void FailoverCluster::judge_watchers() {
     const ShardId shard = newest->owner_of(key);
     const NodeId node = leader(shard);
     if (node == NodeId{} || is_weak(shard) || !lossy_.empty()) continue;
-    if (!member(node, shard)->primary()->copy().get(key)->has_value()) watchers_->finish_missing(key);
+    if (!member(node, shard)->primary()->copy().records().get(key)->has_value())
+      watchers_->finish_missing(key);
   }
   result_.watched = watchers_->events();
   result_.resumed = watchers_->resumed();
@@ -813,13 +814,14 @@ void FailoverCluster::check_slots() {
   for (const ShardInfo& shard : newest->shards) {
     const NodeId node = leader(shard.id);
     if (node == NodeId{}) continue;
-    const auto read = member(node, shard.id)->primary()->copy().scan("", [&](const RecordView& record) {
-      if (record.key != kSlotsKey && !newest->owns(shard.id, record.key) &&
-          !prefixes_.is_released(record.key))
-        violated("in the end " + shard.name +
-                 " has a record of a slot that is not its own: " + std::string(record.key));
-      return true;
-    });
+    const auto read =
+        member(node, shard.id)->primary()->copy().records().scan("", [&](const RecordView& record) {
+          if (record.key != kSlotsKey && !newest->owns(shard.id, record.key) &&
+              !prefixes_.is_released(record.key))
+            violated("in the end " + shard.name +
+                     " has a record of a slot that is not its own: " + std::string(record.key));
+          return true;
+        });
     if (!read) violated(shard.name + " cannot be read: " + read.error().message);
   }
   if (std::none_of(newest->shards.begin(), newest->shards.end(),
@@ -839,8 +841,8 @@ void FailoverCluster::check_replica(NodeId node, ReplicaActor& replica, PrimaryA
   }
   for (std::size_t i = 0; i < keys_; ++i) {
     const std::string key = "key-" + std::to_string(i);
-    const auto ours = replica.copy().get(key);
-    const auto theirs = primary.copy().get(key);
+    const auto ours = replica.copy().records().get(key);
+    const auto theirs = primary.copy().records().get(key);
     if (!ours || !theirs)
       return violated(name + " cannot be read: " + (ours ? theirs : ours).error().message);
     const bool same = ours->has_value() == theirs->has_value() &&

@@ -111,7 +111,7 @@ void cut_during_a_stalled_move(FailoverCluster& cluster) {
   cluster.world().delay(kA, kC, 80ms);
   cluster.move_all(kShard, kSecondShard);
   cluster.run_until("C has key-0", 10s, [&] {
-    return cluster.member(kC, kSecondShard)->primary()->copy().get("key-0")->has_value();
+    return cluster.member(kC, kSecondShard)->primary()->copy().records().get("key-0")->has_value();
   });
   cluster.set_cut(kA, kC, true, true, true);
   Backups(cluster).take_point();

@@ -237,7 +237,7 @@ void lone_successor_only_reads(FailoverCluster& cluster) {
   cluster.run_for(4s);
   expect_answer(cluster, kB, OpCode::get, 0, Errc::ok);
   expect_answer(cluster, kB, OpCode::put, 0, Errc::unavailable);
-  if (cluster.member(kB, kShard)->primary()->copy().get(expiring)->has_value())
+  if (cluster.member(kB, kShard)->primary()->copy().records().get(expiring)->has_value())
     cluster.violated("a record outlives its time to live");
 }
 

@@ -580,7 +580,7 @@ void promotion_of_a_partial_copy(FailoverCluster& cluster) {
 void volatile_restarts_in_turn(FailoverCluster& cluster) {
   settle(cluster);
   const auto find_first = [&](NodeId node) {
-    const auto found = cluster.member(node, kShard)->primary()->copy().get("key-0");
+    const auto found = cluster.member(node, kShard)->primary()->copy().records().get("key-0");
     return found->has_value() && (*found)->value == "first";
   };
   cluster.world().crash(kA);
@@ -602,7 +602,7 @@ void volatile_loses_all(FailoverCluster& cluster) {
   cluster.run_for(500ms);
   for (const NodeId node : {kA, kB}) cluster.world().start(node);
   wait_for_leader(cluster, kA, 8s);
-  const auto found = cluster.member(kA, kShard)->primary()->copy().get("key-0");
+  const auto found = cluster.member(kA, kShard)->primary()->copy().records().get("key-0");
   if (found->has_value()) cluster.violated("nobody can have that");
   cluster.run_until("B is in sync", 5s, [&] { return in_sync(cluster, kB); });
 }

@@ -153,7 +153,7 @@ void older_copy_acknowledges_anew(FailoverCluster& cluster) {
 
 /// At the primary; empty when it has none.
 std::string value_at(FailoverCluster& cluster, NodeId node, const std::string& key) {
-  const auto found = cluster.member(node, kShard)->primary()->copy().get(key);
+  const auto found = cluster.member(node, kShard)->primary()->copy().records().get(key);
   return found->has_value() ? std::string((*found)->value) : "";
 }
 

@@ -74,8 +74,9 @@ void giver_is_cut_off(FailoverCluster& cluster) {
   cluster.run_for(100ms);
   cluster.world().delay(kA, kC, 50ms);
   cluster.move_all(kShard, kOther);
-  cluster.run_until("C has some of them", 10s,
-                    [&] { return cluster.member(kC, kOther)->primary()->copy().get("key-0")->has_value(); });
+  cluster.run_until("C has some of them", 10s, [&] {
+    return cluster.member(kC, kOther)->primary()->copy().records().get("key-0")->has_value();
+  });
   for (const NodeInfo& node : cluster.world().topology().nodes) {
     if (node.id != kA && node.id != kC) cluster.set_cut(kA, node.id, true, true, true);
   }
@@ -108,8 +109,9 @@ void begin_slow_move(FailoverCluster& cluster) {
   cluster.world().delay(kA, kC, 80ms);
   cluster.world().delay(kC, kA, 10ms);
   cluster.move_all(kShard, kOther);
-  cluster.run_until("C has the records", 10s,
-                    [&] { return cluster.member(kC, kOther)->primary()->copy().get("key-0")->has_value(); });
+  cluster.run_until("C has the records", 10s, [&] {
+    return cluster.member(kC, kOther)->primary()->copy().records().get("key-0")->has_value();
+  });
 }
 
 /// The stop reaches the source while it waits for its log, and never reaches the destination.

@@ -1,0 +1,227 @@
+#include "actors/store/copy_records.hpp"
+
+#include "actors/store/usage_estimate.hpp"
+#include "messages/limits.hpp"
+#include "messages/reserved/outcomes.hpp"
+#include "messages/reserved/values.hpp"
+#include "messages/value_buffers.hpp"
+
+namespace dkv {
+
+const Error& CopyRecords::noted(const Error& error) const {
+  if (error.code == Errc::corrupt) options_.health->note_damage(error.message);
+  return error;
+}
+
+Result<std::optional<StoredRecord>> CopyRecords::get(std::string_view key, std::size_t most_bytes) {
+  ++reads_;
+  const Record* record = memtables_.find(key);
+  if (record == nullptr) return get_stored(key, most_bytes);
+  if (record->removed) return std::optional<StoredRecord>{};
+  const std::size_t size = record->value.size();
+  return std::optional(StoredRecord{record->version, size,
+                                    size <= most_bytes ? copy_value(record->value) : std::string(),
+                                    record->expires_ms});
+}
+
+Result<std::optional<StoredRecord>> CopyRecords::get_stored(std::string_view key, std::size_t most_bytes) {
+  auto stored = store_.get(key, most_bytes);
+  if (!stored) return noted(stored.error());
+  if (*stored && !checkpoints_.is_suspended()) memtables_.add_stored(key, **stored);
+  return stored;
+}
+
+Result<std::optional<TypedRecord>> CopyRecords::get_typed(std::string_view key, std::size_t most_bytes) {
+  auto found = get(key, most_bytes);
+  if (!found) return found.error();
+  if (!*found) return std::optional<TypedRecord>{};
+  auto type = type_of(key, (*found)->version);
+  if (!type) return type.error();
+  return std::optional(TypedRecord{std::move(**found), std::move(*type)});
+}
+
+Result<std::optional<StoredRecord>> CopyRecords::get_outcome(std::string_view key) {
+  const HeldOutcomes::Held* held = memtables_.held_outcomes().find(key);
+  if (held == nullptr) return get(key);
+  return std::optional(StoredRecord::of({key, held->version, held->value, held->expires_ms}, SIZE_MAX));
+}
+
+Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key, Store::Check check) {
+  if (const Record* record = memtables_.find(key)) {
+    return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
+                    record->expires_ms};
+  }
+  const auto stored = store_.head_of(key, check);
+  if (!stored) return noted(stored.error());
+  if (!*stored) return Presence{};
+  return Presence{(*stored)->version, {}, (*stored)->expires_ms};
+}
+
+Result<std::shared_ptr<const std::string>> CopyRecords::type_of(std::string_view key, Position version) {
+  if (!reserved_.has_types()) return std::shared_ptr<const std::string>();
+  auto found = get(type_key(slot_of(key).value, key));
+  if (!found) return found.error();
+  if (!*found || !is_type_of((*found)->version, version)) return std::shared_ptr<const std::string>();
+  return std::make_shared<const std::string>(std::move((*found)->value));
+}
+
+namespace {
+void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& result) {
+  if (type) {
+    result.content_type = std::move(*type);
+  } else {
+    result = OperationResult::failed(type.error().code, type.error().message);
+  }
+}
+}  // namespace
+
+// flatten: moving a value takes several calls otherwise.
+[[gnu::flatten]] OperationResult CopyRecords::read(const Operation& operation, std::size_t& room,
+                                                   TimePoint now, bool* expired) {
+  if (operation.code != OpCode::get)
+    return OperationResult::failed(Errc::bad_request,
+                                   "a replica serves only reads; send writes to the primary");
+  const auto miss = [&] {
+    OperationResult result = OperationResult::failed(Errc::not_found, "no such key");
+    if (const Record* removed = memtables_.find_unwritten(HashedKey(operation.key)))
+      result.version = removed->version;
+    return result;
+  };
+  const auto hit = [&](RecordHead head, std::size_t size, const auto& take_value) {
+    OperationResult result;
+    if (expired != nullptr && options_.clock->is_over(head.expires_ms, now)) {
+      *expired = true;
+    } else if (size > room) {
+      result = too_large_for_one_reply();
+    } else {
+      room -= size;
+      result.version = head.version;
+      result.value = take_value();
+      result.ttl_ms = options_.clock->ttl_ms(head.expires_ms, now);
+      report_lease(operation, reserved_.leases().lease_of(operation.key, result.version), result);
+      if (operation.tells_type && reserved_.has_types())
+        add_type(type_of(operation.key, head.version), result);
+    }
+    return result;
+  };
+  ++reads_;
+  if (const Record* record = memtables_.find(operation.key)) {
+    if (record->removed) return miss();
+    return hit({record->version, record->expires_ms}, record->value.size(),
+               [&] { return copy_value(record->value); });
+  }
+  auto stored = get_stored(operation.key, room);
+  if (!stored) return OperationResult::failed(stored.error().code, stored.error().message);
+  if (!*stored) return miss();
+  StoredRecord& record = **stored;
+  return hit({record.version, record.expires_ms}, record.size, [&] { return std::move(record.value); });
+}
+
+namespace {
+/// Goes through two memtables as one: of a key that both have, `newer`'s record.
+class Overlay {
+ public:
+  Overlay(Memtable::Cursor newer, Memtable::Cursor older, bool is_up)
+      : newer_(std::move(newer)), older_(std::move(older)), is_up_(is_up) {
+    choose();
+  }
+  bool at_end() const { return at_ == nullptr; }
+  std::string_view key() const { return at_->key(); }
+  const Record& record() const { return at_->record(); }
+  void next() {
+    if (both_) older_.next();
+    at_->next();
+    choose();
+  }
+  /// Its key comes earlier than this one.
+  bool is_before(std::string_view key) const {
+    return !at_end() && this->key() != key && (this->key() < key) == is_up_;
+  }
+
+ private:
+  void choose() {
+    at_ = newer_.at_end() ? nullptr : &newer_;
+    both_ = false;
+    if (older_.at_end()) return;
+    both_ = at_ != nullptr && newer_.key() == older_.key();
+    if (at_ == nullptr || (!both_ && (older_.key() < newer_.key()) == is_up_)) at_ = &older_;
+  }
+
+  Memtable::Cursor newer_;
+  Memtable::Cursor older_;
+  bool is_up_;
+  Memtable::Cursor* at_ = nullptr;
+  bool both_ = false;
+};
+}  // namespace
+
+Result<void> CopyRecords::scan(std::string_view from, const Visitor& visit, DiskWait* wait) {
+  return scan(
+      from, Direction::up, visit, [](std::string_view) { return true; }, {}, wait);
+}
+
+Result<void> CopyRecords::scan(std::string_view from, Direction direction, const Visitor& visit,
+                               const Passer& pass, const Passer& wants, DiskWait* wait) {
+  const bool is_up = direction == Direction::up;
+  Memtable& active = memtables_.active();
+  Memtable* frozen = memtables_.frozen().get();
+  Overlay above(is_up ? active.seek(from) : active.seek_down(from),
+                frozen == nullptr ? Memtable::Cursor{}
+                : is_up           ? frozen->seek(from)
+                                  : frozen->seek_down(from),
+                is_up);
+  bool wanted = true;
+  const auto visit_above = [&] {
+    const Record& record = above.record();
+    wanted = record.removed || (wants && !wants(above.key()))
+                 ? pass(above.key())
+                 : visit({above.key(), record.version, record.value, record.expires_ms});
+    above.next();
+  };
+  const auto choose = [&](std::string_view key) {
+    while (wanted && above.is_before(key)) visit_above();
+    if (!wanted) return Store::Step::stop;
+    if (!above.at_end() && above.key() == key) {
+      visit_above();
+    } else if (!wants || wants(key)) {
+      return Store::Step::show;
+    } else {
+      wanted = pass(key);
+    }
+    return wanted ? Store::Step::skip : Store::Step::stop;
+  };
+  const auto visit_stored = [&](const RecordView& record) { return wanted = visit(record); };
+  Uncached missing;
+  const auto scanned = store_.scan_cached(from, is_up, choose, visit_stored,
+                                          prefetcher_.disk().may_wait(wait) ? &missing : nullptr);
+  if (!scanned) return noted(scanned.error());
+  if (wait != nullptr && prefetcher_.await(std::move(missing), *wait)) return {};
+  while (wanted && !above.at_end()) visit_above();
+  return {};
+}
+
+Result<void> CopyRecords::scan_expiries(const Expiry& after, const Store::ExpiryVisitor& visit,
+                                        DiskWait& wait) {
+  Uncached missing;
+  const auto scanned =
+      store_.scan_expiries(after, visit, prefetcher_.disk().may_wait(&wait) ? &missing : nullptr);
+  if (!scanned) return noted(scanned.error());
+  prefetcher_.await(std::move(missing), wait);
+  return {};
+}
+
+ShardUsage CopyRecords::usage(const SlotMap& slots, ShardId shard) {
+  Uncached missing;
+  DiskWait unawaited;
+  ShardUsage estimate =
+      checkpoints_.is_suspended()
+          ? ShardUsage{}
+          : estimate_usage(memtables_.active(), memtables_.frozen().get(), store_, slots, shard,
+                           prefetcher_.disk().may_wait(&unawaited) ? &missing : nullptr);
+  if (!missing.empty()) prefetcher_.disk().request(std::move(missing), unawaited);
+  store_.end_batch();
+  estimate.backed_up_ms = options_.measures->backed_up_ms.value();
+  return estimate;
+}
+
+}  // namespace dkv
