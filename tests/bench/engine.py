@@ -6,12 +6,13 @@ import sys
 import time
 from pathlib import Path
 
+import replay
 from contest import NOT_INSTALLED, OURS, Contest, Row, Schedule, fastest
 from engine_servers import PEERS, RECORD_BYTES, Work, version_of
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize
 from servers import append_command, machine, run
-from session import add_only, conduct, parser_of
+from session import add_baseline, add_only, conduct, parser_of
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 
 STORES = ("redis", "valkey")
@@ -58,6 +59,9 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
               "quick": options.quick, "machine": machine(),
               "versions": {name: version_of(PEERS[name].name) for name in contest.peers}, "many_keys": many,
               "restart": summarize(contest.restarts) if contest.restarts else None, "rows": list(compared.values())}
+    if options.baseline and (not options.only or replay.NAME in options.only):
+        report[replay.NAME] = replay.measure(run_dir / OURS, options.programs, options.baseline, Work("set", 32, 64, many),
+                                             options.rounds, options.seconds)
     if options.write:
         write(report, version_of(str(options.programs / "distrikvd")), options.write)
     return report
@@ -105,16 +109,19 @@ def lines_of(row: Figures) -> list[tuple[str, ...]]:
 
 def table(report: Figures) -> str:
     text = aligned([("", *LOAD_HEADINGS, "write amp.", "ours / this"), *(line for row in report["rows"] for line in lines_of(row))])
-    return "\n".join([*text, "", *restart_text(report), LOAD_NOTES,
+    return "\n".join([*text, "", *restart_text(report), *([replay.text(report[replay.NAME])] if replay.NAME in report else []), LOAD_NOTES,
                       "Write amp.: bytes written to the block device per byte of keys and values."])
 
 
 def main(arguments: list[str]) -> int:
     names = [row.name for row in rows(*KEYS)]
     parser = parser_of("scripts/bench engine", arguments, rounds=(3, 1), seconds=(30, 0.2))
-    add_only(parser, names, [])
+    add_only(parser, [*names, replay.NAME], [])
+    add_baseline(parser)
     add_write(parser)
     options = parser.parse_args(arguments)
+    if replay.NAME in options.only and (not options.baseline or options.write):
+        parser.error(f"the row {replay.NAME} needs --baseline, and cannot be combined with --write")
     return conduct(options, (OURS, *STORES, "appended"), lambda run_dir: measure(options, run_dir), table)
 
 

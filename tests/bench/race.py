@@ -6,6 +6,7 @@ import sys
 import time
 from pathlib import Path
 
+import race_latency
 import race_report as report
 from contest import CLUSTER_FOLDER, OURS, Contest, Row, Schedule
 from engine_servers import APIS, PEERS, VALUE_BYTES, Valkey, Work, version_of
@@ -32,21 +33,26 @@ def rows(keys: int, peers: tuple[str, ...]) -> list[Row]:
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for part in report.PARTS:
         part.check(options.write)
-    wanted = [row for row in rows(options.keys, ("valkey" if Valkey.is_installed() else "redis", "etcd"))
-              if not options.only or row.name in options.only]
-    peers = dict.fromkeys(name for row in wanted for name in row.peers)
+    redis = "valkey" if Valkey.is_installed() else "redis"
+    wanted = [row for row in rows(options.keys, (redis, "etcd")) if not options.only or row.name in options.only]
+    has_latency = not options.only or race_latency.NAME in options.only
+    peers = dict.fromkeys([*([redis] if has_latency else []), *(name for row in wanted for name in row.peers)])
     schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True, apis=tuple(APIS))
     contest = Contest(run_dir, options.programs, wanted, schedule)
+    versions = {OURS: version_of(str(options.programs / "distrikvd"))}
     for name in peers:
-        if name not in contest.peers:
+        if PEERS[name].is_installed():
+            versions[name] = version_of(PEERS[name].name)
+        else:
             say(f"{PEERS[name].name} is not installed and is left out (scripts/install-dependencies --bench).")
-    versions = {OURS: version_of(str(options.programs / "distrikvd"))} | {name: version_of(PEERS[name].name) for name in contest.peers}
     sync_ms = json.loads(run(append_command(options.programs, run_dir, 1, min(options.seconds, 1))))["p50_ms"]
     for number in range(1, options.rounds + 1):
         contest.run_round(number)
     found = {"bench": "race", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
              "keys": options.keys, "cluster_keys": min(options.keys, MOST_CLUSTER_KEYS), "value_bytes": VALUE_BYTES,
              "machine": machine() | {"sync_ms": sync_ms}, "versions": versions, "rows": [contest.compare(row) for row in wanted]}
+    if has_latency:
+        found["latency"] = race_latency.measure(run_dir, options.programs, redis, options.keys, options.rounds, options.seconds)
     if options.write:
         report.write(found, options.write)
     return found
@@ -55,7 +61,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/race", arguments, rounds=(3, 1), seconds=(15, 0.25))
     add_keys(parser, arguments)
-    add_only(parser, [row.name for row in rows(1, ())], [])
+    add_only(parser, [*(row.name for row in rows(1, ())), race_latency.NAME], [])
     add_write(parser)
     options = parser.parse_args(arguments)
     if options.write and options.only:

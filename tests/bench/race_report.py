@@ -42,7 +42,8 @@ def entrants(row: Figures) -> Figures:
 
 
 def summaries(report: Figures) -> list[Figures]:
-    return [summary for row in report["rows"] for summary in entrants(row).values()]
+    return [*(summary for row in report["rows"] for summary in entrants(row).values()),
+            *report.get("latency", {}).get("systems", {}).values()]
 
 
 def form_lines(report: Figures) -> Lines:
@@ -78,6 +79,15 @@ def ratio_lines(report: Figures) -> Lines:
     return lines
 
 
+def latency_lines(report: Figures) -> Lines:
+    if not (latency := report.get("latency")):
+        return []
+    figures = {"p50 ms": "p50_ms", "p99 ms": "p99_ms", "p99.9 ms": "p999_ms", "Checkpoints or rewrites": "checkpoints"}
+    return [(f"Durable SET, {latency['writes_per_second']:,} per second", *figures),
+            *((SYSTEMS[system] + (", HTTP" if system == OURS else ""), *(spread_text(found, figure) for figure in figures.values()))
+              for system, found in latency["systems"].items())]
+
+
 def cpu_lines(report: Figures) -> Lines:
     """One client does not saturate the node."""
     return thread_lines([(f"{title_of(row)}, {api}", entrants(row)[api], not row["name"].endswith("-1"))
@@ -90,7 +100,8 @@ def conditions(report: Figures) -> str:
 
 
 def details(report: Figures) -> str:
-    tables = ["\n".join(aligned(lines)) for lines in (form_lines(report), cpu_lines(report), ratio_lines(report)) if len(lines) > 1]
+    tables = ["\n".join(aligned(lines))
+              for lines in (form_lines(report), cpu_lines(report), ratio_lines(report), latency_lines(report)) if len(lines) > 1]
     return "\n\n".join([*tables, LOAD_NOTES, conditions(report)])
 
 
@@ -163,6 +174,7 @@ def picture(report: Figures) -> str:
 
 def write(report: Figures, root: Path) -> None:
     """Replaces the page's tables and the picture in the source tree."""
-    RATES_PART.write(root, page.markdown(rate_lines(report)), page.markdown(ratio_lines(report)), conditions(report))
+    RATES_PART.write(root, page.markdown(rate_lines(report)), page.markdown(ratio_lines(report)),
+                     page.markdown(latency_lines(report)), conditions(report))
     THREADS_PART.write(root, page.markdown(cpu_lines(report)))
     (root / PICTURE).write_text(picture(report), encoding="utf-8")

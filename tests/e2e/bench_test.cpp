@@ -149,6 +149,13 @@ TEST_F(Bench, MeasuresEveryRowAndKeepsNothing) {
   EXPECT_NE(done.out.find("after kill -9"), std::string::npos) << done.out;
 }
 
+TEST_F(Bench, TimesTheSameReplayWithABaseline) {
+  const Finished done = quick({"bench", "engine", "--only", "replay", "--baseline", test::programs_folder()});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json replay = found().at("replay");
+  expect_ratio(replay.at("ratio"), replay.at("this build"), replay.at("baseline"), "seconds");
+}
+
 TEST_F(Bench, WithoutRedisTheOtherFiguresAreThere) {
   // The launcher's last step, with only setpriv on PATH.
   std::filesystem::create_symlink("/usr/bin/setpriv", folder_.path() / "setpriv");
@@ -508,7 +515,12 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   expect_forms(rows.at("get-32x64"), "etcd", {"Range", "Txn"});
   expect_forms(rows.at("cluster-32x64"), "etcd", {"Put", "Txn"});
   EXPECT_GT(rows.at("get-32x64")["systems"]["ours"]["forms"]["C++ client"]["busiest_thread_us"], 0.0);
-  for (const char* line : {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |"})
+  for (const auto& [system, figures] : report.at("latency").at("systems").items()) {
+    EXPECT_GE(figures.at("checkpoints"), 1) << system;
+    EXPECT_GE(figures.at("p999_ms"), figures.at("p99_ms")) << system;
+  }
+  EXPECT_EQ(report["latency"]["systems"].contains(redis), report["versions"].contains(redis));
+  for (const char* line : {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |", "| p99.9 ms |"})
     EXPECT_NE(written.find(line), std::string::npos) << written;
 
   std::size_t bars = 0;

@@ -7,6 +7,7 @@
 
 #include "gateway/client/client.hpp"
 #include "tests/bench/engine/feed.hpp"
+#include "tests/bench/engine/fixed_rate.hpp"
 #include "tests/bench/engine/poller.hpp"
 #include "tests/bench/raw_http.hpp"
 
@@ -62,18 +63,7 @@ class HttpDriver {
       if (auto good = poller_.watch(connection.socket(), id); !good) return good.error();
     }
     const Meter meter;
-    const auto start = Clock::now();
-    end_ = start + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(load_.seconds));
-    for (; busy_ < callers_.size(); ++busy_) {
-      if (auto good = call(busy_, start); !good) return good.error();
-    }
-    while (busy_ > 0) {
-      const auto events = poller_.wait();
-      if (!events) return events.error();
-      for (const epoll_event& event : *events) {
-        if (auto good = receive(event.data.u64); !good) return good.error();
-      }
-    }
+    if (auto good = load_.rate == 0 ? run_at_full_speed() : run_at_rate(); !good) return good.error();
     meter.finish(outcome_);
     return outcome_;
   }
@@ -84,11 +74,36 @@ class HttpDriver {
     std::size_t unanswered = 0;  // requests
   };
 
+  Result<void> run_at_full_speed() {
+    const auto start = Clock::now();
+    end_ = start + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(load_.seconds));
+    for (std::size_t caller = 0; caller < callers_.size(); ++caller) {
+      if (auto good = call(caller, start); !good) return good;
+    }
+    while (busy_ > 0) {
+      const auto events = poller_.wait();
+      if (!events) return events.error();
+      for (const epoll_event& event : *events) {
+        if (auto good = receive(event.data.u64); !good) return good;
+      }
+    }
+    return {};
+  }
+
+  Result<void> run_at_rate() {
+    return call_at_rate(
+        poller_, callers_.size(), load_.rate,
+        [&](std::size_t caller) { return callers_[caller].unanswered == 0; },
+        [&](std::size_t caller, Clock::time_point due) { return call(caller, due); },
+        [&](std::size_t id) { return receive(id); });
+  }
+
   std::size_t link_of(std::size_t caller, std::string_view key) const {
     return caller * nodes_ + (nodes_ == 1 ? 0 : node_of_slot_[slot_of(key).value]);
   }
 
   Result<void> call(std::size_t caller, Clock::time_point now) {
+    ++busy_;
     callers_[caller].start = now;
     const std::span<const Operation> operations = feed_.random();
     return load_.batch == 1 ? send_single(caller, operations.front()) : send_batch(caller, operations);
@@ -152,9 +167,8 @@ class HttpDriver {
     }
     if (caller.unanswered > 0) return {};
     outcome_.add(load_.batch, now - caller.start);
-    if (now < end_) return call(id / nodes_, now);
     --busy_;
-    return {};
+    return now < end_ ? call(id / nodes_, now) : Result<void>{};
   }
 
   const HttpLoad& load_;
@@ -165,8 +179,8 @@ class HttpDriver {
   std::deque<HttpLink> links_;  // at caller * nodes_ + node
   Poller poller_;
   std::string path_;
-  Clock::time_point end_;
-  std::size_t busy_ = 0;  // callers
+  Clock::time_point end_;  // until which a reply starts the next call
+  std::size_t busy_ = 0;   // callers
   Outcome outcome_;
 };
 

@@ -21,6 +21,7 @@ struct HttpLoad {
   std::size_t callers = 32;
   std::size_t batch = 1;  // keys per call; more than one make it a POST /v1/batch
   double seconds = 60;
+  std::size_t rate = 0;  // unless 0: calls per second, until standard input ends
 };
 
 /// Errors: the first request that failed, or a get without a value. A request that the node refuses for now

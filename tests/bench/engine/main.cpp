@@ -81,6 +81,12 @@ void add_seconds(CLI::App& command, double& seconds) {
   command.add_option("--seconds", seconds, "Duration")->check(CLI::PositiveNumber);
 }
 
+void add_rate(CLI::App& command, std::size_t& rate) {
+  command.add_option("--rate", rate, "Calls per second, until standard input ends; latency includes waiting")
+      ->check(CLI::Range(2UL, 1'000'000UL))
+      ->excludes("--seconds");
+}
+
 /// Returns the --mixed flag.
 CLI::Option* add_mix(CLI::App& command, Mix& mix) {
   const auto add = [&](const char* name, Mix chosen, const char* summary) {
@@ -159,6 +165,7 @@ void add_http_command(CLI::App& app, Arguments& given) {
   command.add_flag("--forward", http.forward, "Send each key to a node that has to forward it")
       ->excludes("--batch");
   add_seconds(command, http.seconds);
+  add_rate(command, http.rate);
   command.callback([&] { given.code = report(run_http_load(http)); });
 }
 
@@ -187,6 +194,7 @@ void add_redis_command(CLI::App& app, Arguments& given) {
   add_count(command, "--in-flight", redis.in_flight, "Concurrent batches per connection");
   add_count(command, "--batch", redis.batch, "Keys per batch");
   add_seconds(command, redis.seconds);
+  add_rate(command, redis.rate);
   command.callback(
       [&] { given.code = report(given.fills ? fill_redis(redis.endpoint, redis.space) : run_redis(redis)); });
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/bench/engine/drive.hpp"
+#include "tests/bench/engine/fixed_rate.hpp"
 #include "tests/bench/engine/stream.hpp"
 
 namespace dkv::bench {
@@ -63,9 +64,9 @@ class RedisConnection {
   std::size_t under_way() const { return calls_.size(); }
   bool has_unsent() const { return !stream_.unsent.empty(); }
   bool has_room() const { return true; }
-  void call(std::string_view message, std::size_t operations) {
+  void call(std::string_view message, std::size_t operations, Clock::time_point start = Clock::now()) {
     stream_.unsent += message;
-    calls_.push_back({Clock::now(), operations, is_mset_ ? 1 : operations});
+    calls_.push_back({start, operations, is_mset_ ? 1 : operations});
   }
   Result<void> flush() { return stream_.flush(); }
 
@@ -129,10 +130,36 @@ Result<Outcome> drive_redis(const RedisLoad& load, Next next) {
   });
 }
 
+Result<Outcome> run_redis_at_rate(const RedisLoad& load, Feed& feed) {
+  auto connections = connect<RedisConnection>(load.endpoint, load.connections, load);
+  if (!connections) return connections.error();
+  Poller poller;
+  for (std::size_t i = 0; i < connections->size(); ++i) {
+    if (auto good = poller.watch((*connections)[i].socket(), i); !good) return good.error();
+  }
+  Outcome outcome;
+  const Meter meter;
+  const auto send = [&](std::size_t i, Clock::time_point due) {
+    RedisConnection& connection = (*connections)[i];
+    connection.call(commands(feed.random(), load.multi), load.batch, due);
+    Result<void> good;
+    while (good && connection.has_unsent()) good = connection.flush();
+    return good;
+  };
+  const auto done = call_at_rate(
+      poller, connections->size(), load.rate,
+      [&](std::size_t i) { return (*connections)[i].under_way() == 0; }, send,
+      [&](std::size_t i) { return (*connections)[i].receive(outcome); });
+  if (!done) return done.error();
+  meter.finish(outcome);
+  return outcome;
+}
+
 }  // namespace
 
 Result<Outcome> run_redis(const RedisLoad& load) {
   Feed feed(load.space, load.mix, load.batch, std::random_device{}());
+  if (load.rate != 0) return run_redis_at_rate(load, feed);
   const auto end = Clock::now() + std::chrono::duration<double>(load.seconds);
   return drive_redis(load, [&] { return Clock::now() < end ? feed.random() : std::span<const Operation>{}; });
 }

@@ -18,6 +18,7 @@ struct RedisLoad {
   std::size_t in_flight = 1;  // batches per connection
   std::size_t batch = 1;      // keys per batch
   double seconds = 60;
+  std::size_t rate = 0;  // unless 0: batches per second, until standard input ends
 };
 
 /// Errors: the first command that failed, or a get without a value of the right length.
