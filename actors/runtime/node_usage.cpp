@@ -14,7 +14,8 @@ bool is_server_failure(Errc code) {
 
 /// A request that mixes operations counts as writes.
 bool counts_as_read(Asked asked) {
-  return asked == Asked::scan || asked == asked_by(OpCode::get) || asked == asked_by(OpCode::check);
+  if (asked >= Asked::several) return asked == Asked::scan;
+  return !kind_of(all_operations()[static_cast<std::size_t>(asked)]).writes;
 }
 
 void add_requests(Asked asked, const RequestMeasures& requests, NodeUsage& usage) {

@@ -86,6 +86,7 @@ class Reader {
     if (!value) return value.error();
     if (!*value) return bad("'value' is missing");
     operation.value = **value;
+    if (operation.code != OpCode::put) return {};  // the wire has a content type for no other write
     operation.report_created = true;
     const auto type = fields_.take_string(BatchField::content_type);
     if (!type) return type.error();
@@ -111,7 +112,7 @@ class Reader {
     const auto id = fields_.take_string(BatchField::lease);
     if (!id) return id.error();
     if (*id) {
-      if (operation.code == OpCode::increment) return bad("only put and touch take a 'lease'");
+      if (!kind_of(operation.code).takes_lease) return bad("only put and touch take a 'lease'");
       if (*text) return bad("give only one of 'ttl' and 'lease'");
       const auto lease = read_lease_id(**id);
       if (!lease) return lease.error();
