@@ -239,13 +239,12 @@ Result<void> DataFolder::claim(const std::string& node, std::uint64_t cluster_id
   return known ? write_pid() : known;
 }
 
-/// It overwrites the old one, because a freed block may not be available again. The lock works without a pid,
-/// so a full disk does not prevent a start.
+/// The truncation frees the ballast, and any unreadable block. A full disk may still have no room afterwards,
+/// but the lock works without a pid.
 Result<void> DataFolder::write_pid() const {
   const std::string pid = std::to_string(::getpid()) + "\n";
-  const ssize_t written = ::pwrite(lock_.get(), pid.data(), pid.size(), 0);
-  const bool is_full = written < 0 && (errno == ENOSPC || errno == EDQUOT);
-  if ((written < 0 && !is_full) || ::ftruncate(lock_.get(), is_full ? 0 : written) != 0)
+  if (::ftruncate(lock_.get(), 0) != 0 ||
+      (::pwrite(lock_.get(), pid.data(), pid.size(), 0) < 0 && errno != ENOSPC && errno != EDQUOT))
     return system_error(errno, "cannot write", path_ + "/" + kLockFile);
   return {};
 }
