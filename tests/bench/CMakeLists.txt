@@ -3,7 +3,7 @@ dkv_program(http_floor SOURCES http_floor.cpp USES PkgConfig::httplib)
 if("crypto" IN_LIST httplib_STATIC_LIBRARIES)
   target_link_libraries(http_floor PRIVATE crypto)
 endif()
-dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors dkv_http CLI11::CLI11)
+dkv_program(distrikv-operations SOURCES operations.cpp USES dkv_actors CLI11::CLI11)
 dkv_program(distrikv-load
   SOURCES load.cpp http_load.cpp zmq_load.cpp raw_http.cpp tls.cpp
   USES dkv_client PkgConfig::openssl nlohmann_json::nlohmann_json CLI11::CLI11)

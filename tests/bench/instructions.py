@@ -1,46 +1,62 @@
 """scripts/bench --check: how many instructions an operation takes, beside what is on record.
 
 distrikv-operations does many of one kind in one thread, and Valgrind's callgrind counts. Of two runs one does more: by what
-it needs more the operations are known, without the start. Neither the machine's speed nor what else it does matters."""
+it needs more the operations are known, without the start. Neither the machine's speed nor what else it does matters.
+HTTP requests are counted in a real node (counted_node.py)."""
 
 import argparse
 import json
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
+from counted_node import CountedNode
 from servers import Failed
 from session import say
 from tables import aligned
 
 RECORD = Path(__file__).with_name("instructions.json")
-OPERATIONS = ("get", "put", "replicate", "http-get")
+OPERATIONS = ("get", "put", "replicate")
 TOLERANCE = 0.05
 FEW, MANY = 1_000, 3_000
 
 
 def collected(program: Path, operation: str, count: int) -> int:
     """Instructions of one run."""
-    try:
-        done = subprocess.run(["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null", str(program), operation, str(count)],
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    except FileNotFoundError:
-        raise Failed("valgrind is missing: scripts/install-dependencies --bench installs it") from None
+    done = subprocess.run(["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null", str(program), operation, str(count)],
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     found = re.search(r"Collected : (\d+)", done.stderr)
     if done.returncode != 0 or found is None:
         raise Failed(f"{program.name} {operation} exited with {done.returncode}: {done.stderr.strip()}")
     return int(found[1])
 
 
-def measure(programs: Path) -> dict[str, int]:
+def measure_http(programs: Path, profiles: Path | None) -> dict[str, int]:
+    found = {}
+    with tempfile.TemporaryDirectory() as folder, CountedNode(Path(folder, "node"), programs.resolve()) as node:
+        for method in ("GET", "PUT"):
+            name = f"http-{method.lower()}"
+            say(f"counting {name}")
+            found[name], profile = node.count(method)
+            if profiles is not None:
+                profiles.mkdir(parents=True, exist_ok=True)
+                shutil.copy(profile, profiles / name)
+    return found
+
+
+def measure(programs: Path, profiles: Path | None) -> dict[str, int]:
+    if shutil.which("valgrind") is None:
+        raise Failed("valgrind is missing: scripts/install-dependencies --bench installs it")
     program = programs / "distrikv-operations"
     found = {}
     for operation in OPERATIONS:
         say(f"counting {operation}")
         more = collected(program, operation, MANY) - collected(program, operation, FEW)
         found[operation] = round(more / (MANY - FEW))
-    return found
+    return found | measure_http(programs, profiles)
 
 
 def table(found: dict[str, int], record: dict[str, int]) -> str:
@@ -54,13 +70,14 @@ def table(found: dict[str, int], record: dict[str, int]) -> str:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="scripts/bench --check", allow_abbrev=False)
-    parser.add_argument("--programs", type=Path, required=True, help="folder of distrikv-operations")
+    parser.add_argument("--programs", type=Path, required=True, help="folder of distrikv-operations and distrikvd")
+    parser.add_argument("--profiles", type=Path, help="folder for the profiles of the HTTP requests")
     parser.add_argument("--write", action="store_true", help="record the new counts")
     options = parser.parse_args(arguments)
     record = json.loads(RECORD.read_text()) if RECORD.exists() else {}
     try:
-        found = measure(options.programs)
-    except Failed as problem:
+        found = measure(options.programs, options.profiles)
+    except (Failed, OSError) as problem:
         say(f"error: {problem}")
         return 1
     print(table(found, record))

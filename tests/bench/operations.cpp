@@ -10,17 +10,13 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <sys/socket.h>
-#include <sys/types.h>
 
 #include "actors/log/log_actor.hpp"
 #include "actors/primary/primary_actor.hpp"
 #include "actors/replica/replica_actor.hpp"
 #include "actors/router/router_actor.hpp"
-#include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/memory_store.hpp"
-#include "gateway/http/server/responder.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -130,64 +126,6 @@ class Nodes {
   TimePoint now_ = TimePoint{} + 1000s;
 };
 
-/// What the HTTP door asks beside its one key: nothing is told.
-class Silent final : public Backend {
- public:
-  rpc::Reply call(rpc::Request, std::chrono::milliseconds, Scope) override { return {}; }
-  void submit_to_node(CallPtr) override {}
-  void submit_to_cluster(std::vector<ClusterRequest>) override {}
-  void cancel_waits(std::vector<std::uint64_t>) override {}
-  Result<ScanResult> scan(const ScanOptions&) override { return Error{}; }
-  Result<LeasePage> list_leases(const LeaseListing&) override { return Error{}; }
-  Result<lease_admin::Entry> revoke_lease(const LeaseId&, bool) override { return Error{}; }
-  std::string metrics() override { return {}; }
-  Result<std::string> cluster_report() override { return Error{}; }
-  Result<std::string> slow_requests(bool) override { return Error{}; }
-  Result<std::string> top(std::size_t, bool) override { return Error{}; }
-  void tell_watcher(WatchCommand) override {}
-};
-
-/// The HTTP door with one connection; its client has the other end of a pair of sockets.
-class Door {
- public:
-  explicit Door(Nodes& nodes)
-      : nodes_(nodes),
-        shared_{{}, http::ByteBudget(kMaxValueBytes), http::ByteBudget(kMaxValueBytes)},
-        api_({"first", kMaxValueBytes, 5s, kMaxValueBytes}, silent_, shared_.answers),
-        responder_(api_, shared_) {
-    if (auto names = api_.shard_names().question(std::chrono::steady_clock::now()))
-      static_cast<void>(api_.shard_names().learn(nodes.ask(std::move(*names))));
-    int ends[2];
-    DKV_ASSERT(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
-    client_.emplace(ends[0]);
-    connection_.emplace(ends[1], shared_);
-  }
-
-  /// The answer's bytes.
-  std::string get(const std::string& key) {
-    const std::string request = "GET /v1/kv/" + key + " HTTP/1.1\r\nHost: 127.0.0.1:1\r\n\r\n";
-    DKV_ASSERT(::send(client_->get(), request.data(), request.size(), 0) == ssize_t(request.size()));
-    connection_->expect_input(false);
-    if (connection_->serve(responder_, false).what == http::Wait::For::reply) {
-      connection_->take(nodes_.ask(connection_->question().request()));
-      connection_->serve(responder_, false);
-    }
-    std::string answer(4096, '\0');
-    answer.resize(static_cast<std::size_t>(
-        std::max(::recv(client_->get(), answer.data(), answer.size(), 0), ssize_t{0})));
-    return answer;
-  }
-
- private:
-  Nodes& nodes_;
-  Silent silent_;
-  http::Shared shared_;
-  http::Api api_;
-  http::Responder responder_;
-  std::optional<Descriptor> client_;
-  std::optional<http::Connection> connection_;
-};
-
 /// As the rpc port does it.
 bool is_done(Nodes& nodes, OpCode code, std::span<const std::string> keys, const std::string& value) {
   rpc::Request question;
@@ -209,7 +147,6 @@ bool is_done(Nodes& nodes, OpCode code, std::span<const std::string> keys, const
 
 int run(const std::string& operation, std::size_t count) {
   Nodes nodes(operation == "replicate");
-  Door door(nodes);
   const std::string value(kValueBytes, 'v');
   std::vector<std::string> keys(kKeys);
   for (std::size_t i = 0; i < kKeys; ++i) keys[i] = "key-" + std::to_string(100'000 + i);
@@ -218,9 +155,7 @@ int run(const std::string& operation, std::size_t count) {
   const std::size_t batch = operation.ends_with("-batch") ? kBatchKeys : 1;
   for (std::size_t i = 0; i < count; ++i) {
     const auto asked = std::span(keys).subspan(i % (kKeys / batch) * batch, batch);
-    const bool done = operation == "http-get" ? door.get(asked.front()).ends_with("\r\n\r\n" + value)
-                                              : is_done(nodes, code, asked, value);
-    all_done = done && all_done;
+    all_done = is_done(nodes, code, asked, value) && all_done;
   }
   if (!all_done) std::fprintf(stderr, "an operation failed\n");
   return all_done ? 0 : 1;
@@ -235,7 +170,7 @@ int main(int argc, char** argv) {
   std::size_t count = 0;
   app.add_option("operation", operation, "Kind of operation")
       ->required()
-      ->check(CLI::IsMember({"get", "put", "replicate", "http-get", "get-batch", "put-batch"}));
+      ->check(CLI::IsMember({"get", "put", "replicate", "get-batch", "put-batch"}));
   app.add_option("count", count, "Number of operations")->required()->check(CLI::Range(0, 1'000'000));
   CLI11_PARSE(app, argc, argv);
   return dkv::run(operation, count);

@@ -169,7 +169,7 @@ TEST_F(Bench, WithoutRedisTheOtherFiguresAreThere) {
 }
 
 TEST_F(Bench, OperationsThatAreCountedAreDone) {
-  for (const char* operation : {"get", "put", "replicate", "http-get"}) {
+  for (const char* operation : {"get", "put", "replicate"}) {
     const Finished done = run({test::programs_folder() + "/distrikv-operations", operation, "100"});
     EXPECT_EQ(done.code, 0) << operation << done.err;
   }
